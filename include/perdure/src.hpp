@@ -79,8 +79,12 @@ template std::shared_ptr<peer_engine> make_peer_engine(any_world, peer_link_opti
                                                        peer_listener&);
 template replicated_engine make_replicated_engine(any_world const&, replicated_options&,
                                                   durable_types const&);
+template replicated_engine make_state_beside(any_world const&, replicated_engine const&,
+                                             std::string const&, durable_types const&);
 template std::shared_ptr<coordination_engine> make_coordination_engine(any_world const&,
                                                                        replicated_options&);
+template std::shared_ptr<coordination_engine>
+make_coordination_engine(any_world const&, replicated_engine const&, std::string const&);
 template std::shared_ptr<group_founding> make_group_founding(any_world const&, replicated_options&,
                                                              std::shared_ptr<state_engine> const&,
                                                              durable_types const&);
@@ -97,6 +101,10 @@ namespace perdure::detail {
 template std::shared_ptr<workflow_engine> make_workflow_engine(any_world, workflow_options);
 template std::shared_ptr<workflow_engine> make_group_workflow_engine(any_world, workflow_options,
                                                                      replicated_options);
+template std::shared_ptr<workflow_engine> make_group_workflow_engine(any_world const&,
+                                                                     workflow_options,
+                                                                     replicated_engine const&,
+                                                                     std::string const&);
 
 } // namespace perdure::detail
 #endif

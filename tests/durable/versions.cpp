@@ -296,7 +296,17 @@ TEST_CASE("durable: the record of a command says for which `apply` it is, if not
                                              .clients = 9,
                                              .command = command,
                                              .apply = 255});
-    for (auto const& bytes : {plain, once}) {
+    auto const named = encode_durable_record({.command = command, .state = "stock"});
+    CHECK(perdure::as_text(named) == std::string_view("\7\0\1\0\5stockxy", 12));
+    CHECK(perdure::decode_durable_record(named)->state == "stock");
+    for (std::size_t n = 0; n != 10; ++n)
+        CHECK(!perdure::decode_durable_record(std::span(named).first(n)));
+    auto const all = encode_durable_record({.from = perdure::client_command{1, 3},
+                                            .clients = 9,
+                                            .command = command,
+                                            .apply = 255,
+                                            .state = "stock"});
+    for (auto const& bytes : {plain, once, all}) {
         auto const read = perdure::decode_durable_record(bytes);
         REQUIRE(read);
         CHECK(perdure::as_text(read->command) == "xy");

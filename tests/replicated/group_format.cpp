@@ -76,13 +76,19 @@ TEST_CASE("group format: the bytes of version 1.0", "[replicated][core]")
           "04040000000000000001030000000103000000633a31");
     CHECK(hex(group::encode_refusal(4)) == "050400000000000000");
 
-    perdure::detail::command_forms const forms{
+    perdure::detail::command_forms forms{
         .apply = 2, .version = 3, .alternatives = 1, .names = {"a"}, .classes = {{"bc", 4}}};
     auto const bytes = perdure::detail::encode(forms);
     CHECK(hex(bytes) == "0203000100000001000000010000006101000000020000006263"
                         "04000000");
     for (std::size_t n = 0; n != bytes.size(); ++n)
         CHECK_FALSE(perdure::detail::decode_command_forms(std::span(bytes).first(n)));
+    forms.beside.push_back({"de", {.version = 2}});
+    auto const two = perdure::detail::encode(forms);
+    CHECK(hex(two) == hex(bytes) + "010000000200000064650f000000010200010000000000000000000000");
+    for (std::size_t n = bytes.size() + 1; n != two.size(); ++n)
+        CHECK_FALSE(perdure::detail::decode_command_forms(std::span(two).first(n)));
+    CHECK(perdure::detail::decode_command_forms(two) == forms);
 }
 
 TEST_CASE("group format: who asks as version 1.0 did gets a state that is whole",

@@ -224,12 +224,14 @@ TEST_CASE("rehearsal: what a member of a group has applied is applied again", "[
             if (has_snapshot)
                 o.storage.snapshot_every_bytes = 1000;
             replicated<stock, command> state(io, std::move(o));
+            replicated<stock, command> beside(state, "beside"); // It does not count.
             std::mt19937_64 random(1);
             int left = 300;
             std::function<void(error_code)> next = [&](error_code ec) {
                 CHECK(!ec);
                 if (left-- == 0)
                     return io.stop();
+                beside.async_execute(receive{"glass", 1}, [](error_code, long) {});
                 state.async_execute(draw(random), [&](error_code e, long) { next(e); });
             };
             state.async_open([&](error_code ec, replicated_report const&) { next(ec); });

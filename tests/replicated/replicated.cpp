@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -758,15 +759,25 @@ TEST_CASE("replicated: a durable state becomes the first member of a group", "[r
 
 namespace {
 
-/// The second program has another rule for 7.
-template <int Program>
+/// The second program has another rule for 7. `Hidden`: only a digest of the state shows it.
+template <int Program, bool Hidden>
 struct ruled {
     long value = 0;
-    long apply(long const& by) { return value += by == 7 ? Program * by : by; }
+    long apply(long const& by)
+    {
+        value += by == 7 ? Program * by : by;
+        return Hidden ? 0 : value;
+    }
+    std::uint64_t state_digest() const
+        requires Hidden
+    {
+        return static_cast<std::uint64_t>(value) + 1;
+    }
     void serialize(auto& archive, unsigned) { archive& value; }
 };
 
 /// Two members with the first program, and one with the second.
+template <bool Hidden>
 struct mixed_group {
     explicit mixed_group(bool stops) : stops_when_different(stops), machines(1, network())
     {
@@ -781,7 +792,7 @@ struct mixed_group {
     template <int Program>
     void add(member_id id)
     {
-        using member_type = basic_replicated<ruled<Program>, long, simulation::world>;
+        using member_type = basic_replicated<ruled<Program, Hidden>, long, simulation::world>;
         machines.add(group::name(id), [this, id](simulation::world const& w) {
             replicated_options o{.directory = "state", .self = id, .members = listed};
             o.stops_when_different = stops_when_different;
@@ -806,12 +817,13 @@ struct mixed_group {
 
 } // namespace
 
-TEST_CASE("replicated: members whose programs come to other results say since which command",
-          "[replicated][sim]")
+TEMPLATE_TEST_CASE(
+    "replicated: members whose programs come to other results say since which command",
+    "[replicated][sim]", std::false_type, std::true_type)
 {
     bool const stops = GENERATE(false, true);
     CAPTURE(stops);
-    mixed_group g(stops);
+    mixed_group<TestType::value> g(stops);
     for (int i = 0; i != 100; ++i)
         g.execute[1](1);
     g.machines.run_for(3s);

@@ -12,9 +12,12 @@ using namespace perdure;
 TEST_CASE("result comparison: two members find the first command that came to something else",
           "[replicated][core]")
 {
-    for (std::uint64_t seed = 1; seed != 300; ++seed) {
+    for (std::uint64_t seed = 1; seed != 600; ++seed) {
         CAPTURE(seed);
         std::mt19937_64 random(seed);
+        bool const in_state =
+            seed % 2 == 0; // The results are the same, and only the states show it.
+        std::uint64_t state = 1;
         auto const below = [&](std::uint64_t n) { return random() % n; };
         result_comparison a, b;
         auto const begins = below(50); // The second one, with a snapshot.
@@ -25,12 +28,16 @@ TEST_CASE("result comparison: two members find the first command that came to so
             for (; count != 0; --count) {
                 at += 1 + below(3); // Some entries are no commands.
                 auto const result = below(5);
-                a.applied(at, result);
+                state += 1 + result;
+                a.applied(at, result, in_state ? state : 0);
                 if (at <= begins)
                     continue;
                 bool const differs = at >= first && (wrong == 0 || below(2) == 0);
-                b.applied(at, result + differs);
                 wrong = wrong == 0 && differs ? at : wrong;
+                if (in_state)
+                    b.applied(at, result, state + (wrong != 0));
+                else
+                    b.applied(at, result + differs);
             }
         };
         while (at <= begins)
@@ -57,6 +64,21 @@ TEST_CASE("result comparison: two members find the first command that came to so
         CHECK(found == wrong);
         CHECK(b.differing().at(1) == wrong);
         CHECK_FALSE(b.compare(1, *a.digest(begins, at)).ask);
+    }
+}
+
+TEST_CASE("result comparison: programs whose states have other digests do not differ",
+          "[replicated][core]")
+{
+    for (std::uint64_t const factor : {0, 7}) { // None, or another one.
+        result_comparison a, b;
+        for (log_index i = 1; i != 100; ++i) {
+            a.applied(i, i, 1 + i);
+            b.applied(i, i, factor * (1 + i));
+            auto const v = b.compare(1, a.news());
+            CHECK_FALSE(v.ask);
+            CHECK(v.differs == 0);
+        }
     }
 }
 

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string_view>
 #include <vector>
 
 // A command in the log, as docs/formats/durable.md defines it.
@@ -35,9 +36,11 @@ struct durable_record {
     /// Its bytes, as the codec made them; a view.
     std::span<std::byte const> command{};
     std::uint8_t apply = 1; ///< The version of `apply` that it is for; see apply_version_of.
+    /// The name of the state that it changes, of at most 255 bytes, if several stand in one log; a view. Empty: the one without a name.
+    std::string_view state{};
 };
 
-/// The most bytes of a record before its command.
+/// The most bytes of a record before its command, or before the name of its state.
 inline constexpr std::size_t durable_record_header_max = 24;
 
 /// The record's bytes.
@@ -47,7 +50,8 @@ inline std::vector<std::byte> encode_durable_record(durable_record const& r)
     bytes.reserve(durable_record_header_max + r.command.size());
     byte_writer w(bytes);
     bool const first = r.apply == 1;
-    w.u8(static_cast<std::uint8_t>((!r.from ? 1 : r.clients == 0 ? 2 : 3) + (first ? 0 : 3)));
+    w.u8(static_cast<std::uint8_t>((!r.from ? 1 : r.clients == 0 ? 2 : 3) + (first ? 0 : 3) +
+                                   (r.state.empty() ? 0 : 6)));
     w.u8(first ? 0 : r.apply);
     w.u16(r.version);
     if (r.from) {
@@ -55,6 +59,10 @@ inline std::vector<std::byte> encode_durable_record(durable_record const& r)
         w.u64(r.from->sequence);
         if (r.clients != 0)
             w.u32(r.clients);
+    }
+    if (!r.state.empty()) {
+        w.u8(static_cast<std::uint8_t>(r.state.size()));
+        w.bytes(as_bytes(r.state));
     }
     w.bytes(r.command);
     return bytes;
@@ -70,25 +78,31 @@ inline std::optional<durable_record> decode_durable_record(std::span<std::byte c
     auto const apply = r.u8();
     durable_record result;
     result.version = r.u16();
+    bool const named = kind > 6; // As 1 to 6, of a state with a name.
+    if (named)
+        kind = static_cast<std::uint8_t>(kind - 6);
     if (result.version == 0 || (kind <= 3 ? apply != 0 : apply < 2))
         return std::nullopt;
     if (kind > 3) { // As 1 to 3, for a later `apply` than the first one.
         result.apply = apply;
         kind = static_cast<std::uint8_t>(kind - 3);
     }
-    if (kind == 1) {
-        result.command = bytes.subspan(4);
-        return result;
+    if (kind < 1 || kind > 3)
+        return std::nullopt;
+    if (kind != 1) {
+        auto const client = r.u64();
+        result.from = client_command{client, r.u64()};
+        if (kind == 3)
+            result.clients = r.u32();
+        if (!r.ok() || result.from->sequence == 0 || (kind == 3 && result.clients == 0))
+            return std::nullopt;
     }
-    if (kind != 2 && kind != 3)
-        return std::nullopt;
-    auto const client = r.u64();
-    result.from = client_command{client, r.u64()};
-    if (kind == 3)
-        result.clients = r.u32();
-    if (!r.ok() || result.from->sequence == 0 || (kind == 3 && result.clients == 0))
-        return std::nullopt;
-    result.command = bytes.subspan(kind == 3 ? durable_record_header_max : 20);
+    if (named) {
+        result.state = as_text(r.bytes(r.u8()));
+        if (!r.ok() || result.state.empty())
+            return std::nullopt;
+    }
+    result.command = r.bytes(r.remaining());
     return result;
 }
 

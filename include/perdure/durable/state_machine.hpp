@@ -42,6 +42,7 @@ namespace perdure {
  *  | `S::apply_is_strong`               | true: an `apply` that throws has changed nothing              |
  *  | `S::exactly_once`                  | true: `async_execute_once` remembers results, which are then serializable too |
  *  | `S::previous_version`              | the type before this one: see has_previous_version             |
+ *  | `s.state_digest()`                 | a `std::uint64_t` that is equal where states are, kept up to date by `apply`: members of a group compare it after each command |
  *  | `S::apply_version`                 | which version of `apply` this is: see apply_version_of         |
  */
 template <class S, class Command>

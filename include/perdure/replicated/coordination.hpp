@@ -13,6 +13,7 @@
 #include <perdure/world/detail/world_edge.hpp>
 
 #include <memory>
+#include <string>
 
 namespace perdure {
 
@@ -39,6 +40,20 @@ public:
     basic_coordination(Source&& source, replicated_options options)
         : basic_coordination(detail::make_coordination_engine(
               detail::erase_source<World>(source).with(detail::streams_of<World>(source)), options))
+    {
+    }
+
+    /** In the group of another state: one directory, port, log and list of members for both.
+     *
+     *      perdure::coordination locks(stock, "locks"); // stock: a perdure::replicated that is not open yet
+     *
+     *  @param name  see the same constructor of basic_replicated, which says what opening and closing do
+     */
+    template <class State, class Command, class Codec>
+    basic_coordination(basic_replicated<State, Command, World, Codec> const& group,
+                       std::string const& name)
+        : basic_coordination(detail::make_coordination_engine(group_of(group).group->world(),
+                                                              group_of(group), name))
     {
     }
 

@@ -11,6 +11,7 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/options.hpp>
+#include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/log_record.hpp>
@@ -83,7 +84,9 @@ public:
     {
         if (refused())
             return;
-        if (std::find(skipped_.begin(), skipped_.end(), at) != skipped_.end())
+        auto const header = decode_durable_record(record);
+        bool const of_another = header && !header->state.empty();
+        if (of_another || std::find(skipped_.begin(), skipped_.end(), at) != skipped_.end())
             return state_.skip(at);
         bool const known = state_.whole();
         error_code ec, refused;
@@ -283,6 +286,8 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
  *
  *  Run it in the old program and in the new one, each with a file of its own, and `perdure-inspect compare old.txt new.txt` names the first
  *  command that comes to something else. It begins with the oldest snapshot.
+ *
+ *  If several states share a group, this is about the one without a name.
  *
  *  Compared are results that are numbers, enumerations or texts, all results if the state is an exactly_once_state, and the encoded state
  *  now and then. If its type has changed, its bytes differ in any case.

@@ -89,6 +89,34 @@ public:
     {
     }
 
+    /** In the group of another state: one directory, port, log and list of members for both.
+     *
+     *      perdure::replicated<shop, change> stock(io, {.directory = "shop", .self = 1, .members = {...}});
+     *      perdure::replicated<accounts, transfer> bank(stock, "accounts");
+     *      perdure::coordination locks(stock, "locks");
+     *      co_await stock.async_open();
+     *
+     *  All members construct the same states, before the group is opened. Opening one of them opens the group; async_open of the others waits
+     *  until it is open. Closing or destroying `group` ends it for all; closing or destroying this one ends its own operations.
+     *  Snapshots hold all states.
+     *
+     *  @param name  by which the log and snapshots know this state, of at most 255 bytes
+     *  @throws std::invalid_argument: the name is taken or empty, or the group was opened
+     */
+    template <class S, class C, class K>
+    basic_replicated(basic_replicated<S, C, World, K> const& group, std::string const& name)
+        : basic_replicated(detail::make_state_beside(group_of(group).group->world(),
+                                                     group_of(group), name,
+                                                     detail::types_of<State, Command, Codec>()))
+    {
+    }
+
+    /// What other states that join its group need.
+    friend detail::replicated_engine group_of(basic_replicated const& r)
+    {
+        return {r.engine_.shared(), r.group_};
+    }
+
     executor_type get_executor() const noexcept
     {
         return detail::unerased<executor_type>(engine_->executor());

@@ -22,9 +22,14 @@ struct result_digest {
     log_index after = 0;   ///< The last entry before them.
     log_index up_to = 0;   ///< The last of them.
     std::uint64_t sum = 0; ///< Equal where all results are.
+    /// The state's own digests behind these entries; 0: its type has none, or it is not known.
+    std::uint64_t state_after = 0, state_up_to = 0;
 
     /// What is sent of it, in this order: see detail/fields.hpp.
-    static void fields(auto& io, auto& d) { io(d.after, d.up_to, d.sum); }
+    static void fields(auto& io, auto& d)
+    {
+        io(d.after, d.up_to, d.sum, d.state_after, d.state_up_to);
+    }
     friend bool operator==(result_digest const&, result_digest const&) = default;
 };
 
@@ -34,9 +39,10 @@ struct result_digest {
  *  commands came to. Where that differs, the range is halved until one command is left. It is the first one, unless a message about an
  *  earlier one was lost.
  *
- *  A digest is a sum over its commands, so members may begin at different places.
+ *  A digest is a sum over its commands, so members may begin at different places. Digests of the state count where two members had the same one
+ *  before: programs may have different ones, or none.
  *
- *  @par Memory         16 bytes for each of the last 65 536 commands.
+ *  @par Memory         24 bytes for each of the last 65 536 commands.
  *  @par Determinism    Pure: no clock, no chance, no input or output.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -45,36 +51,36 @@ public:
     /// The state is as of this entry: what lies before it is not known here.
     void begin(log_index at)
     {
-        sums_.assign(1, {at, 0});
+        sums_.assign(1, {at, 0, 0});
         told_ = at;
     }
 
-    /// A command was applied. `result`: equal for equal results, on all machines.
-    void applied(log_index at, std::uint64_t result)
+    /// A command was applied. `result`: equal for equal results, on all machines. `state`: the digest of the state from then on, or 0
+    void applied(log_index at, std::uint64_t result, std::uint64_t state = 0)
     {
-        sums_.emplace_back(at, sums_.back().second + mixed(mixed(at) ^ result));
+        sums_.push_back({at, sums_.back().results + mixed(mixed(at) ^ result), state});
         if (sums_.size() > kept)
             sums_.pop_front();
     }
 
     /// Whether there are commands that the others were not told of.
-    bool has_news() const { return sums_.back().first > told_; }
+    bool has_news() const { return sums_.back().at > told_; }
     /// Whether so many that some may soon be forgotten.
     bool has_much() const { return sums_.size() > kept / 2 && count_behind(told_) > kept / 4; }
     /// For all other members: what came since the last call.
     result_digest news()
     {
-        auto const after =
-            (std::max)(std::exchange(told_, sums_.back().first), sums_.front().first);
+        auto const after = (std::max)(std::exchange(told_, sums_.back().at), sums_.front().at);
         return *digest(after, told_);
     }
 
     /// Nothing if not all of that was seen here, or not any more.
     std::optional<result_digest> digest(log_index after, log_index up_to) const
     {
-        if (after < sums_.front().first || up_to > sums_.back().first || up_to <= after)
+        if (after < sums_.front().at || up_to > sums_.back().at || up_to <= after)
             return std::nullopt;
-        return result_digest{after, up_to, sum_at(up_to) - sum_at(after)};
+        auto const &first = sum_at(after), &last = sum_at(up_to);
+        return result_digest{after, up_to, last.results - first.results, first.state, last.state};
     }
 
     /// What is to be done with what another member said.
@@ -91,9 +97,11 @@ public:
         if (!own || differing_.contains(from))
             return {};
         auto search = searches_.find(from);
-        if (search != searches_.end() && search->second.first < sums_.front().first)
+        if (search != searches_.end() && search->second.first < sums_.front().at)
             search = searches_.erase(search); // It took too long.
-        bool const differs = *own != theirs;
+        bool const same_before = own->state_after == theirs.state_after && own->state_after != 0;
+        bool const differs =
+            own->sum != theirs.sum || (same_before && own->state_up_to != theirs.state_up_to);
         if (search == searches_.end() || search->first != from)
             return differs ? halve(from, theirs.after, theirs.up_to) : verdict{};
         auto const [after, up_to] = search->second;
@@ -107,7 +115,10 @@ public:
 
 private:
     static constexpr std::size_t kept = 65536;
-    using sum = std::pair<log_index, std::uint64_t>;
+    struct sum {
+        log_index at;
+        std::uint64_t results, state;
+    };
 
     static std::uint64_t mixed(std::uint64_t x) // splitmix64
     {
@@ -121,9 +132,9 @@ private:
     std::deque<sum>::const_iterator behind(log_index at) const
     {
         return std::upper_bound(sums_.begin(), sums_.end(), at,
-                                [](log_index i, sum const& s) { return i < s.first; });
+                                [](log_index i, sum const& s) { return i < s.at; });
     }
-    std::uint64_t sum_at(log_index at) const { return std::prev(behind(at))->second; }
+    sum const& sum_at(log_index at) const { return *std::prev(behind(at)); }
     std::size_t count_behind(log_index at) const
     {
         return static_cast<std::size_t>(sums_.end() - behind(at));
@@ -135,15 +146,16 @@ private:
         auto const first = behind(after), last = behind(up_to);
         if (last - first <= 1) {
             searches_.erase(from);
-            auto const at = first == last ? up_to : first->first;
+            auto const at = first == last ? up_to : first->at;
             differing_[from] = at;
             return {.differs = at};
         }
         searches_[from] = {after, up_to};
-        return {.ask = result_digest{after, (first + (last - first) / 2 - 1)->first, 0}};
+        return {.ask = result_digest{after, (first + (last - first) / 2 - 1)->at, 0}};
     }
 
-    std::deque<sum> sums_{{0, 0}}; ///< Of all results up to an entry; the first is where it begins.
+    std::deque<sum> sums_{
+        {0, 0, 0}}; ///< Of all results up to an entry; the first is where it begins.
     log_index told_ = 0;
     std::map<member_id, std::pair<log_index, log_index>>
         searches_; ///< Ranges in which a member differs.

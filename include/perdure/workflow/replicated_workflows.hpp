@@ -5,11 +5,13 @@
 #define PERDURE_WORKFLOW_REPLICATED_WORKFLOWS_HPP
 
 #include <perdure/fwd.hpp>
+#include <perdure/replicated/detail/replicated_engine.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/workflow/workflows.hpp>
 #include <perdure/world/any_world.hpp>
 
 #include <memory>
+#include <string>
 #include <utility>
 
 namespace perdure {
@@ -34,6 +36,21 @@ public:
         : basic_workflows<World>(detail::make_group_workflow_engine(
               detail::erase_source<World>(source).with(detail::streams_of<World>(source)),
               std::move(options), std::move(group)))
+    {
+    }
+
+    /** In the group of another state: one directory, port, log and list of members for both.
+     *
+     *      perdure::replicated_workflows orders(stock, "orders"); // stock: a perdure::replicated that is not open yet
+     *
+     *  @param name     see the same constructor of basic_replicated, which says what opening and closing do
+     *  @param options  its directory and storage are not used
+     */
+    template <class State, class Command, class Codec>
+    basic_replicated_workflows(basic_replicated<State, Command, World, Codec> const& group,
+                               std::string const& name, workflow_options options = {})
+        : basic_workflows<World>(detail::make_group_workflow_engine(
+              group_of(group).group->world(), std::move(options), group_of(group), name))
     {
     }
 };

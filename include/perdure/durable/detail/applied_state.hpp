@@ -56,10 +56,16 @@ public:
         return thrown_;
     } ///< By the last `apply`; null if it did not.
 
+    /// Another state stands beside it from now on. Before anything is applied.
+    any_state& add(named_types const& type)
+    {
+        return *value_->beside.emplace(type.first, type.second.new_state()).first->second;
+    }
+
     /// The state before the first command.
     void clear()
     {
-        value_->take(*std::unique_ptr<any_state>(types_.new_state()));
+        take(*new_states(types_));
         coming_ = nullptr;
         sessions_ = {};
         reached_ = complete_ = 0;
@@ -86,7 +92,7 @@ public:
             complete_ = 0;
         }
         if (coming_ && whole()) {
-            value_->take(*coming_);
+            take(*coming_);
             replaced_ = std::exchange(coming_, nullptr);
         }
     }
@@ -105,7 +111,7 @@ public:
     {
         if (at != 0)
             reached_ = at;
-        guarded(command, from, types_.apply_version, limits_, ec);
+        guarded(command, from, types_for(types_, command).apply_version, limits_, ec);
     }
 
     /// Applies a record when the log is replayed, which `command` becomes. If that cannot be, `ec` and `reason` say why.
@@ -142,7 +148,10 @@ public:
         if (record.clients != 0)
             limits.clients = record.clients;
         bool const known = whole();
-        guarded(command, record.from, record.apply, limits, ec);
+        if (known || !command.state)
+            guarded(command, record.from, record.apply, limits, ec);
+        else
+            thrown_ = nullptr; // States that stand beside are as of the end of the slices.
         if (!ec && !known)
             ec = errc::result_forgotten; // It may have come of what the command itself did before.
         if (!broken_)
@@ -150,7 +159,19 @@ public:
     }
 
 private:
-    any_state& current() { return coming_ ? *coming_ : *value_; }
+    any_state& changed_by(any_command const& command)
+    {
+        any_state& all = coming_ ? *coming_ : *value_;
+        return command.state ? *all.beside.at(command.state->first) : all;
+    }
+
+    /// All of them are others from now on.
+    void take(any_state& others)
+    {
+        value_->take(others);
+        for (auto& [name, state] : value_->beside)
+            state->take(*others.beside.at(name));
+    }
 
     void guarded(any_command& command, std::optional<client_command> const& from,
                  std::uint8_t version, session_options const& limits, error_code& ec)
@@ -158,17 +179,17 @@ private:
         thrown_ = nullptr;
         try {
             // It may have been given before, also while it was under way.
-            if (from && types_.exactly_once)
+            if (from && types_for(types_, command).exactly_once)
                 apply_once(command, *from, version, limits, ec);
             else
-                command.apply(current(), version);
+                command.apply(changed_by(command), version);
             return;
         } catch (std::bad_alloc const&) {
             thrown_ = std::current_exception();
             broken_ = true;
         } catch (...) {
             thrown_ = std::current_exception();
-            broken_ = !types_.strong_apply;
+            broken_ = !types_for(types_, command).strong_apply;
         }
         ec = code_of(thrown_, errc::apply_threw);
     }
@@ -179,7 +200,7 @@ private:
     {
         switch (sessions_.judge(from)) {
         case client_sessions::verdict::apply: {
-            command.apply(current(), version);
+            command.apply(changed_by(command), version);
             memory_sink sink;
             // A result that cannot be encoded is as one that is not kept: done is done.
             error_code lost;

@@ -35,6 +35,28 @@ inline std::vector<std::string> names_of(std::span<std::type_info const* const> 
     return names;
 }
 
+/// What a line of the file is about: the number of a version, and before it the name of a state that stands beside another one.
+struct listed_command {
+    std::string key;
+    std::vector<std::string> names;
+};
+
+/// Of all states in a log whose commands are a std::variant.
+template <class Types>
+std::vector<listed_command> listed_commands(Types const& types)
+{
+    std::vector<listed_command> all;
+    auto const add = [&all](std::string const& state, Types const& t) {
+        if (!t.alternatives.empty())
+            all.push_back({state + std::to_string(t.command_version), names_of(t.alternatives)});
+    };
+    add({}, types);
+    if (types.beside)
+        for (auto const& [name, t] : *types.beside)
+            add(name + ' ', t);
+    return all;
+}
+
 /// The first that stands at another place than before; empty if none does. One that is new there may have been renamed.
 inline std::string moved_alternative(std::vector<std::string> const& before,
                                      std::vector<std::string> const& now)
@@ -46,7 +68,7 @@ inline std::string moved_alternative(std::vector<std::string> const& before,
     return {};
 }
 
-/// One line a version of the command's type: its number, and behind tabs the names. `Names` are texts: a template, so that who only
+/// One line a version of the command's type: its key, and behind tabs the names. `Names` are texts: a template, so that who only
 /// includes it does not pay.
 template <class Names>
 class alternatives_file {
@@ -59,19 +81,18 @@ public:
     }
 
     /// Empty if the version is new.
-    Names names(std::uint16_t version) const
+    Names names(std::string const& key) const
     {
         for (auto const& fields : lines_)
-            if (fields.front() == std::to_string(version))
+            if (fields.front() == key)
                 return {fields.begin() + 1, fields.end()};
         return {};
     }
 
-    void put(std::uint16_t version, Names names)
+    void put(std::string const& key, Names names)
     {
-        auto const number = std::to_string(version);
-        std::erase_if(lines_, [&](auto const& fields) { return fields.front() == number; });
-        names.insert(names.begin(), number);
+        std::erase_if(lines_, [&](auto const& fields) { return fields.front() == key; });
+        names.insert(names.begin(), key);
         lines_.push_back(std::move(names));
     }
 
@@ -111,21 +132,26 @@ inline std::string text_of_moved(std::string const& alternative, std::string con
  *  Returns the alternative that has moved, and then writes nothing. What cannot be read or written is left for the next time.
  */
 template <world_file_operations Files>
-std::string check_alternatives(Files& files, std::string const& directory, std::uint16_t version,
-                               std::vector<std::string> const& names)
+std::string check_alternatives(Files& files, std::string const& directory,
+                               std::vector<listed_command> const& commands)
 {
     error_code ec;
     auto const bytes = read_small_file(files, directory + "/commands", ec);
     if (ec && ec != boost::system::errc::no_such_file_or_directory)
         return {};
     alternatives_file<std::vector<std::string>> known(as_text(bytes));
-    auto const before = known.names(version);
-    if (before == names)
-        return {};
-    if (auto moved = moved_alternative(before, names); !moved.empty())
-        return moved;
-    known.put(version, names);
-    write_small_file(files, directory, "commands", as_bytes(known.text()), ec);
+    bool outdated = false;
+    for (auto const& [key, names] : commands) {
+        auto const before = known.names(key);
+        if (before == names)
+            continue;
+        if (auto moved = moved_alternative(before, names); !moved.empty())
+            return moved;
+        known.put(key, names);
+        outdated = true;
+    }
+    if (outdated)
+        write_small_file(files, directory, "commands", as_bytes(known.text()), ec);
     return {};
 }
 

@@ -93,7 +93,10 @@ public:
     virtual std::uint64_t ask() = 0;
 
     /// A command came to this result; null: to none, because `apply` threw. `known`: it did so everywhere; see applied_state::whole.
-    virtual void applied(position, any_command const* /*result*/, bool /*known*/) {}
+    virtual void applied(position, any_command const* /*result*/, any_state const& /*all*/,
+                         bool /*known*/)
+    {
+    }
 
     /// What a snapshot of the state as it is now has to remember; nothing: there should be none now.
     virtual std::optional<std::vector<std::byte>> resume_point() = 0;

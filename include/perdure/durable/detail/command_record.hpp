@@ -15,9 +15,13 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <memory>
 #include <new>
 #include <optional>
 #include <span>
+#include <string>
+#include <string_view>
 #include <vector>
 
 // A command as a record of the log. `Types` are durable_types: templates, so that who only includes them does not pay.
@@ -35,13 +39,26 @@ std::vector<std::byte> encode_command(Types const& types, any_command const& com
     ec = command.not_kept;
     if (ec)
         return record;
+    auto const& its = types_for(types, command);
+    std::string_view const name = command.state ? command.state->first : std::string_view();
+    command_forms of_state;
+    if (readers && command.state) {
+        auto const* const known = forms_beside(*readers, command.state->first);
+        if (!known) {
+            ec = errc::unsupported_version;
+            return record;
+        }
+        of_state = *known;
+        of_state.classes = readers->classes;
+        readers = &of_state;
+    }
     translate_encode(
         [&] {
             std::vector<std::byte> const bytes = command.encode(readers);
-            auto const version = readers ? (std::min)(types.command_version, readers->version)
-                                         : types.command_version;
+            auto const version =
+                readers ? (std::min)(its.command_version, readers->version) : its.command_version;
             record = encode_durable_record({version, from, from ? clients : 0, bytes,
-                                            readers ? readers->apply : types.apply_version});
+                                            readers ? readers->apply : its.apply_version, name});
         },
         ec);
     if (record.empty() && !ec)
@@ -49,7 +66,8 @@ std::vector<std::byte> encode_command(Types const& types, any_command const& com
     return record;
 }
 
-/** Has `command` become that of a record, and gives what stands before it. If the bytes are none for this program, `ec` says so.
+/** Has `command` become that of a record, and gives what stands before it. If the bytes are none for this program, `ec` says so. It is a command
+ *  of the state that the record names: see other_commands.
  *
  *  `reason` says it for people, to be put behind "record 17 of the log".
  */
@@ -65,9 +83,12 @@ void decode_command(Types const& types, any_command& command, std::span<std::byt
     if (!found)
         return refuse(errc::cannot_decode, "was not written by a durable state");
     record = *found;
-    if (record.version > types.command_version || record.apply > types.apply_version)
+    if (record.state != (command.state ? command.state->first : std::string_view()))
+        return refuse(errc::unsupported_version, "is for a state that this program does not have");
+    auto const& its = types_for(types, command);
+    if (record.version > its.command_version || record.apply > its.apply_version)
         return refuse(errc::unsupported_version, "is a command of a newer program");
-    if (record.from && !types.exactly_once)
+    if (record.from && !its.exactly_once)
         return refuse(errc::cannot_decode,
                       "came by async_execute_once, for which State::exactly_once has to be true");
     bool decoded = false;
@@ -82,6 +103,34 @@ void decode_command(Types const& types, any_command& command, std::span<std::byt
     if (!decoded)
         refuse(errc::cannot_decode, "cannot be read as a command: has its type changed?");
 }
+
+/* Becomes each command that nobody waits for here: an object for each state. */
+template <class Types>
+class other_commands {
+public:
+    /// One for a record, or if this program does not have its state, any: that is then told from the record.
+    any_command& operator()(Types const& types, std::span<std::byte const> record)
+    {
+        if (types.beside && !types.beside->empty())
+            if (auto const r = decode_durable_record(record); r && !r->state.empty())
+                if (auto const of = types.beside->find(std::string(r->state));
+                    of != types.beside->end()) {
+                    auto& c = beside_[of->first];
+                    if (!c) {
+                        c.reset(of->second.new_command());
+                        c->state = &*of;
+                    }
+                    return *c;
+                }
+        if (!command_)
+            command_.reset(types.new_command());
+        return *command_;
+    }
+
+private:
+    std::unique_ptr<any_command> command_;
+    std::map<std::string, std::unique_ptr<any_command>> beside_;
+};
 
 } // namespace perdure::detail
 

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_DURABLE_IMAGE_HPP
 #define PERDURE_DURABLE_DETAIL_DURABLE_IMAGE_HPP
 
+#include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/failure_history.hpp>
 #include <perdure/durable/sessions.hpp>
@@ -12,10 +13,13 @@
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/wal/position.hpp>
 
+#include <boost/system/system_error.hpp>
+
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -27,6 +31,10 @@ namespace perdure::detail {
  *
  * `form` is 0 for the state as a whole and 1 for slices. The state is consistent once every record
  * before `complete` was applied. The sessions behind it, only with form 1, are as of there.
+ *
+ * If other states stand beside it, `form` is 2 more, and they follow, as of `complete`:
+ *
+ *     u32 count | of each: u32 size, name | u16 version of its type | u64 size, the state
  *
  * That of a group's member has before it what the log needs to go on from there: u32 size | resume.
  */
@@ -47,6 +55,36 @@ struct durable_image {
     static constexpr bool never_sliced = false;
 };
 
+/// Those that stand beside a state, as a snapshot has them.
+inline std::vector<std::byte> encode_beside(any_state const& state, durable_types const& types,
+                                            archive_limits const& limits)
+{
+    std::vector<std::byte> all;
+    if (state.beside.empty())
+        return all;
+    byte_writer out(all);
+    out.u32(static_cast<std::uint32_t>(state.beside.size()));
+    for (auto const& [name, other] : state.beside) {
+        memory_sink sink;
+        portable_oarchive ar(sink, limits);
+        other->save(ar);
+        ar.flush();
+        auto const bytes = sink.release();
+        out.sized_text(name);
+        out.u16(types.beside->at(name).state_version);
+        out.u64(bytes.size());
+        out.bytes(bytes);
+    }
+    return all;
+}
+
+template <class Archive>
+void save_bytes(Archive& ar, std::vector<std::byte> const& bytes)
+{
+    if (!bytes.empty())
+        ar.save_binary(bytes.data(), bytes.size());
+}
+
 template <class Archive>
 void save_front(Archive& ar, std::uint16_t version, durable_image const& image, bool sliced)
 {
@@ -56,7 +94,7 @@ void save_front(Archive& ar, std::uint16_t version, durable_image const& image, 
     }
     ar << version << image.history.up_ns << image.history.failures;
     image.sessions.save(ar);
-    ar << static_cast<std::uint8_t>(sliced ? 1 : 0);
+    ar << static_cast<std::uint8_t>((sliced ? 1 : 0) + (image.saved->beside.empty() ? 0 : 2));
 }
 
 struct durable_codec {
@@ -76,6 +114,7 @@ struct durable_codec {
         save_front(ar, types.state_version, image, false);
         image.save_state(ar);
         ar << image.complete;
+        save_bytes(ar, encode_beside(*image.saved, types, limits));
         ar.flush();
     }
 
@@ -96,17 +135,48 @@ struct durable_codec {
         ar >> version >> image.history.up_ns >> image.history.failures;
         image.sessions.load(ar);
         ar >> form;
-        if (form > 1)
+        if (form > 3)
             throw_archive_error(errc::unsupported_version,
                                 "the state was saved in an unknown form");
-        image.sliced = form == 1;
-        image.loaded.reset(types.new_state());
+        image.sliced = form % 2 == 1;
+        image.loaded = new_states(types);
         image.loaded->load(ar, version, image.sliced);
         ar >> image.complete;
         if (image.sliced)
             image.sessions_when_complete.load(ar);
+        if (form > 1)
+            load_beside(ar, *image.loaded);
         if (ar.remaining() != 0)
             throw_archive_error(errc::malformed, "bytes are left over behind the state");
+    }
+
+private:
+    void load_beside(portable_iarchive& ar, any_state& state) const
+    {
+        std::vector<std::byte> bytes(ar.remaining());
+        ar.load_binary(bytes.data(), bytes.size());
+        byte_reader in(bytes);
+        for (auto count = in.u32(); count != 0 && in.ok(); --count) {
+            std::string const name(in.sized_text(255));
+            auto const version = in.u16();
+            memory_source source(in.bytes(in.u64()));
+            if (!in.ok())
+                break;
+            auto const known = state.beside.find(name);
+            if (known == state.beside.end()) {
+                if (!types.beside) // Who looks at one state only.
+                    continue;
+                throw boost::system::system_error(
+                    make_error_code(errc::unsupported_version),
+                    "there is a state '" + name + "', which this program does not have");
+            }
+            portable_iarchive its(source, limits);
+            known->second->load(its, version, false);
+            if (its.remaining() != 0)
+                throw_archive_error(errc::malformed, "bytes are left over behind a state");
+        }
+        if (!in.ok() || in.remaining() != 0)
+            throw_archive_error(errc::malformed, "what stands beside the state is cut off");
     }
 };
 
@@ -117,19 +187,23 @@ public:
     using end_function = std::function<std::pair<position, client_sessions const*>()>;
 
     /// `at_end` is empty for a state that does not change meanwhile.
-    durable_slices(durable_image front, std::uint16_t version, std::unique_ptr<state_slices> state,
-                   end_function at_end)
+    durable_slices(durable_image front, durable_types types, archive_limits limits,
+                   std::unique_ptr<state_slices> state, end_function at_end)
         : front_(std::move(front)),
-          version_(version),
+          types_(std::move(types)),
+          limits_(limits),
           state_(std::move(state)),
           at_end_(std::move(at_end))
     {
+        if (!at_end_) // Those beside it do change.
+            beside_ = encode_beside(*front_.saved, types_, limits_);
     }
     /// Of a state that is saved whole, in one slice, and that `owner` keeps. `encoded` is called where that was done.
-    durable_slices(durable_image whole, std::uint16_t version, std::shared_ptr<void const> owner,
-                   std::function<void()> encoded)
+    durable_slices(durable_image whole, durable_types types, archive_limits limits,
+                   std::shared_ptr<void const> owner, std::function<void()> encoded)
         : front_(std::move(whole)),
-          version_(version),
+          types_(std::move(types)),
+          limits_(limits),
           owner_(std::move(owner)),
           encoded_(std::move(encoded))
     {
@@ -139,15 +213,16 @@ public:
     bool operator()(Archive& ar)
     {
         if (encoded_) {
-            save_front(ar, version_, front_, false);
+            save_front(ar, types_.state_version, front_, false);
             front_.save_state(ar);
             ar << front_.complete;
+            save_bytes(ar, encode_beside(*front_.saved, types_, limits_));
             std::exchange(encoded_, nullptr)();
             return false;
         }
         switch (stage_) {
         case 0:
-            save_front(ar, version_, front_, true);
+            save_front(ar, types_.state_version, front_, true);
             stage_ = 1;
             return true;
         case 1:
@@ -160,13 +235,16 @@ public:
                         : std::pair(position(front_.complete), &std::as_const(front_.sessions));
             ar << static_cast<std::uint64_t>(complete);
             sessions->save(ar);
+            save_bytes(ar, at_end_ ? encode_beside(*front_.saved, types_, limits_) : beside_);
             return false;
         }
     }
 
 private:
     durable_image front_;
-    std::uint16_t version_;
+    durable_types types_;
+    archive_limits limits_;
+    std::vector<std::byte> beside_;
     std::unique_ptr<state_slices> state_;
     end_function at_end_;
     std::shared_ptr<void const> owner_;

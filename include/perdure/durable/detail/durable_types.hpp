@@ -9,9 +9,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
+#include <memory>
 #include <span>
+#include <string>
 #include <string_view>
 #include <typeinfo>
+#include <utility>
 #include <vector>
 
 namespace perdure {
@@ -25,15 +29,23 @@ class portable_oarchive;
 namespace perdure::detail {
 
 struct command_forms;
+struct durable_types;
+/// Of a state that stands beside another one in the same log, with its name.
+using named_types = std::pair<std::string const, durable_types>;
 
 /// The user's state.
 class any_state {
 public:
     virtual ~any_state() = default;
 
+    /// Those that stand beside it, by their names.
+    std::map<std::string, std::unique_ptr<any_state>> beside;
+
     virtual void save(portable_oarchive&) const = 0; ///< As a whole. May throw.
     /// Replaces it by what an archive holds of this or an older version. May throw.
     virtual void load(portable_iarchive&, std::uint16_t version, bool sliced) = 0;
+    /// Its type's own digest; 0 if it has none. See state_machine.
+    virtual std::uint64_t digest() const { return 0; }
     /// Replaces it by another one of its type, which gets what was there and is not used again.
     virtual void take(any_state& other) = 0;
 };
@@ -62,7 +74,8 @@ public:
     /// What its caller is told beside the result.
     virtual void conclude(error_code) = 0;
 
-    error_code not_kept; ///< Its type threw when it was given.
+    error_code not_kept;                ///< Its type threw when it was given.
+    named_types const* state = nullptr; ///< The one that it changes; null: the one without a name.
 };
 
 /// A state that is saved a piece at a time; see slice_generator.
@@ -89,7 +102,26 @@ struct durable_types {
     std::type_info const* state = nullptr;
     /// Of commands that are a std::variant.
     std::span<std::type_info const* const> alternatives{};
+
+    /// Of those that stand beside it. They are added before it is opened. Null: there can be none.
+    std::shared_ptr<std::map<std::string, durable_types>> beside{};
 };
+
+/// A state before its first command, and those beside it.
+inline std::unique_ptr<any_state> new_states(durable_types const& types)
+{
+    std::unique_ptr<any_state> all(types.new_state());
+    if (types.beside)
+        for (auto const& [name, t] : *types.beside)
+            all->beside[name].reset(t.new_state());
+    return all;
+}
+
+/// Of the state that a command changes.
+inline durable_types const& types_for(durable_types const& types, any_command const& command)
+{
+    return command.state ? command.state->second : types;
+}
 
 } // namespace perdure::detail
 

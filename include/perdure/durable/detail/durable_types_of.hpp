@@ -16,6 +16,8 @@
 #include <boost/system/system_error.hpp>
 
 #include <algorithm>
+#include <concepts>
+#include <cstdint>
 #include <exception>
 #include <optional>
 #include <string>
@@ -50,6 +52,17 @@ public:
                                     "the state was saved in a form that the type does not load");
         };
         value = read_version<State>(version, read);
+    }
+    std::uint64_t digest() const override
+    {
+        if constexpr (requires(State const& s) {
+                          {
+                              s.state_digest()
+                          } -> std::convertible_to<std::uint64_t>;
+                      })
+            return value.state_digest();
+        else
+            return 0;
     }
     void take(any_state& other) override { std::swap(value, static_cast<state_of&>(other).value); }
 };

@@ -39,8 +39,8 @@ try {
     if (!types.new_slices && encoded) {
         auto slices = options.slices;
         slices.archive = options.archive;
-        return to.save_apart(durable_slices(std::move(image), types.state_version, std::move(owner),
-                                            std::move(encoded)),
+        return to.save_apart(durable_slices(std::move(image), types, options.archive,
+                                            std::move(owner), std::move(encoded)),
                              next, slices, done);
     }
     if (!types.new_slices)
@@ -52,7 +52,7 @@ try {
             return std::pair(state.reached() + 1, &state.sessions());
         };
     to.save(
-        durable_slices(std::move(image), types.state_version, std::move(slices), std::move(at_end)),
+        durable_slices(std::move(image), types, options.archive, std::move(slices), std::move(at_end)),
         next, options.slices,
         types.slices_own_a_view ? options.snapshot_executor : asio::any_io_executor(), done);
 } catch (...) { // By view() or slices(): nothing was begun.

@@ -39,6 +39,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -98,10 +99,17 @@ public:
 
     void open(arriving<durable_report>& who) override
     {
-        if (phase_ != phase::initial)
-            return refuse(who, phase_ == phase::closed ? errc::closed : errc::already_open,
-                          opening_->report());
+        if (phase_ != phase::closed && std::exchange(asked_to_open_, true))
+            return refuse(who, errc::already_open, opening_->report());
+        join(who);
+    }
+    void join(arriving<durable_report>& who) override
+    {
+        if (phase_ != phase::initial && phase_ != phase::opening)
+            return refuse(who, refusal(), opening_->report());
         opening_for_.push_made(who);
+        if (phase_ == phase::opening)
+            return;
         phase_ = phase::opening;
         auto places = world_.blocking_files();
         options_.directory = absolute_path(places, options_.directory);
@@ -116,11 +124,56 @@ public:
                         });
     }
 
+    named_types const& add(std::string const& name, durable_types const& types,
+                           std::weak_ptr<state_engine> who) override
+    {
+        auto& all = codec_.types.beside;
+        auto const refuse = [&name](char const* why) {
+            throw std::invalid_argument("the state '" + name + "' " + why);
+        };
+        if (!all)
+            refuse("cannot stand beside this one");
+        if (phase_ != phase::initial)
+            refuse("was added after the group was opened; construct all states before");
+        if (name.empty() || name.size() > 255)
+            refuse("needs a name of 1 to 255 bytes");
+        auto const [type, is_new] = all->emplace(name, types);
+        if (!is_new)
+            refuse("was added before; each needs a name of its own");
+        applied_.add(*type);
+        this->beside_.push_back(std::move(who));
+        return *type;
+    }
+    any_state const& beside(std::string const& name) const override
+    {
+        return *applied_.value().beside.at(name);
+    }
+
+    void leave(named_types const& type) override
+    {
+        waiting_list aborted;
+        auto* who = waiting_->waiters.front();
+        for (auto p = pending_.begin(); p != pending_.end() && who; ++p) {
+            if (p->left)
+                continue;
+            auto* const next = waiting_->waiters.next(*who);
+            if (p->command && p->command->state == &type) {
+                p->left = true;
+                p->command = nullptr;
+                waiting_->waiters.remove(*who);
+                who->abort();
+                aborted.push_back(*who);
+            }
+            who = next;
+        }
+        post(aborted);
+    }
+
     void execute(waiting_operation& who, any_command& command, client_command const* from) override
     {
         if (!waiting_->attached())
             return who.destroy(); // Nothing can complete any more.
-        pending one{&command, from ? std::optional(*from) : std::nullopt, ++last_number_, 0};
+        pending one{&command, false, from ? std::optional(*from) : std::nullopt, ++last_number_, 0};
         error_code ec = refusal();
         if (!ec && following_)
             ec = errc::read_only;
@@ -180,7 +233,7 @@ public:
         if (phase_ != phase::open && phase_ != phase::stopped)
             return refuse(who, errc::closed);
         if (closing_for_.empty())
-            tell_change(errc::closed); // Who hears it may give a last command.
+            this->tell_change(errc::closed); // Who hears it may give a last command.
         closing_for_.push_made(who);
         if (log_)
             log_->hurry();
@@ -216,6 +269,7 @@ private:
     /// A command that was given here.
     struct pending {
         any_command* command = nullptr; ///< Belongs to who waits for it; null if it has its answer.
+        bool left = false;              ///< Nobody waits for it any more.
         std::optional<client_command> from;
         std::uint64_t number = 0;
         std::size_t bytes = 0;
@@ -250,11 +304,6 @@ private:
                 if (self->log_) // Else we are gone for the program.
                     self->options_.on_event(event);
             });
-    }
-    void tell_change(error_code ec)
-    {
-        if (auto const f = this->changed_) // It may be replaced meanwhile.
-            f(ec);
     }
 
     // -- opening
@@ -323,7 +372,7 @@ private:
             applied_.clear();
         opening_for_.complete_all(ec, opening_->conclude(ec, in));
         if (!ec)
-            tell_change({});
+            this->tell_change({});
     }
 
     bool progress(durable_progress::stage at, position until) override
@@ -335,7 +384,7 @@ private:
     {
         durable_record ignored;
         char const* text = "";
-        decode_command(codec_.types, others(), record, ignored, text, ec);
+        decode_command(codec_.types, others_(codec_.types, record), record, ignored, text, ec);
         reason = text;
     }
 
@@ -348,7 +397,7 @@ private:
             return ec;
         }
         std::string reason;
-        applied_.replay(others(), c.at, c.record, reason, ec);
+        applied_.replay(others_(codec_.types, c.record), c.at, c.record, reason, ec);
         opening_->replayed(c.at, c.record.size(), reason, ec);
         return ec;
     }
@@ -381,7 +430,8 @@ private:
                 break;
             }
             settle(all[i], told, why);
-            for (; !pending_.empty() && !pending_.front().command; pending_.pop_front())
+            for (; !pending_.empty() && !pending_.front().command && !pending_.front().left;
+                 pending_.pop_front())
                 if (auto* const who = waiting_->waiters.pop_front())
                     told.push_back(*who);
         }
@@ -389,7 +439,7 @@ private:
         post(told);
         bool const moved = applied_.reached() != before;
         if (moved && phase_ == phase::open)
-            tell_change({});
+            this->tell_change({});
         forget_replaced();
         if (may_take_snapshot() &&
             (schedule_.due(world_.now()) || (moved && schedule_.log_is_long())))
@@ -404,10 +454,12 @@ private:
         pending mine;
         waiting_operation* who = nullptr;
         if (c.awaited) {
-            who = waiting_->waiters.pop_front();
-            if (!who || pending_.empty())
-                return; // The loop has shut down, or we were let go of.
+            if (pending_.empty())
+                return; // We were let go of.
             mine = pending_.front();
+            who = mine.left ? nullptr : waiting_->waiters.pop_front();
+            if (!who && !mine.left)
+                return; // The loop has shut down.
             pending_.pop_front();
         }
         auto ec = c.ec;
@@ -419,7 +471,7 @@ private:
         bool const applies = !ec && (who || !c.record.empty());
         if (applies) {
             std::string reason;
-            any_command& command = who ? *mine.command : others();
+            any_command& command = who ? *mine.command : others_(codec_.types, c.record);
             schedule_.logged((std::max)(mine.bytes, c.record.size()));
             if (c.record.empty()) {
                 applied_.apply(command, mine.from, c.at, ec);
@@ -427,7 +479,7 @@ private:
                 bool const known = applied_.whole();
                 applied_.apply_record(command, c.at, c.record, ec, reason, refused);
                 if (!refused)
-                    log_->applied(c.at, ec ? nullptr : &command, known);
+                    log_->applied(c.at, ec ? nullptr : &command, applied_.value(), known);
             }
             if (refused)
                 tell({durable_event_kind::stopped, c.at, refused, "the command " + reason, {}});
@@ -467,20 +519,12 @@ private:
             tell({durable_event_kind::stopped, applied_.reached(), ec, std::move(detail), {}});
         for (auto const& q : std::exchange(questions_, {}))
             q.f(ec);
-        tell_change(ec);
+        this->tell_change(ec);
         close_when_idle();
     }
 
     /// Whoever waits there is told, and the list is empty.
     static void post(waiting_list& told) { post_waiters(std::move(told)); }
-
-    /// Becomes each command that nobody waits for here.
-    any_command& others()
-    {
-        if (!others_)
-            others_.reset(codec_.types.new_command());
-        return *others_;
-    }
 
     // -- while the state stands still
 
@@ -672,7 +716,7 @@ private:
         applied_.load(std::move(image), at + 1);
         snapshot_bytes_ = large_bytes; // As far as is known.
         forget_replaced();
-        tell_change({});
+        this->tell_change({});
         waiting_list none;
         answer(none);
     }
@@ -716,9 +760,10 @@ private:
         trials_; ///< Touched by the store's file jobs, and before they begin.
     std::unique_ptr<durable_snapshots> snapshots_;
     applied_state<durable_types> applied_;
-    std::unique_ptr<any_command> others_;
+    other_commands<durable_types> others_;
 
     phase phase_ = phase::initial;
+    bool asked_to_open_ = false; ///< By open().
     error_code stopped_by_;
     std::shared_ptr<state_opening<World>> opening_;
 

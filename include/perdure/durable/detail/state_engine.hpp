@@ -44,6 +44,14 @@ public:
     any_state const& state() const noexcept { return *state_; }
     /// Called on the loop when the state has changed, and with an error when it cannot any more. Must not throw.
     void on_change(std::function<void(error_code)> f) { changed_ = std::move(f); }
+    void tell_change(error_code ec)
+    {
+        if (auto const f = changed_) // It may be replaced meanwhile.
+            f(ec);
+        for (std::size_t i = 0; i < beside_.size(); ++i)
+            if (auto const other = beside_[i].lock())
+                other->tell_change(ec);
+    }
 
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual void open(arriving<durable_report>&) = 0;
@@ -63,6 +71,17 @@ public:
     virtual std::optional<std::chrono::duration<double>> snapshot_interval() const = 0;
     virtual wal_counters log_counters() const = 0;
 
+    // -- for states that stand beside this one, in the same log
+
+    /// Has another state stand there: `who` runs it. @throws std::invalid_argument if that cannot be; see state_beside.
+    virtual named_types const& add(std::string const& name, durable_types const&,
+                                   std::weak_ptr<state_engine> who) = 0;
+    virtual any_state const& beside(std::string const& name) const = 0;
+    /// Opens the log for another one, if nobody has yet, and completes when it is open.
+    virtual void join(arriving<durable_report>&) = 0;
+    /// Who runs another one is gone: its operations end. Its commands may take effect all the same.
+    virtual void leave(named_types const&) = 0;
+
     // -- for copies of the state on other machines
 
     virtual std::string const& directory() const noexcept = 0;
@@ -77,6 +96,7 @@ public:
 protected:
     any_state const* state_ = nullptr; ///< Set when it is made, and stays the same.
     std::function<void(error_code)> changed_;
+    std::vector<std::weak_ptr<state_engine>> beside_; ///< Who run the states beside it.
 };
 
 /// A state on a disk. Takes the options, and owns `parts`; null: the usual ones. @throws std::invalid_argument naming field, value and rule.

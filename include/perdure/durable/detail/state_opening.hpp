@@ -144,12 +144,13 @@ private:
     /// A program that reads old commands as others would come to another state.
     void check_commands(durable_types const& types, begun_function done)
     {
-        if (types.alternatives.empty())
+        auto commands = listed_commands(types);
+        if (commands.empty())
             return done({}, nullptr);
         world_.async_file_job(
-            [directory = options_->directory, version = types.command_version,
-             names = names_of(types.alternatives)](auto& files, error_code&) {
-                return check_alternatives(files, directory, version, names);
+            [directory = options_->directory, commands = std::move(commands)](auto& files,
+                                                                              error_code&) {
+                return check_alternatives(files, directory, commands);
             },
             asio::bind_executor(
                 world_.get_executor(), [self = this->shared_from_this(), done = std::move(done)](

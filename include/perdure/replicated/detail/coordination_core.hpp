@@ -48,13 +48,11 @@ class coordination_core final : public coordination_engine,
     using kind = coordination_command::kind;
 
 public:
-    coordination_core(World const& world, replicated_options& options)
+    coordination_core(World const& world, replicated_engine group)
         : base(world),
-          self_(options.self),
-          patience_for_clocks_(1 + options.consensus.clock_drift),
-          group_(
-              make_replicated_engine(world_, with_type(options),
-                                     types_of<coordination_state, coordination_command, codec>())),
+          self_(group.group->options().self),
+          patience_for_clocks_(1 + group.group->options().consensus.clock_drift),
+          group_(std::move(group)),
           timer_(world_)
     {
     }
@@ -183,14 +181,6 @@ private:
         std::uint64_t renewals;
         time_point since;
     };
-
-    /// Log and snapshots say whose they are.
-    static replicated_options& with_type(replicated_options& o)
-    {
-        if (o.storage.type.empty())
-            o.storage.type = "perdure coordination/1";
-        return o;
-    }
 
     coordination_state const& state() const noexcept
     {
@@ -473,12 +463,36 @@ private:
 };
 
 template <class World>
+std::shared_ptr<coordination_engine> begin_coordination(World const& world, replicated_engine group)
+{
+    auto const made = std::make_shared<coordination_core<World>>(world, std::move(group));
+    made->begin();
+    return made;
+}
+
+inline durable_types types_of_coordination()
+{
+    return types_of<coordination_state, coordination_command,
+                    archive_command_codec<coordination_command>>();
+}
+
+template <class World>
 std::shared_ptr<coordination_engine> make_coordination_engine(World const& world,
                                                               replicated_options& options)
 {
-    auto const made = std::make_shared<coordination_core<World>>(world, options);
-    made->begin();
-    return made;
+    if (options.storage.type.empty()) // Log and snapshots say whose they are.
+        options.storage.type = "perdure coordination/1";
+    return begin_coordination(world,
+                              make_replicated_engine(world, options, types_of_coordination()));
+}
+
+template <class World>
+std::shared_ptr<coordination_engine> make_coordination_engine(World const& world,
+                                                              replicated_engine const& group,
+                                                              std::string const& name)
+{
+    return begin_coordination(world,
+                              make_state_beside(world, group, name, types_of_coordination()));
 }
 
 } // namespace perdure::detail

@@ -9,6 +9,7 @@
 #include <perdure/replicated/options.hpp>
 
 #include <memory>
+#include <string>
 
 namespace perdure::detail {
 
@@ -22,6 +23,11 @@ public:
 template <class World>
 std::shared_ptr<coordination_engine> make_coordination_engine(World const& world,
                                                               replicated_options&);
+/// As make_state_beside.
+template <class World>
+std::shared_ptr<coordination_engine> make_coordination_engine(World const& world,
+                                                              replicated_engine const& group,
+                                                              std::string const& name);
 
 } // namespace perdure::detail
 

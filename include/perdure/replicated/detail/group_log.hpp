@@ -80,7 +80,7 @@ public:
               world_, options_.directory + "/snapshots", options_.storage.snapshots)),
           peers_(make_peer_engine(world_, options_.network, *this)),
           wishes_(executor_, replica_, options_.self, options_.consensus.election_timeout),
-          forms_(options_.self, codec_.types.forms()),
+          forms_(options_.self, forms_in(codec_.types)),
           timer_(world_)
     {
     }
@@ -96,6 +96,8 @@ public:
     // -- what members and operators ask
 
     std::string address() const override { return peers_->address(); }
+    replicated_options const& options() const noexcept override { return options_; }
+    any_world const& world() const noexcept override { return world_; }
 
     void open(state_engine& state, arriving<replicated_report>& who) override
     {
@@ -148,6 +150,7 @@ public:
 
     void open(durable_report& report, done_function done) override
     {
+        forms_ = member_forms(options_.self, forms_in(codec_.types)); // States were added.
         world_.async_file_job(
             [path = options_.directory + "/forms"](auto& files, error_code& ec) {
                 return read_small_file(files, path, ec);
@@ -170,6 +173,8 @@ public:
                        if (!self->log_)
                            return;
                        report.log = found;
+                       if (found.outcome == recovery_outcome::created)
+                           self->forms_.begin_new();
                        done(ec);
                    });
     }
@@ -229,13 +234,16 @@ public:
         return questions_.back().ticket;
     }
 
-    void applied(position at, any_command const* command, bool known) override
+    void applied(position at, any_command const* command, any_state const& all, bool known) override
     {
         if (!known)
             return comparison_.begin(at);
         auto const r = command ? command->plain() : plain_result{.number = ~std::uint64_t(0)};
         auto const text = as_bytes(r.text);
-        comparison_.applied(at, r.number ^ (text.empty() ? 0 : crc32c(text)));
+        auto state = all.digest();
+        for (auto const& [name, other] : all.beside)
+            state = 31 * state + other->digest();
+        comparison_.applied(at, r.number ^ (text.empty() ? 0 : crc32c(text)), state);
     }
 
     // -- snapshots

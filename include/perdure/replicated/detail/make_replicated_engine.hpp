@@ -10,8 +10,11 @@
 #include <perdure/durable/detail/wait_for_space.hpp>
 #include <perdure/replicated/detail/group_log.hpp>
 #include <perdure/replicated/detail/replicated_engine.hpp>
+#include <perdure/replicated/detail/state_beside.hpp>
 
+#include <map>
 #include <memory>
+#include <string>
 #include <utility>
 
 namespace perdure::detail {
@@ -27,7 +30,8 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     storage.skip_commands.clear();
     storage.on_progress = nullptr;
     wait_for_space(storage, "the log of this member");
-    durable_codec const codec{types, storage.archive, true};
+    durable_codec codec{types, storage.archive, true};
+    codec.types.beside = std::make_shared<std::map<std::string, durable_types>>();
     auto const trials = try_snapshots(storage, codec);
     auto const log = std::make_shared<group_log<World>>(world, options, codec, trials);
     return {std::make_shared<state_core<World>>(

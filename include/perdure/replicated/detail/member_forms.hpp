@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/configuration.hpp>
 
@@ -20,6 +21,19 @@
 
 namespace perdure::detail {
 
+/// What a program reads, of all states in a log.
+inline command_forms forms_in(durable_types const& types)
+{
+    auto all = types.forms();
+    if (types.beside)
+        for (auto const& [name, t] : *types.beside) {
+            auto forms = t.forms();
+            forms.classes.clear(); // They are in `all`.
+            all.beside.push_back({name, std::move(forms)});
+        }
+    return all;
+}
+
 /* The forms in which commands are written, so that all members of a group read them: who does not know one would stop.
  *
  * A newer form is used from the moment on in which all members are connected and read it. So one that is down may come back with an older
@@ -32,7 +46,17 @@ public:
         // There may be members whose perdure does not know of others, and never says anything.
         auto first = own_;
         first.apply = 1;
+        first.beside.clear();
         use(std::move(first));
+    }
+
+    /// This disk knows of no group. Most likely none is there, and all members will have the same states.
+    void begin_new()
+    {
+        auto all = used_;
+        all.beside = own_.beside;
+        if (!kept_)
+            use(std::move(all));
     }
 
     /// What this member tells the others when it connects: 4 size of the forms that it reads, and these, and the same for those that it uses.

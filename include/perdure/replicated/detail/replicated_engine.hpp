@@ -10,6 +10,7 @@
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/report.hpp>
 #include <perdure/replicated/status.hpp>
+#include <perdure/world/any_world.hpp>
 
 #include <cstdint>
 #include <memory>
@@ -39,6 +40,11 @@ public:
     virtual replicated_status status() const = 0;
     /// Where other members connect.
     virtual std::string address() const = 0;
+
+    // -- for states that stand in the same group
+
+    virtual replicated_options const& options() const noexcept = 0;
+    virtual any_world const& world() const noexcept = 0;
 };
 
 struct replicated_engine {
@@ -49,6 +55,11 @@ struct replicated_engine {
 /// Takes the options. @throws std::invalid_argument naming field, value and rule.
 template <class World>
 replicated_engine make_replicated_engine(World const&, replicated_options&, durable_types const&);
+
+/// Another state in the same group, before that is opened. @throws std::invalid_argument naming the state and the rule.
+template <class World>
+replicated_engine make_state_beside(World const&, replicated_engine const& group,
+                                    std::string const& name, durable_types const&);
 
 } // namespace perdure::detail
 

@@ -10,6 +10,7 @@
 #include <perdure/workflow/detail/workflow_core.hpp>
 
 #include <memory>
+#include <string>
 #include <utility>
 
 namespace perdure::detail {
@@ -28,6 +29,21 @@ std::shared_ptr<workflow_engine> make_group_workflow_engine(World world, workflo
         world, std::move(options), [&](durable_types const& types) {
             return std::make_unique<journal_store>(make_replicated_engine(world, group, types),
                                                    self);
+        });
+}
+
+/// Journals beside another state of a group.
+template <class World>
+std::shared_ptr<workflow_engine>
+make_group_workflow_engine(World const& world, workflow_options options,
+                           replicated_engine const& group, std::string const& name)
+{
+    options.directory = group.state->directory();
+    validate(options);
+    return std::make_shared<workflow_core<World>>(
+        world, std::move(options), [&](durable_types const& types) {
+            return std::make_unique<journal_store>(make_state_beside(world, group, name, types),
+                                                   group.group->options().self);
         });
 }
 

@@ -63,6 +63,8 @@ public:
     virtual std::vector<workflow_status> list() const = 0;
 };
 
+struct replicated_engine;
+
 /// @throws std::invalid_argument, see validate.
 template <class World>
 std::shared_ptr<workflow_engine> make_workflow_engine(World world, workflow_options options);
@@ -70,6 +72,11 @@ std::shared_ptr<workflow_engine> make_workflow_engine(World world, workflow_opti
 template <class World>
 std::shared_ptr<workflow_engine> make_group_workflow_engine(World world, workflow_options options,
                                                             replicated_options group);
+/// The same beside another state of a group; see make_state_beside.
+template <class World>
+std::shared_ptr<workflow_engine>
+make_group_workflow_engine(World const& world, workflow_options options,
+                           replicated_engine const& group, std::string const& name);
 
 } // namespace perdure::detail
 

@@ -1,0 +1,147 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_STATE_BESIDE_HPP
+#define PERDURE_REPLICATED_DETAIL_STATE_BESIDE_HPP
+
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/detail/replicated_engine.hpp>
+#include <perdure/world/waiter_queue.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* A state that stands beside another one in the log of a group. The engine of that one runs it; here is what it has of its own: its
+ * commands, its questions, and its end.
+ */
+class state_beside final : public state_engine, public std::enable_shared_from_this<state_beside> {
+public:
+    /// @param any  of the states in the group
+    explicit state_beside(std::shared_ptr<state_engine> const& any) : group_(any)
+    {
+        if (auto const* const other = dynamic_cast<state_beside const*>(any.get()))
+            group_ = other->group_;
+    }
+
+    /// Before the group is opened. @throws std::invalid_argument naming the state and the rule.
+    void begin(std::string const& name, durable_types const& types)
+    {
+        type_ = &group_->add(name, types, weak_from_this());
+        state_ = &group_->beside(name);
+    }
+
+    asio::any_io_executor const& executor() const noexcept override { return group_->executor(); }
+    void open(arriving<durable_report>& who) override { group_->join(who); }
+    void join(arriving<durable_report>& who) override { group_->join(who); }
+
+    void execute(waiting_operation& who, any_command& command, client_command const* from) override
+    {
+        if (has_ended()) {
+            command.conclude(errc::closed);
+            return post_waiter(who);
+        }
+        command.state = type_;
+        group_->execute(who, command, from);
+    }
+
+    void when_current(std::function<void(error_code)> f) override
+    {
+        if (has_ended())
+            return f(errc::closed);
+        auto const number = ++last_question_;
+        questions_.emplace(number, std::move(f));
+        group_->when_current([weak = weak_from_this(), number](error_code ec) {
+            auto const self = weak.lock();
+            if (auto const asked = self ? self->questions_.extract(number) : nothing())
+                asked.mapped()(ec);
+        });
+    }
+
+    void snapshot(arriving<snapshot_info>& who) override { group_->snapshot(who); }
+
+    /// The group goes on.
+    void close(arriving<>& who) override
+    {
+        auto const waits = std::make_shared<waiter_queue<void(error_code)>>(executor());
+        waits->push_made(who);
+        if (has_ended())
+            return waits->complete_all(errc::closed);
+        tell_change(errc::closed); // Who hears it may give a last command.
+        when_current([waits](error_code) { waits->complete_all({}); });
+        closed_ = true;
+    }
+
+    void abandon() override
+    {
+        changed_ = nullptr;
+        closed_ = true;
+        group_->leave(*type_);
+        for (auto const& [number, f] : std::exchange(questions_, {}))
+            f(asio::error::operation_aborted);
+    }
+
+    position applied() const noexcept override { return group_->applied(); }
+    std::size_t under_way() const noexcept override { return group_->under_way(); }
+    std::size_t clients() const noexcept override { return group_->clients(); }
+    error_code snapshot_error() const noexcept override { return group_->snapshot_error(); }
+    std::optional<std::chrono::duration<double>> snapshot_interval() const override
+    {
+        return group_->snapshot_interval();
+    }
+    wal_counters log_counters() const override { return group_->log_counters(); }
+    std::string const& directory() const noexcept override { return group_->directory(); }
+    std::shared_ptr<command_log> const& log() const noexcept override { return group_->log(); }
+    void follow(bool yes) override { group_->follow(yes); }
+    void save_to(durable_snapshots& to, std::vector<std::byte> resume,
+                 std::function<void(error_code, snapshot_info)> done) override
+    {
+        group_->save_to(to, std::move(resume), std::move(done));
+    }
+
+    named_types const& add(std::string const& name, durable_types const& types,
+                           std::weak_ptr<state_engine> who) override
+    {
+        return group_->add(name, types, std::move(who));
+    }
+    any_state const& beside(std::string const& name) const override { return group_->beside(name); }
+    void leave(named_types const& type) override { group_->leave(type); }
+
+private:
+    using question_map = std::map<std::uint64_t, std::function<void(error_code)>>;
+    static question_map::node_type nothing() { return {}; }
+
+    /// Its own end, or that of the group's object.
+    bool has_ended() const noexcept { return closed_ || !group_->log(); }
+
+    std::shared_ptr<state_engine> group_;
+    named_types const* type_ = nullptr;
+    bool closed_ = false;
+    std::uint64_t last_question_ = 0;
+    question_map questions_; ///< They may use who asked, so they end with it.
+};
+
+template <class World>
+replicated_engine make_state_beside(World const&, replicated_engine const& group,
+                                    std::string const& name, durable_types const& types)
+{
+    auto const made = std::make_shared<state_beside>(group.state);
+    made->begin(name, types);
+    return {made, group.group};
+}
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,432 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "coordination_search.hpp"
+#include "coordination_suite.hpp"
+#include "support/catch.hpp"
+#include <perdure/replicated/coordination.hpp>
+#include <perdure/replicated/replicated.hpp>
+#include <perdure/simulation/cluster.hpp>
+#include <perdure/simulation/random.hpp>
+#include <perdure/snapshot/slices.hpp>
+#include <perdure/workflow/replicated_workflows.hpp>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <cstdlib>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+/* Several states in one group: each does what it does alone, and none is ever ahead of the others or behind them after a crash.
+ *
+ * PERDURE_SEEDS says how many groups are searched; PERDURE_SEED is the first.
+ */
+using namespace perdure;
+using namespace std::chrono_literals;
+
+namespace {
+
+using world = simulation::world;
+
+struct total {
+    static constexpr bool exactly_once = true;
+    long value = 0;
+    long apply(long const& by) { return value += by; }
+    void serialize(auto& archive, unsigned) { archive& value; }
+};
+
+/// Appends what it is given: a command too many or too few shows.
+struct text {
+    std::string value;
+    std::size_t apply(std::string const& more) { return (value += more).size(); }
+    void serialize(auto& archive, unsigned) { archive& value; }
+};
+
+/// Which numbers it was given. Its snapshots are taken in slices, while commands go on.
+struct sliced_numbers {
+    static constexpr bool replay_is_idempotent = true;
+    std::map<long, long> numbers;
+    long apply(long const& number) { return numbers[number] = number; }
+    void serialize(auto& archive, unsigned) { archive& numbers; }
+    struct slices_type {
+        ordered_slices<std::map<long, long>> some;
+        bool operator()(portable_oarchive& ar)
+        {
+            ar << std::string(100'000, '.'); // Writing takes its time.
+            return some(ar);
+        }
+    };
+    slices_type slices() const { return {ordered_slices(numbers, 8)}; }
+    void load_slices(portable_iarchive& ar)
+    {
+        while (true) {
+            std::string padding;
+            std::uint64_t count = 0;
+            ar >> padding >> count;
+            if (count == 0)
+                return;
+            for (std::pair<long, long> one; count != 0; --count) {
+                ar >> one.first >> one.second;
+                numbers.insert(one);
+            }
+        }
+    }
+};
+
+long count_of(total const& t)
+{
+    return t.value;
+}
+long count_of(sliced_numbers const& s)
+{
+    return static_cast<long>(s.numbers.size());
+}
+
+int steps_done = 0;
+
+int count_step()
+{
+    return ++steps_done;
+}
+
+workflow<int> order(steps& run, int what)
+{
+    co_await run("first", count_step);
+    co_await run.sleep(1s);
+    co_return what + 1;
+}
+
+/// What a process has: one group, and in it what its program knows.
+template <class State>
+struct program {
+    program(world const& w, replicated_options o, bool newer) : first(w, std::move(o))
+    {
+        if (!newer)
+            return;
+        notes.emplace(first, "notes");
+        locks.emplace(first, "locks");
+        workflow_options how;
+        how.wall_clock = [w] { return (w.now().time_since_epoch() + 1s).count(); };
+        orders.emplace(*locks, "orders", std::move(how)); // Any of them stands for the group.
+        orders->add("order", 1, order);
+    }
+    basic_replicated<State, long, world> first;
+    std::optional<basic_replicated<text, std::string, world>> notes;
+    std::optional<basic_coordination<world>> locks;
+    std::optional<basic_replicated_workflows<world>> orders;
+};
+
+template <class State>
+class group : public coordination_suite::machines_of_clients {
+public:
+    using process = program<State>;
+
+    explicit group(std::uint64_t seed, bool newer = true) : machines_of_clients(seed)
+    {
+        for (member_id id = 1; id <= 3; ++id)
+            listed.push_back({id, machines.address(name(id)).to_string() + ":7000"});
+        for (member_id id = 1; id <= 3; ++id) {
+            has_newer[id] = newer;
+            machines.add(name(id), [this, id](world const& w) {
+                replicated_options o{.directory = "shop", .self = id, .members = listed};
+                o.patience = 5s;
+                o.storage.snapshot_every_bytes = 3000;
+                o.storage.slices.chunks_ahead = 1;
+                o.storage.on_event = [this](durable_event const& e) {
+                    if (e.kind == durable_event_kind::stopped ||
+                        e.kind == durable_event_kind::snapshot_failed ||
+                        e.kind == durable_event_kind::differs)
+                        complaints += e.detail + '\n';
+                };
+                auto const m = std::make_shared<process>(w, std::move(o), has_newer.at(id));
+                processes[id] = m;
+                m->first.async_open([this](error_code ec, replicated_report const& r) {
+                    if (ec && ec != asio::error::operation_aborted)
+                        complaints += "not opened: " + r.detail + '\n';
+                });
+                if (m->orders)
+                    m->orders->async_open([](error_code, workflow_report const&) {});
+                return m;
+            });
+        }
+        run_for(2s);
+    }
+    std::shared_ptr<process> process_at(member_id id) { return processes.at(id).lock(); }
+
+    any_coordination& at(unsigned id) override { return *process_at(id)->locks; }
+    void close(unsigned id, std::function<void(error_code)> done) override
+    {
+        process_at(id)->first.async_close(std::move(done));
+    }
+
+    std::optional<error_code> add(member_id id, long by)
+    {
+        auto const ec = std::make_shared<std::optional<error_code>>();
+        process_at(id)->first.async_execute(by, [ec](error_code e, long) { *ec = e; });
+        run_until([&] { return ec->has_value(); }, 20s);
+        return *ec;
+    }
+    std::optional<error_code> note(member_id id, std::string const& what)
+    {
+        auto const ec = std::make_shared<std::optional<error_code>>();
+        process_at(id)->notes->async_execute(what, [ec](error_code e, std::size_t) { *ec = e; });
+        run_until([&] { return ec->has_value(); }, 20s);
+        return *ec;
+    }
+
+    std::vector<member_address> listed;
+    std::map<member_id, bool> has_newer;
+    std::map<member_id, std::weak_ptr<process>> processes;
+    std::string complaints;
+};
+
+std::uint64_t number_from(char const* variable, std::uint64_t otherwise)
+{
+    auto const* const value = std::getenv(variable);
+    return value ? std::strtoull(value, nullptr, 10) : otherwise;
+}
+
+constexpr error_code no_error;
+
+} // namespace
+
+TEST_CASE("replicated: several states share a group, and all come back", "[replicated][sim]")
+{
+    group<total> g(1);
+    CHECK(g.add(1, 5) == no_error);
+    CHECK(g.note(2, "a") == no_error);
+    g.set(3, "settings/a", "on");
+    steps_done = 0;
+    std::optional<workflow_result> result;
+    g.process_at(1)->orders->async_start("17", order, 41)([](error_code, bool) {});
+    g.run_for(500ms);
+    for (int i = 0; i != 200; ++i) // Snapshots are taken meanwhile.
+        REQUIRE(g.note(1 + static_cast<member_id>(i % 3), std::string(50, 'b')) == no_error);
+    for (member_id id = 1; id <= 3; ++id)
+        g.machines.crash(g.name(id));
+    for (member_id id = 1; id <= 3; ++id)
+        g.machines.restart(g.name(id));
+    g.run_for(2s);
+
+    CHECK(g.add(2, 1) == no_error);
+    CHECK(g.note(3, "c") == no_error);
+    CHECK(g.get(1, "settings/a").value == "on");
+    g.process_at(3)->orders->async_result("17", [&](error_code ec, workflow_result const& r) {
+        CHECK(!ec);
+        result = r;
+    });
+    REQUIRE(g.run_until([&] { return result.has_value(); }, 10s));
+    CHECK(result->get<int>() == 42);
+    CHECK(steps_done == 1);
+    g.run_for(1s);
+    for (member_id id = 1; id <= 3; ++id) {
+        CHECK(g.process_at(id)->first.state().value == 6);
+        CHECK(g.process_at(id)->notes->state().value == "a" + std::string(10'000, 'b') + "c");
+        CHECK(g.process_at(id)->first.status().members.size() == 3);
+    }
+    CHECK(g.complaints.empty());
+}
+
+TEST_CASE("replicated: coordination beside another state does all that it does alone",
+          "[replicated][sim]")
+{
+    using namespace coordination_suite;
+    auto const run = [](auto test) {
+        group<total> g(1);
+        test(g);
+        CHECK(g.complaints.empty());
+    };
+    run([](auto& g) { values_are_changed_once(g); });
+    run([](auto& g) { who_watches_misses_no_last_state(g); });
+    run([](auto& g) { a_dead_holder_is_followed(g); });
+    run([](auto& g) { who_is_cut_off_knows_it_first(g); });
+    std::size_t taken = 0;
+    for (std::uint64_t seed = 1; seed != 6; ++seed) {
+        group<total> g(seed);
+        taken += a_lock_has_one_holder_whatever_happens(g, seed);
+    }
+    CHECK(taken > 20);
+}
+
+TEST_CASE("replicated: states are added while the group works", "[replicated][sim]")
+{
+    group<total> g(1, false);
+    for (int i = 0; i != 300; ++i)
+        REQUIRE(g.add(1, 1) == no_error);
+    for (member_id id = 1; id <= 3; ++id) {
+        g.has_newer[id] = true;
+        g.machines.restart(g.name(id));
+        g.run_for(3s);
+        CHECK(g.add(1, 1) == no_error);
+        // The others could not read it.
+        CHECK(g.note(id, "x") == (id == 3 ? no_error : error_code(errc::unsupported_version)));
+    }
+    CHECK(g.note(1, "y") == no_error);
+    g.run_for(1s);
+    for (member_id id = 1; id <= 3; ++id) {
+        CHECK(g.process_at(id)->first.state().value == 303);
+        CHECK(g.process_at(id)->notes->state().value == "xy");
+    }
+    CHECK(g.complaints.empty());
+
+    // Who goes back says which state it lacks, and goes on with the newer program.
+    g.has_newer[2] = false;
+    g.machines.restart("b");
+    g.run_for(3s);
+    CHECK(g.note(1, "z") == no_error);
+    g.run_for(1s);
+    CHECK(!g.complaints.empty());
+    INFO(g.complaints);
+    CHECK(g.complaints.find("state") != std::string::npos);
+    g.complaints.clear();
+    g.has_newer[2] = true;
+    g.machines.restart("b");
+    g.run_for(3s);
+    CHECK(g.process_at(2)->notes->state().value == "xyz");
+    CHECK(g.complaints.empty());
+}
+
+TEST_CASE("replicated: a state beside another one ends alone", "[replicated][sim]")
+{
+    group<total> g(1);
+    auto const m = g.process_at(1);
+    std::vector<error_code> ended;
+    auto const note = [&] {
+        m->notes->async_execute("x", [&](error_code ec, std::size_t) { ended.push_back(ec); });
+    };
+
+    // Its object is destroyed while commands are under way: they may take effect, and the others go on.
+    std::optional<error_code> others;
+    note();
+    m->first.async_execute(1, [&](error_code ec, long) { others = ec; });
+    note();
+    m->notes.reset();
+    g.run_for(1s);
+    CHECK(ended == std::vector<error_code>(2, asio::error::operation_aborted));
+    CHECK(others == no_error);
+    CHECK(g.process_at(2)->notes->state().value == "xx");
+
+    // Closing it lets it finish, and refuses what comes then.
+    std::optional<error_code> closed, late;
+    g.process_at(2)->notes->async_execute("y", [&](error_code ec, std::size_t) { others = ec; });
+    g.process_at(2)->notes->async_close([&](error_code ec) { closed = ec; });
+    g.process_at(2)->notes->async_execute("z", [&](error_code ec, std::size_t) { late = ec; });
+    g.run_for(1s);
+    CHECK(others == no_error);
+    CHECK(closed == no_error);
+    CHECK(late == errc::closed);
+    CHECK(g.add(2, 1) == no_error);
+
+    // With the group, all end.
+    g.process_at(3)->first.async_close([&](error_code ec) { closed = ec; });
+    g.run_for(2s);
+    CHECK(closed == no_error);
+    CHECK(g.note(3, "a") == errc::closed);
+}
+
+TEST_CASE("replicated: a state that cannot stand beside another one is refused by name",
+          "[replicated][sim]")
+{
+    group<total> g(1);
+    auto& first = g.process_at(1)->first;
+    using other = basic_replicated<text, std::string, world>;
+    CHECK_THROWS_WITH(other(first, "late"), Catch::Contains("'late'") && Catch::Contains("before"));
+    simulation::cluster machines(1);
+    machines.add("a", [](world const& w) {
+        auto const one = std::make_shared<basic_replicated<total, long, world>>(
+            w, replicated_options{.directory = "x", .self = 1, .members = {{1, "127.0.0.1:7000"}}});
+        other const notes(*one, "notes");
+        CHECK_THROWS_AS(other(*one, "notes"), std::invalid_argument);
+        CHECK_THROWS_AS(other(*one, ""), std::invalid_argument);
+        CHECK_THROWS_AS(other(*one, std::string(256, 'x')), std::invalid_argument);
+        return one;
+    });
+    machines.run_for(1s);
+}
+
+TEMPLATE_TEST_CASE("replicated: several states lose nothing and repeat nothing, whatever happens",
+                   "[replicated][sim]", total, sliced_numbers)
+{
+    auto const first = number_from("PERDURE_SEED", 1), count = number_from("PERDURE_SEEDS", 20);
+    for (auto seed = first; seed != first + count; ++seed) {
+        INFO("again: PERDURE_SEED=" << seed
+                                    << " PERDURE_SEEDS=1 <this program> 'replicated: several "
+                                       "states lose nothing*'");
+        group<TestType> g(seed);
+        simulation::random_stream draw(seed, "faults");
+        long sure = 0, unsure = 0;
+        std::map<char, bool> notes; ///< Whether they were acknowledged. Each is given once.
+        char next = '!';
+        for (int i = 0; i != 300; ++i) {
+            g.run_for(std::chrono::milliseconds(draw.between(1, 50)));
+            auto const id = static_cast<member_id>(draw.between(1, 3));
+            switch (draw.between(0, 30)) {
+            case 0:
+                g.machines.crash(g.name(id));
+                break;
+            case 1:
+                g.machines.isolate(g.name(id));
+                break;
+            case 2:
+                for (member_id other = 1; other <= 3; ++other)
+                    g.machines.crash(g.name(other));
+                [[fallthrough]];
+            case 3:
+            case 4:
+            case 5:
+                g.machines.heal();
+                for (member_id other = 1; other <= 3; ++other)
+                    if (!g.machines.is_up(g.name(other)))
+                        g.machines.restart(g.name(other));
+                break;
+            default:
+                break;
+            }
+            auto const m = g.machines.is_up(g.name(id)) ? g.process_at(id) : nullptr;
+            if (!m)
+                continue;
+            ++unsure;
+            m->first.async_execute(std::is_same_v<TestType, total> ? 1 : unsure,
+                                   [&](error_code ec, long) { sure += !ec; });
+            if (draw.chance(0.3) && next < '~') {
+                notes[next] = false;
+                m->notes->async_execute(
+                    std::string(1, next),
+                    [&notes, n = next](error_code ec, std::size_t) { notes[n] = notes[n] || !ec; });
+                ++next;
+            }
+        }
+        g.machines.heal();
+        for (member_id id = 1; id <= 3; ++id)
+            if (!g.machines.is_up(g.name(id)))
+                g.machines.restart(g.name(id));
+        g.run_for(8s);
+        CHECK(g.note(1, "~") == no_error);
+        g.run_for(1s);
+        auto const value = count_of(g.process_at(1)->first.state());
+        auto const written = g.process_at(1)->notes->state().value;
+        CHECK(value >= sure);
+        CHECK(value <= unsure);
+        CHECK(sure > 50);
+        for (auto const& [note, acknowledged] : notes) {
+            auto const times = std::count(written.begin(), written.end(), note);
+            CHECK(times <= 1);
+            CHECK((times == 1 || !acknowledged));
+        }
+        for (member_id id = 2; id <= 3; ++id) {
+            CHECK(count_of(g.process_at(id)->first.state()) == value);
+            CHECK(g.process_at(id)->notes->state().value == written);
+        }
+        INFO(g.complaints);
+        CHECK(g.complaints.empty());
+    }
+}
