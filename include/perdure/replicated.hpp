@@ -24,6 +24,7 @@
 #include <perdure/replicated/replica_options.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/report.hpp>
+#include <perdure/replicated/shared_connections.hpp>
 #include <perdure/replicated/status.hpp>
 
 #endif

@@ -85,7 +85,8 @@ TEST_CASE("group format: the bytes of version 1.0", "[replicated][core]")
         CHECK_FALSE(perdure::detail::decode_command_forms(std::span(bytes).first(n)));
     forms.beside.push_back({"de", {.version = 2}});
     auto const two = perdure::detail::encode(forms);
-    CHECK(hex(two) == hex(bytes) + "010000000200000064650f000000010200010000000000000000000000");
+    CHECK(hex(two) ==
+          hex(bytes) + "010000000200000064650f00000001020001000000000000000000000000000000");
     for (std::size_t n = bytes.size() + 1; n != two.size(); ++n)
         CHECK_FALSE(perdure::detail::decode_command_forms(std::span(two).first(n)));
     CHECK(perdure::detail::decode_command_forms(two) == forms);

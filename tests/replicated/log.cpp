@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/log.hpp>
 #include <perdure/replicated/log_point.hpp>
@@ -9,6 +10,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <random>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -193,6 +195,74 @@ TEST_CASE("replicated log: with a snapshot the log begins anew, and older record
     log.append(entry(2));
     log.go_on_from(5, {3, 1});
     CHECK(log.length() == 5);
+}
+
+TEST_CASE("replicated log: while it is written again in parts, the disk has all of it at any time",
+          "[replicated][core]")
+{
+    std::size_t parts = 0, trims = 0;
+    for (auto const seed : searched_seeds(300)) {
+        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 <this program> '*in parts*'");
+        std::mt19937_64 random(seed);
+        records disk;
+        std::size_t began = 0;
+        auto log = replayed(disk);
+        std::uint64_t round = 1;
+        log.adopt({round, 1});
+        for (int step = 0; step != 100; ++step) {
+            auto const some = [&](log_index from, log_index to) {
+                return from + random() % (to - from + 1);
+            };
+            switch (random() % 8) {
+            case 0: // Another leader replaces what is not chosen.
+                log.choose(some(log.chosen(), log.length()));
+                ++round;
+                log.adopt({round, 1}, log.chosen() + 1, entries({round}));
+                break;
+            case 1: {
+                log.choose(log.length());
+                auto const at = some(log.snapshot(), (log.snapshot() + log.chosen()) / 2);
+                log.go_on_from(at, log.proposed(at));
+                log.release(random() % 10);
+                break;
+            }
+            case 2:
+                log = replayed(disk);
+                break;
+            case 3:
+                for (auto count = some(1, 20); count != 0; --count)
+                    log.append(entry(round, std::to_string(random())));
+                break;
+            default:
+                parts += log.rewrites();
+                log.rewrite_more();
+            }
+            if (log.begins_anew())
+                began = disk.size();
+            if (log.take_records(100, disk, 300)) { // Logs are trimmed by whole files.
+                disk.erase(disk.begin(),
+                           disk.begin() + static_cast<std::ptrdiff_t>(some(0, began)));
+                ++trims;
+            }
+            auto const back = replayed(disk);
+            REQUIRE(back.whole());
+            REQUIRE(back.snapshot() == log.snapshot());
+            REQUIRE(back.length() == log.length());
+            REQUIRE(back.chosen() == log.chosen());
+            REQUIRE(back.rewrites() == log.rewrites());
+            for (auto i = log.snapshot() + 1; i <= log.length(); ++i) {
+                REQUIRE(back[i].proposed == log[i].proposed);
+                REQUIRE(as_text(back[i].bytes.view()) == as_text(log[i].bytes.view()));
+            }
+            // As perdure 0.2 reads it: nothing counts before the last beginning.
+            auto last = disk.end();
+            for (error_code ec; !decode_log_record(*--last, ec).anew;) {
+            }
+            REQUIRE(replayed({last, disk.end()}).whole() == !log.rewrites());
+        }
+    }
+    CHECK(parts > 1000);
+    CHECK(trims > 1000);
 }
 
 TEST_CASE("replicated log: what a disk lost is not taken for absent (F3, F7, F9)",

@@ -7,6 +7,7 @@
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -309,6 +310,20 @@ TEST_CASE("replicated: a leader whose process is killed leaves hardly a pause", 
     }
 }
 
+TEST_CASE("replicated: a member whose port is taken says so", "[replicated][sim]")
+{
+    group g(1, 1);
+    CHECK(g.add_at(1, 1) == 1);
+    member second(g.machines.world_of("a"), {.directory = "other", .self = 1, .members = g.listed});
+    std::optional<std::string> detail;
+    second.async_open([&](error_code ec, replicated_report const& r) {
+        CHECK(ec == asio::error::address_in_use);
+        detail = r.detail;
+    });
+    g.machines.run_for(1s);
+    CHECK(detail == "listening at " + g.listed[0].address);
+}
+
 TEST_CASE("replicated: closing the leader leaves no pause", "[replicated][sim]")
 {
     group g(6);
@@ -369,6 +384,56 @@ TEST_CASE("replicated: who has lost its disk founds no second group", "[replicat
     CHECK(g.machines.run_until([&] { return replaced.state().value == 100; }, 20s));
     CHECK(g.add_at(1, 1) == 101);
     CHECK(g.ask(3) == 101);
+}
+
+TEST_CASE("replicated: a change of members that has completed counts, whoever is lost next",
+          "[replicated][sim]")
+{
+    for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+        INFO("seed " << seed);
+        group grown(seed, 2);
+        CHECK(grown.add_at(1, 1) == 1);
+        grown.grow(3);
+        grown.machines.crash("a");
+        CHECK(grown.add_at(2, 1) == 2);
+
+        group shrunk(seed, 4);
+        CHECK(shrunk.add_at(1, 1) == 1);
+        REQUIRE(!shrunk.wish([&](auto h) { shrunk.at(1).async_hand_over(1, h); }));
+        REQUIRE(!shrunk.wish([&](auto h) { shrunk.at(1).async_remove_member(4, h); }));
+        shrunk.machines.crash("d");
+        shrunk.machines.crash("a");
+        CHECK(shrunk.add_at(2, 1) == 2);
+    }
+}
+
+TEST_CASE("replicated: handing over delays commands by one round trip", "[replicated][sim]")
+{
+    simulation::options o; // A message takes a millisecond, and disks hardly any time.
+    o.network.delay_min = 1ms;
+    o.network.delay_tail = 1us;
+    o.disk.write_min = o.disk.write_tail = o.disk.sync_min = o.disk.sync_tail = 1us;
+    group g(1, 3, o);
+    CHECK(g.add_at(1, 1) == 1);
+    REQUIRE(!g.wish([&](auto h) { g.at(1).async_hand_over(1, h); }));
+    for (member_id at = 1; at <= 3; ++at) {
+        auto const longest = [&] {
+            simulation::duration most{};
+            for (int i = 0; i != 20; ++i) {
+                auto const from = g.machines.now();
+                g.add_at(at, 1);
+                most = std::max<simulation::duration>(most, g.machines.now() - from);
+            }
+            return most;
+        };
+        auto const before = longest();
+        g.at(1).async_hand_over(2, [](error_code ec) { CHECK(!ec); });
+        auto const delayed = longest();
+        CHECK(g.leader() == 2);
+        CHECK(delayed < std::max(before, longest()) + 2100us);
+        REQUIRE(!g.wish([&](auto h) { g.at(2).async_hand_over(1, h); }));
+        g.machines.run_for(1s);
+    }
 }
 
 TEST_CASE("replicated: a group whose members have all moved finds itself", "[replicated][sim]")
@@ -595,6 +660,12 @@ TEST_CASE("replicated: a long log is written anew behind a snapshot", "[replicat
             CHECK(n == i * 1'000'000);
             done = true;
         });
+        REQUIRE(machines.run_until([&] { return done; }, 10s));
+        if (i % 7 != 0) // Now and then while it is written again.
+            continue;
+        done = false;
+        machines.crash("a");
+        machines.restart("a");
         REQUIRE(machines.run_until([&] { return done; }, 10s));
     }
 }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/diagram.hpp>
@@ -201,6 +202,7 @@ private:
         o.storage.snapshot_every_bytes = 3000;
         o.storage.slices.chunks_ahead = 1;
         o.consensus.bytes_kept = 1000;
+        o.consensus.rewrite_bytes = i % 2 == 0 ? 0 : 100;
         auto m = std::make_shared<member>(w, std::move(o));
         members_[i] = m;
         m->async_open([](error_code ec, replicated_report const& r) {
@@ -331,12 +333,6 @@ private:
     history history_;
 };
 
-std::uint64_t number_from(char const* variable, std::uint64_t otherwise)
-{
-    auto const* const text = std::getenv(variable);
-    return text ? std::strtoull(text, nullptr, 10) : otherwise;
-}
-
 } // namespace
 
 TEMPLATE_TEST_CASE(
@@ -344,10 +340,9 @@ TEMPLATE_TEST_CASE(
     "[replicated][sim]", cells, sliced_cells)
 {
     // Slices take their time.
-    auto const first = number_from("PERDURE_SEED", 1),
-               count = number_from("PERDURE_SEEDS", std::is_same_v<TestType, cells> ? 500 : 100);
+    auto const seeds = searched_seeds(std::is_same_v<TestType, cells> ? 500 : 100);
     std::uint64_t returned = 0, replaced = 0;
-    for (auto seed = first; seed != first + count; ++seed) {
+    for (auto const seed : seeds) {
         INFO("again: PERDURE_SEED="
              << seed
              << " PERDURE_SEEDS=1 PERDURE_DIAGRAM=seed.svg "
@@ -368,7 +363,7 @@ TEMPLATE_TEST_CASE(
         replaced += r.replaced();
     }
     if constexpr (std::is_same_v<TestType, sliced_cells>)
-        CHECK(sliced_cells::changes_meanwhile > count);
-    CHECK(returned > count * 100); // A group that never answers makes no mistakes.
-    CHECK((count < 30 || replaced > count / 30));
+        CHECK(sliced_cells::changes_meanwhile > seeds.size());
+    CHECK(returned > seeds.size() * 100); // A group that never answers makes no mistakes.
+    CHECK((seeds.size() < 30 || replaced > seeds.size() / 30));
 }

@@ -4,6 +4,7 @@
 #include "coordination_search.hpp"
 #include "coordination_suite.hpp"
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
@@ -15,7 +16,6 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
-#include <cstdlib>
 #include <functional>
 #include <map>
 #include <memory>
@@ -189,12 +189,6 @@ public:
     std::string complaints;
 };
 
-std::uint64_t number_from(char const* variable, std::uint64_t otherwise)
-{
-    auto const* const value = std::getenv(variable);
-    return value ? std::strtoull(value, nullptr, 10) : otherwise;
-}
-
 constexpr error_code no_error;
 
 } // namespace
@@ -356,8 +350,8 @@ TEST_CASE("replicated: a state that cannot stand beside another one is refused b
 TEMPLATE_TEST_CASE("replicated: several states lose nothing and repeat nothing, whatever happens",
                    "[replicated][sim]", total, sliced_numbers)
 {
-    auto const first = number_from("PERDURE_SEED", 1), count = number_from("PERDURE_SEEDS", 20);
-    for (auto seed = first; seed != first + count; ++seed) {
+    auto const seeds = searched_seeds(20);
+    for (auto const seed : seeds) {
         INFO("again: PERDURE_SEED=" << seed
                                     << " PERDURE_SEEDS=1 <this program> 'replicated: several "
                                        "states lose nothing*'");

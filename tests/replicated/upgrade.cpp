@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include <perdure/durable/versions.hpp>
 #include <perdure/replicated/detail/member_forms.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -15,7 +16,6 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
-#include <cstdlib>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -378,20 +378,14 @@ private:
     std::uint64_t done_ = 0;
 };
 
-std::uint64_t number_from(char const* variable, std::uint64_t otherwise)
-{
-    auto const* const text = std::getenv(variable);
-    return text ? std::strtoull(text, nullptr, 10) : otherwise;
-}
-
 } // namespace
 
 TEST_CASE("upgrade: no member stops or differs, whatever else happens to the machines",
           "[replicated][sim]")
 {
-    auto const first = number_from("PERDURE_SEED", 1), count = number_from("PERDURE_SEEDS", 100);
+    auto const seeds = searched_seeds(100);
     std::uint64_t done = 0;
-    for (auto seed = first; seed != first + count; ++seed) {
+    for (auto const seed : seeds) {
         INFO("again: PERDURE_SEED=" << seed
                                     << " PERDURE_SEEDS=1 test_replicated_upgrade '*whatever*'");
         upgrade_search s(seed);
@@ -404,7 +398,7 @@ TEST_CASE("upgrade: no member stops or differs, whatever else happens to the mac
         CHECK(s.g.machines().run_until([&] { return last->has_value(); }, 10s));
         CHECK((*last && !(*last)->first));
     }
-    CHECK(done > 50 * count);
+    CHECK(done > 50 * seeds.size());
 }
 
 namespace {

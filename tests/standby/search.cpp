@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "standby/machines.hpp"
+#include "support/seeds.hpp"
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/simulation/random.hpp>
 
@@ -460,22 +461,16 @@ private:
     std::string violation_;
 };
 
-std::uint64_t number_from(char const* variable, std::uint64_t otherwise)
-{
-    auto const* const text = std::getenv(variable);
-    return text ? std::strtoull(text, nullptr, 10) : otherwise;
-}
-
 } // namespace
 
 TEST_CASE(
     "standby search: what was acknowledged survives, whatever happens to machines and network",
     "[standby][sim]")
 {
-    auto const first = number_from("PERDURE_SEED", 1), count = number_from("PERDURE_SEEDS", 300);
+    auto const seeds = searched_seeds(300);
     std::uint64_t acknowledged = 0, promotions = 0, wiped = 0, parted = 0, rotten = 0, repeated = 0,
                   restored = 0;
-    for (auto seed = first; seed != first + count; ++seed) {
+    for (auto const seed : seeds) {
         INFO("again: PERDURE_SEED=" << seed
                                     << " PERDURE_SEEDS=1 PERDURE_TRACE=1 test_standby_search");
         run r(seed, seed % 2 == 0 ? scope::usual : scope::wide);
@@ -489,14 +484,14 @@ TEST_CASE(
         restored += r.restored();
     }
     // A primary that never answers loses nothing.
-    CHECK(acknowledged > count * 100);
-    if (count >= 30) {
-        CHECK(promotions > count);
-        CHECK(wiped > count / 10);
+    CHECK(acknowledged > seeds.size() * 100);
+    if (seeds.size() >= 30) {
+        CHECK(promotions > seeds.size());
+        CHECK(wiped > seeds.size() / 10);
         CHECK(parted > 0);
         CHECK(rotten > 0);
-        CHECK(repeated > count);
-        CHECK(restored > count / 10);
+        CHECK(repeated > seeds.size());
+        CHECK(restored > seeds.size() / 10);
     }
 }
 

@@ -1,4 +1,4 @@
-foreach(test workflow scenarios attempts own_state machines golden work_pool)
+foreach(test workflow scenarios attempts own_state machines upgrade golden work_pool)
   perdure_test(${test}.cpp PARTS workflow simulation LABELS sim)
 endforeach()
 

@@ -111,18 +111,20 @@ private:
             line.erase(line.find_last_not_of(" \t\r") + 1); // Other systems end lines otherwise.
             return there;
         };
+        // What follows the position.
+        auto const about = [](std::string const& line) { return line.substr(line.find(' ') + 1); };
         std::uint64_t commands = 0, state = 0;
         while (true) {
             bool const more = next(files[0], a), also = next(files[1], b);
             if (!more && !also)
                 break;
             if (a == b && more == also) {
-                commands += a.find("state") == a.npos;
+                commands += !about(a).starts_with("state ") && !about(a).starts_with("workflow ");
                 continue;
             }
             auto const at = std::strtoull((more ? a : b).c_str(), nullptr, 10);
             // A state that differs may have another type; results that differ say more.
-            if (more && also && a.find(" state ") != a.npos && b.find(" state ") != b.npos) {
+            if (more && also && about(a).starts_with("state ") && about(b).starts_with("state ")) {
                 state = state ? state : at;
                 continue;
             }

@@ -49,9 +49,8 @@ public:
      *
      *  @param name  see the same constructor of basic_replicated, which says what opening and closing do
      */
-    template <class State, class Command, class Codec>
-    basic_coordination(basic_replicated<State, Command, World, Codec> const& group,
-                       std::string const& name)
+    template <detail::in_group<typename detail::executor_of_world<World>::type> Other>
+    basic_coordination(Other const& group, std::string const& name)
         : basic_coordination(detail::make_coordination_engine(group_of(group).group->world(),
                                                               group_of(group), name))
     {

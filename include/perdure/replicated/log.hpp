@@ -26,7 +26,8 @@ namespace perdure {
  *  and up to where it is chosen. What is chosen never changes; what lies behind may be replaced by a later ballot.
  *
  *  The disk has a log of records, each a difference: take_records() gives what changed since it was called last, replay()
- *  takes it back. Records are the last word: a later one overrides those before it.
+ *  takes it back. Records are the last word: a later one overrides those before it. After a snapshot the log begins anew, and the
+ *  entries that follow the snapshot are written again: at once, or in parts.
  *
  *  @par Failures       Entries that the disk lost are known to have been there, and are never taken for absent: replay_gap().
  *  @par Complexity     amortised O(1) an entry; memory for what is held.
@@ -192,6 +193,8 @@ public:
         }
         chosen_ = (std::max)(chosen_, i);
         if (i != snapshot_ || b != snapshot_ballot_) {
+            // Parts that never end would never free the disk.
+            at_once_ = at_once_ || i <= snapshot_ || rewritten_ < rewrite_until_;
             snapshot_ = i;
             snapshot_ballot_ = b;
             anew_ = changed_ = true;
@@ -209,34 +212,53 @@ public:
 
     /** Appends records to `to` that say what changed since the last call, none much longer than `size`.
      *
-     *  They have to be written together or not at all. @returns whether they begin anew: then no record before them is needed
-     *  once they are on the disk.
+     *  They have to be written together or not at all.
+     *
+     *  @param part  0, or so many bytes of entries that are on the disk already are written again by one call: see rewrites()
+     *  @returns     whether the records before the last ones that began anew are not needed, once these are on the disk. Without `part`,
+     *               these are the ones that begin anew.
      */
-    bool take_records(std::size_t size, std::vector<std::vector<std::byte>>& to)
+    bool take_records(std::size_t size, std::vector<std::vector<std::byte>>& to,
+                      std::size_t part = 0)
     {
-        bool const anew = std::exchange(anew_, false);
         log_record r{.disk = disk_,
                      .boot = boot_,
                      .promised = promised_,
                      .accepted = accepted_,
                      .chosen = chosen_,
                      .length = length(),
-                     .first = anew ? snapshot_ + 1 : (std::min)(unsaved_, length() + 1),
-                     .anew = anew,
+                     .first = (std::min)(unsaved_, length() + 1),
+                     .anew = std::exchange(anew_, false),
                      .snapshot = snapshot_,
                      .snapshot_ballot = snapshot_ballot_};
-        do {
-            r.entries = entries(r.first, length(), size);
-            to.push_back(encode_log_record(r));
-            for (r.first += r.entries.size();
-                 r.first <= length() && (*this)[r.first].kind == entry_kind::lost;)
-                ++r.first;
-            r.anew = false;
-        } while (r.first <= length());
+        if (r.anew) {
+            if (std::exchange(at_once_, false) || part == 0 || !in_parts(r.first, part))
+                r.first = snapshot_ + 1;
+            rewritten_ = snapshot_;
+            rewrite_until_ = r.first - 1;
+            trims_ = true;
+        }
+        do
+            add_record(r, length(), size, to);
+        while (r.first <= length());
+        if (std::exchange(part_is_due_, false))
+            for (std::size_t bytes = 0; rewrites() && (part == 0 || bytes < part);) {
+                r.first = rewritten_ + 1;
+                add_record(r, rewrite_until_, size, to);
+                rewritten_ = r.first - 1;
+                bytes += to.back().size();
+            }
         unsaved_ = length() + 1;
         changed_ = false;
-        return anew;
+        return !rewrites() && std::exchange(trims_, false);
     }
+
+    /// The next records begin anew.
+    bool begins_anew() const { return anew_; }
+    /// It has begun anew, and some entries are only in the records before.
+    bool rewrites() const { return !anew_ && rewritten_ < rewrite_until_; }
+    /// The next records have another part of them.
+    void rewrite_more() { part_is_due_ = changed_ = true; }
 
     /** Takes a record back that take_records() gave, in their order.
      *
@@ -245,17 +267,12 @@ public:
     void replay(std::span<std::byte const> record, error_code& ec)
     {
         auto const r = decode_log_record(record, ec);
-        // Of so many entries at most may only the number be known.
-        if (!ec && r.length > (r.anew ? r.snapshot : length()) + r.entries.size() + (1u << 24))
+        if (!ec && r.length > (r.anew ? r.snapshot : length()) + r.entries.size() + unseen_max)
             ec = errc::malformed;
         if (ec || (!r.anew && disk_ == 0)) // What it adds to was trimmed.
             return;
-        if (r.anew) {
-            *this = {};
-            base_ = snapshot_ = r.snapshot;
-            base_ballot_ = snapshot_ballot_ = r.snapshot_ballot;
-            anew_ = false;
-        }
+        if (r.anew)
+            replay_beginning(r);
         gap_ = false;
         disk_ = r.disk;
         boot_ = r.boot;
@@ -277,6 +294,10 @@ public:
         while (length() < r.length)
             push_lost();
         find_lost();
+        if (r.anew)
+            rewrite_until_ = r.first - 1;
+        if (r.first <= rewritten_ + 1)
+            rewritten_ = (std::max)(rewritten_, r.first + r.entries.size() - 1);
     }
 
     /** Records between the last one and the next cannot be read.
@@ -308,7 +329,7 @@ public:
             boot_ = 0;
             promised_ = accepted_ = {};
             gap_ = false;
-            anew_ = true;
+            anew_ = at_once_ = true;
         }
         unsaved_ = length() + 1;
         ++boot_;
@@ -323,6 +344,42 @@ public:
     }
 
 private:
+    // One record, from r.first on, which then is the next entry that is not lost.
+    void add_record(log_record& r, log_index last, std::size_t size,
+                    std::vector<std::vector<std::byte>>& to) const
+    {
+        r.entries = entries(r.first, last, size);
+        to.push_back(encode_log_record(r));
+        for (r.first += r.entries.size();
+             r.first <= last && (*this)[r.first].kind == entry_kind::lost;)
+            ++r.first;
+        r.anew = false;
+    }
+
+    // Whether the entries between the snapshot and this one are more than a part, and not more than a reader takes on trust.
+    bool in_parts(log_index end, std::size_t part) const
+    {
+        std::size_t bytes = 0;
+        for (auto i = snapshot_ + 1; i < end && bytes <= part; ++i)
+            bytes += detail::entry_overhead + (*this)[i].bytes.size();
+        return bytes > part && length() - snapshot_ < unseen_max;
+    }
+
+    void replay_beginning(log_record const& r)
+    {
+        // Entries that it leaves out follow in parts. Until the last part, the records before it are not trimmed.
+        if (r.first > r.snapshot + 1 && r.disk == disk_ && r.snapshot >= base_ &&
+            r.snapshot <= length()) {
+            while (base_ < r.snapshot)
+                give_up_first();
+        } else {
+            *this = {};
+        }
+        base_ = snapshot_ = rewritten_ = r.snapshot;
+        base_ballot_ = snapshot_ballot_ = r.snapshot_ballot;
+        anew_ = at_once_ = false;
+    }
+
     void push(log_entry e)
     {
         bytes_ += e.bytes.size();
@@ -361,6 +418,7 @@ private:
         for (; length() > last; entries_.pop_back())
             bytes_ -= entries_.back().bytes.size();
         unsaved_ = (std::min)(unsaved_, length() + 1);
+        rewrite_until_ = (std::min)(rewrite_until_, length());
         changed_ = true;
         find_lost();
     }
@@ -407,6 +465,9 @@ private:
         return agreed;
     }
 
+    // Of so many entries at most may a record give only the number.
+    static constexpr log_index unseen_max = 1U << 24;
+
     std::uint64_t disk_ = 0;
     std::uint32_t boot_ = 0;
     ballot promised_;
@@ -422,6 +483,14 @@ private:
     log_index unsaved_ = 1; // entries from here on are not in records yet
     bool changed_ = false;
     bool anew_ = true;
+    bool at_once_ =
+        true; // the records before the next beginning may lack entries that follow the snapshot
+    log_index rewritten_ = 0,
+              rewrite_until_ =
+                  0; // entries between them are only in records before the last beginning
+    bool part_is_due_ = false;
+    bool trims_ =
+        false;         // the last beginning was made here, and has not freed the records before it
     bool gap_ = false; // records were lost behind the last one
 };
 

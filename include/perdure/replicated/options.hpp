@@ -8,6 +8,7 @@
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 #include <perdure/replicated/replica_options.hpp>
+#include <perdure/replicated/shared_connections.hpp>
 #include <perdure/wal/format.hpp>
 
 #include <algorithm>
@@ -16,6 +17,7 @@
 #include <cstdint>
 #include <functional>
 #include <limits>
+#include <memory>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -54,6 +56,8 @@ struct replicated_options {
     /// A member whose results differ from those of a majority stops, and takes no part until it is opened anew. Else it only says so: see
     /// member_status::differs. Results are compared if they are numbers, enumerations or texts.
     bool stops_when_different = false;
+    /// Groups with the same one use one port, and one connection to each other process. Empty: this group has its own.
+    std::shared_ptr<shared_connections> connections{};
 };
 
 namespace detail {
@@ -127,6 +131,8 @@ inline replicated_options checked(replicated_options o)
         o.consensus.members.push_back(
             {.id = m.id, .disk = 0, .role = member_role::voter, .address = m.address});
     }
+    if (o.consensus.rewrite_bytes == 0)
+        o.consensus.rewrite_bytes = std::size_t{4} << 20;
     validate(o.consensus);
 
     o.network.self = o.self;

@@ -77,11 +77,16 @@ public:
     /// What is to be done, for others to add to.
     replica_effects& next() { return next_; }
 
-    /// Ends a step. `size`: of a record, about.
-    replica_effects finish(replicated_log& log, std::size_t size)
+    /// Ends a step. `size`: of a record, about. `part`: see replicated_log::take_records.
+    replica_effects finish(replicated_log& log, std::size_t size, std::size_t part = 0)
     {
+        if (log.rewrites() && written_.covers(last_part_) && !silent()) {
+            log.rewrite_more();
+            last_part_ = change_ + 1;
+        }
         if (log.changed()) {
-            next_.trim = log.take_records(size, next_.records);
+            next_.begins_anew = log.begins_anew();
+            next_.trim = log.take_records(size, next_.records, part);
             next_.change = ++change_;
             saves_.push_back({change_, log.promised(), log.accepted(), log.length()});
         }
@@ -106,6 +111,7 @@ private:
     std::uint64_t group_ = 0;
     std::uint64_t change_ = 0; // the last one that was given out to be written
     std::uint64_t silent_until_ = 1;
+    std::uint64_t last_part_ = 0; // the change that wrote entries again
     on_disk written_{};
     std::deque<save> saves_; // not on disk yet
     save last_;              // that is

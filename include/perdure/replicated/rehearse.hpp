@@ -10,6 +10,7 @@
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
@@ -61,7 +62,8 @@ namespace detail {
 
 /* Applies commands to a state, and writes a line about each: its position, and a sum over what it came to.
  *
- * The state is encoded now and then, and a line with the word "state" has a sum over the bytes.
+ * The states are encoded now and then, and a line with the word "state" has a sum over the bytes. A state may add lines: see
+ * any_state::rehearsed.
  */
 class rehearsal {
 public:
@@ -72,9 +74,11 @@ public:
           limits_(options.archive),
           skipped_(options.skip_commands),
           state_(types, options.sessions),
-          command_(types.new_command()),
           digests_(digests)
     {
+        if (types_.beside)
+            for (auto const& type : *types_.beside)
+                state_.add(type);
     }
 
     void load(durable_image image, position next) { state_.load(std::move(image), next); }
@@ -85,13 +89,16 @@ public:
         if (refused())
             return;
         auto const header = decode_durable_record(record);
-        bool const of_another = header && !header->state.empty();
+        bool const of_another = header && !header->state.empty() && !types_.beside;
         if (of_another || std::find(skipped_.begin(), skipped_.end(), at) != skipped_.end())
             return state_.skip(at);
         bool const known = state_.whole();
         error_code ec, refused;
         std::string reason;
-        state_.apply_record(*command_, at, record, ec, reason, refused);
+        auto& command = commands_(types_, record);
+        if (known)
+            look_before(at, command, record);
+        state_.apply_record(command, at, record, ec, reason, refused);
         if (refused || state_.broken())
             return refuse(at, refused ? reason : "made the state's apply throw");
         if (report_.commands++ == 0)
@@ -99,7 +106,7 @@ public:
         report_.last = at;
         if (!known)
             return; // The snapshot may hold effects of later commands.
-        digests_ << at << ' ' << (ec ? static_cast<std::uint64_t>(ec.value()) : result_sum())
+        digests_ << at << ' ' << (ec ? static_cast<std::uint64_t>(ec.value()) : result_sum(command))
                  << '\n';
         if (state_every_ != 0 && report_.commands % state_every_ == 0)
             add_state();
@@ -115,21 +122,45 @@ public:
     {
         if (!refused() && (state_every_ == 0 || report_.commands % state_every_ != 0))
             add_state();
+        if (!refused() && state_.whole()) {
+            add_lines(state_.reached(), state_.value().rehearsed(nullptr));
+            for (auto const& [name, other] : state_.value().beside)
+                add_lines(state_.reached(), other->rehearsed(nullptr));
+        }
         digests_.flush();
         return std::move(report_);
     }
 
 private:
-    std::uint64_t result_sum() const
+    void look_before(position at, any_command& command, std::span<std::byte const> record)
     {
-        if (types_.exactly_once) { // Then all results can be encoded.
-            memory_sink sink;
-            error_code ec;
-            translate_encode([&] { command_->save_result(sink); }, ec);
-            return ec ? 0 : crc32c(sink.bytes());
+        durable_record header;
+        char const* reason = "";
+        error_code ec;
+        decode_command(types_, command, record, header, reason, ec);
+        auto const& all = state_.value();
+        if (!ec)
+            add_lines(
+                at,
+                (command.state ? *all.beside.at(command.state->first) : all).rehearsed(&command));
+    }
+    void add_lines(position at, std::vector<std::string> lines)
+    {
+        for (auto& line : lines) {
+            std::ranges::replace_if(
+                line, [](unsigned char c) { return c < ' '; }, '?');
+            digests_ << at << ' ' << line << '\n';
         }
-        auto const r = command_->plain();
-        return r.text.empty() ? r.number : crc32c(as_bytes(r.text));
+    }
+
+    std::uint64_t result_sum(any_command const& command) const
+    {
+        if (!types_for(types_, command).exactly_once)
+            return command.plain().digest();
+        memory_sink sink; // All its results can be encoded.
+        error_code ec;
+        translate_encode([&] { command.save_result(sink); }, ec);
+        return ec ? 0 : crc32c(sink.bytes());
     }
 
     void add_state()
@@ -139,6 +170,8 @@ private:
         crc_sink sink;
         portable_oarchive ar(sink, limits_);
         state_.value().save(ar);
+        for (auto const& [name, other] : state_.value().beside)
+            other->save(ar);
         ar.flush();
         digests_ << state_.reached() << " state " << sink.sum << '\n';
     }
@@ -158,7 +191,7 @@ private:
     archive_limits limits_;
     std::vector<position> skipped_;
     applied_state<durable_types> state_;
-    std::unique_ptr<any_command> command_;
+    other_commands<durable_types> commands_;
     std::ostream& digests_;
     rehearsal_report report_;
 };
@@ -287,7 +320,7 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
  *  Run it in the old program and in the new one, each with a file of its own, and `perdure-inspect compare old.txt new.txt` names the first
  *  command that comes to something else. It begins with the oldest snapshot.
  *
- *  If several states share a group, this is about the one without a name.
+ *  If several states share a group, this is about the one without a name. The function below takes all, and workflows.
  *
  *  Compared are results that are numbers, enumerations or texts, all results if the state is an exactly_once_state, and the encoded state
  *  now and then. If its type has changed, its bytes differ in any case.
@@ -307,6 +340,32 @@ rehearsal_report rehearse(durable_options const& how, std::ostream& digests, err
 {
     return detail::rehearse(detail::types_of<State, Command, Codec>(), detail::checked(how),
                             state_every, digests, ec);
+}
+
+/** The same for all that a program keeps in one directory: the states of a group, and workflows.
+ *
+ *      perdure::replicated<shelves, delivery> shop(io, {.directory = "copy", .self = 1, .members = members});
+ *      perdure::replicated_workflows orders(shop, "orders");
+ *      orders.add("order", 1, order);
+ *      std::cout << perdure::rehearse(shop, digests, ec);
+ *
+ *  It also replays each workflow from its journal, before it ends or after the last command, and writes a line about it: what it returns,
+ *  what it waits for, or why it is parked. No step runs, and nothing connects to anybody.
+ *
+ *  @param any  a `replicated`, `coordination`, `workflows` or `replicated_workflows`, constructed as the program does it but with the copy
+ *              as its directory, and not opened
+ *  @par Errors  as above; closed.
+ */
+template <class Kept>
+    requires requires(Kept const& k) { engine_of(k); }
+rehearsal_report rehearse(Kept const& any, std::ostream& digests, error_code& ec,
+                          std::uint64_t state_every = 1000)
+{
+    detail::state_engine const* const engine = engine_of(any);
+    if (engine)
+        return detail::rehearse(engine->types(), engine->options(), state_every, digests, ec);
+    ec = errc::closed;
+    return {};
 }
 
 } // namespace perdure

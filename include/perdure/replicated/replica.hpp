@@ -300,7 +300,7 @@ public:
                                                                  : (std::min)(next_pulse_, due());
         if (out_.silent()) // Nothing happens before the disk has answered.
             out_.next().deadline = now + options_.election_timeout;
-        effects_ = out_.finish(log_, options_.message_bytes);
+        effects_ = out_.finish(log_, options_.message_bytes, options_.rewrite_bytes);
         return effects_;
     }
 

@@ -49,7 +49,8 @@ struct replica_effects {
     std::vector<std::vector<std::byte>> records{};
     /// The number of `records`, for on_disk.
     std::uint64_t change = 0;
-    /// With the first of `records` the log begins anew. Once they are on disk, it may be trimmed before them.
+    /// Once `records` are on disk, the log may be trimmed before the record with which it began anew last. Without
+    /// replica_options::rewrite_bytes, that is the first of them.
     bool trim = false;
 
     /// To be sent. Any of them may be lost.
@@ -71,6 +72,8 @@ struct replica_effects {
 
     /// replica::step() is to be called then, whatever happens before.
     time_point deadline{};
+    /// With the first of `records` the log begins anew: see `trim`.
+    bool begins_anew = false;
 };
 
 } // namespace perdure

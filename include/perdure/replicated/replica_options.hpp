@@ -51,6 +51,9 @@ struct replica_options {
     unsigned messages_under_way = 32; ///< To each follower, not acknowledged; at least 1.
     /// Commands that a snapshot has are kept in memory for members that lag, up to so many bytes.
     std::size_t bytes_kept = std::size_t{16} << 20;
+    /// After a snapshot, the entries that follow it are written to the log again, so many bytes at a time. 0: all at once; a
+    /// `replicated` state then takes 4 MiB.
+    std::size_t rewrite_bytes = 0;
 };
 
 /// @throws std::invalid_argument that names the field, its value and the rule.

@@ -53,7 +53,7 @@ namespace perdure {
  *  @par Failures       as docs/replicated.md says: machines stop and come back, disks lose what they had, networks lose, delay,
  *                      repeat and reorder messages, and fall apart in any way. Members that lie are not tolerated, nor are
  *                      strangers who can reach the ports, unless peer_link_options::security keeps them out.
- *  @par Memory         the state; the log's end, as replica_options says; while a snapshot is taken or sent its encoded bytes.
+ *  @par Memory         the state, and the log's end, as replica_options says.
  *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with several threads give
  *                      it a strand.
  *
@@ -100,11 +100,12 @@ public:
      *  until it is open. Closing or destroying `group` ends it for all; closing or destroying this one ends its own operations.
      *  Snapshots hold all states.
      *
-     *  @param name  by which the log and snapshots know this state, of at most 255 bytes
+     *  @param group  a `replicated`, `coordination` or `replicated_workflows`
+     *  @param name   by which the log and snapshots know this state, of at most 255 bytes
      *  @throws std::invalid_argument: the name is taken or empty, or the group was opened
      */
-    template <class S, class C, class K>
-    basic_replicated(basic_replicated<S, C, World, K> const& group, std::string const& name)
+    template <detail::in_group<executor_type> Other>
+    basic_replicated(Other const& group, std::string const& name)
         : basic_replicated(detail::make_state_beside(group_of(group).group->world(),
                                                      group_of(group), name,
                                                      detail::types_of<State, Command, Codec>()))
@@ -116,6 +117,9 @@ public:
     {
         return {r.engine_.shared(), r.group_};
     }
+
+    /// What rehearse() needs.
+    friend detail::state_engine const* engine_of(basic_replicated const& r) { return &*r.engine_; }
 
     executor_type get_executor() const noexcept
     {
@@ -241,7 +245,8 @@ public:
 
     // -- members; from any of them
 
-    /** Takes a member in, or gives it another address or role. Completes when it has it: a voter, when it has caught up.
+    /** Takes a member in, or gives it another address or role. Completes when it has it (a voter: when it has caught up), and the voters
+     *  that answer know that.
      *
      *  Start the new member with itself and the others in its options. To replace a machine that is gone, start a new one with the
      *  old id and an empty directory: it is taken in by itself.

@@ -43,15 +43,23 @@ public:
      *
      *      perdure::replicated_workflows orders(stock, "orders"); // stock: a perdure::replicated that is not open yet
      *
+     *  Call add() and keep() before the group is opened.
+     *
      *  @param name     see the same constructor of basic_replicated, which says what opening and closing do
      *  @param options  its directory and storage are not used
      */
-    template <class State, class Command, class Codec>
-    basic_replicated_workflows(basic_replicated<State, Command, World, Codec> const& group,
-                               std::string const& name, workflow_options options = {})
+    template <detail::in_group<typename basic_workflows<World>::executor_type> Other>
+    basic_replicated_workflows(Other const& group, std::string const& name,
+                               workflow_options options = {})
         : basic_workflows<World>(detail::make_group_workflow_engine(
               group_of(group).group->world(), std::move(options), group_of(group), name))
     {
+    }
+
+    /// What other states that join its group need.
+    friend detail::replicated_engine group_of(basic_replicated_workflows const& w)
+    {
+        return w.inner().group();
     }
 };
 

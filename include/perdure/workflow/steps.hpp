@@ -51,8 +51,7 @@ struct step_home {
     asio::any_io_executor executor;
     std::uint64_t epoch = 0; ///< Of who runs the workflows.
     std::map<std::type_index, void*> services;
-    std::shared_ptr<std::vector<own_state_type>> own_states =
-        std::make_shared<std::vector<own_state_type>>();
+    std::vector<own_state_type> own_states;
 };
 
 struct step_attempt;
@@ -284,10 +283,10 @@ struct next_round {
 template <class State, class Command>
 workflow_change change_of(step_home const& home, Command const& c)
 {
-    for (auto const& own : *home.own_states)
+    for (auto const& own : home.own_states)
         if (own.type == typeid(State))
             for (std::size_t i = 0; i != own.commands.size(); ++i)
-                if (own.commands[i] == typeid(Command))
+                if (own.commands[i].type == typeid(Command))
                     return {own.name, static_cast<std::uint32_t>(i),
                             archive_command_codec<Command>::version(), to_archive(c)};
     throw workflow_diverged("this program keeps no state of type " +

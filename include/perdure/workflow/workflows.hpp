@@ -263,9 +263,17 @@ public:
     /// Of all that live: what they wait for, and which cannot go on with this program.
     std::vector<workflow_status> list() const { return engine_->list(); }
 
+    /// What rehearse() needs.
+    friend detail::state_engine const* engine_of(basic_workflows const& w)
+    {
+        return w.engine_->journals();
+    }
+
 protected:
     /// For those that keep journals elsewhere.
     explicit basic_workflows(std::shared_ptr<detail::workflow_engine> e) : engine_(std::move(e)) {}
+    /// What runs them.
+    detail::workflow_engine const& inner() const noexcept { return *engine_; }
 
 private:
     template <class T>

@@ -31,6 +31,8 @@ struct command_forms {
     class_versions classes{}; ///< All of the program.
     /// Of the states that stand beside the one with these commands; without `classes`.
     std::vector<named_forms> beside{};
+    /// Likewise of commands that these carry as bytes: the changes that workflows make.
+    std::vector<named_forms> inside{};
 
     friend bool operator==(command_forms const&, command_forms const&) = default;
 };
@@ -40,13 +42,26 @@ struct named_forms {
     friend bool operator==(named_forms const&, named_forms const&) = default;
 };
 
-/// Null if there is no such state.
-template <class Forms>
-auto* forms_beside(Forms& f, std::string const& name)
+/// Null if there are none of this name.
+template <class All>
+auto* find_forms(All& all, std::string const& name)
 {
-    auto const at = std::find_if(f.beside.begin(), f.beside.end(),
+    auto const at = std::find_if(all.begin(), all.end(),
                                  [&name](named_forms const& b) { return b.name == name; });
-    return at == f.beside.end() ? nullptr : &at->forms;
+    return at == all.end() ? nullptr : &at->forms;
+}
+
+/// Those of this name with the classes of `whole`, in which they are `some`; nothing if there are none.
+inline std::optional<command_forms> forms_named(command_forms const& whole,
+                                                std::vector<named_forms> const& some,
+                                                std::string const& name)
+{
+    auto const* const known = find_forms(some, name);
+    if (!known)
+        return std::nullopt;
+    auto forms = *known;
+    forms.classes = whole.classes;
+    return forms;
 }
 
 template <class T>
@@ -78,12 +93,13 @@ inline void restrict_to(command_forms& common, command_forms const& other)
         if (!lower(c, c.name) && at < common.names.size() && at < other.names.size())
             lower(c, other.names[at]);
     }
-    std::erase_if(common.beside, [&other](named_forms& b) {
-        auto const* const known = forms_beside(other, b.name);
-        if (known)
-            restrict_to(b.forms, *known);
-        return !known;
-    });
+    for (auto const some : {&command_forms::beside, &command_forms::inside})
+        std::erase_if(common.*some, [&](named_forms& b) {
+            auto const* const known = find_forms(other.*some, b.name);
+            if (known)
+                restrict_to(b.forms, *known);
+            return !known;
+        });
 }
 
 /// Adds to `forms` what `other` reads beyond them.
@@ -100,16 +116,17 @@ inline void raise_to(command_forms& forms, command_forms const& other)
         for (auto const& o : other.classes)
             if (o.name == c.name)
                 c.version = (std::max)(c.version, o.version);
-    for (auto const& o : other.beside)
-        if (auto* const known = forms_beside(forms, o.name))
-            raise_to(*known, o.forms);
-        else
-            forms.beside.push_back(o);
+    for (auto const some : {&command_forms::beside, &command_forms::inside})
+        for (auto const& o : other.*some)
+            if (auto* const known = find_forms(forms.*some, o.name))
+                raise_to(*known, o.forms);
+            else
+                (forms.*some).push_back(o);
 }
 
 /* Its bytes: 1 apply, 2 version, 4 alternatives, 4 number of names, and these, 4 number of classes, and of each its name and 4 version. If
- * there are states beside it, 4 their number, and of each its name, 4 size of its forms, and these. A name is 4 size and as many bytes. What
- * a newer program adds behind them is skipped.
+ * there are forms beside or inside it, for each of both 4 their number, and of each its name, 4 size of its forms, and these. A name is 4
+ * size and as many bytes. What a newer program adds behind them is skipped.
  */
 inline std::vector<std::byte> encode(command_forms const& f)
 {
@@ -126,17 +143,21 @@ inline std::vector<std::byte> encode(command_forms const& f)
         out.sized_text(c.name);
         out.u32(c.version);
     }
-    if (!f.beside.empty())
-        out.u32(static_cast<std::uint32_t>(f.beside.size()));
-    for (auto const& b : f.beside) {
-        out.sized_text(b.name);
-        out.sized_bytes(encode(b.forms));
+    if (f.beside.empty() && f.inside.empty())
+        return bytes;
+    for (auto const* const some : {&f.beside, &f.inside}) {
+        out.u32(static_cast<std::uint32_t>(some->size()));
+        for (auto const& b : *some) {
+            out.sized_text(b.name);
+            out.sized_bytes(encode(b.forms));
+        }
     }
     return bytes;
 }
 
-/// Nothing if the bytes are none. `beside`: of a state that stands beside another one, which has none beside itself.
-inline std::optional<command_forms> decode_forms(std::span<std::byte const> bytes, bool beside)
+/// Nothing if the bytes are none. `depth`: so many levels of forms may stand beside or inside them.
+inline std::optional<command_forms> decode_command_forms(std::span<std::byte const> bytes,
+                                                         int depth = 2)
 {
     constexpr std::size_t name_max = 65536; // Names of templates are long.
     byte_reader in(bytes);
@@ -150,19 +171,16 @@ inline std::optional<command_forms> decode_forms(std::span<std::byte const> byte
         std::string name(in.sized_text(name_max));
         f.classes.push_back({std::move(name), in.u32()});
     }
-    for (auto count = beside || in.remaining() == 0 ? 0 : in.u32(); count != 0 && in.ok();
-         --count) {
-        std::string name(in.sized_text(name_max));
-        auto forms = decode_forms(in.sized_bytes(in.remaining()), true);
-        if (!forms)
-            return std::nullopt;
-        f.beside.push_back({std::move(name), std::move(*forms)});
-    }
+    if (depth != 0 && in.remaining() != 0)
+        for (auto* const some : {&f.beside, &f.inside})
+            for (auto count = in.u32(); count != 0 && in.ok(); --count) {
+                std::string name(in.sized_text(name_max));
+                auto forms = decode_command_forms(in.sized_bytes(in.remaining()), depth - 1);
+                if (!forms)
+                    return std::nullopt;
+                some->push_back({std::move(name), std::move(*forms)});
+            }
     return in.ok() && f.apply != 0 && f.version != 0 ? std::optional(std::move(f)) : std::nullopt;
-}
-inline std::optional<command_forms> decode_command_forms(std::span<std::byte const> bytes)
-{
-    return decode_forms(bytes, false);
 }
 
 } // namespace perdure::detail

@@ -41,16 +41,14 @@ std::vector<std::byte> encode_command(Types const& types, any_command const& com
         return record;
     auto const& its = types_for(types, command);
     std::string_view const name = command.state ? command.state->first : std::string_view();
-    command_forms of_state;
+    std::optional<command_forms> of_state;
     if (readers && command.state) {
-        auto const* const known = forms_beside(*readers, command.state->first);
-        if (!known) {
+        of_state = forms_named(*readers, readers->beside, command.state->first);
+        if (!of_state) {
             ec = errc::unsupported_version;
             return record;
         }
-        of_state = *known;
-        of_state.classes = readers->classes;
-        readers = &of_state;
+        readers = &*of_state;
     }
     translate_encode(
         [&] {

@@ -4,6 +4,8 @@
 #ifndef PERDURE_DURABLE_DETAIL_DURABLE_TYPES_HPP
 #define PERDURE_DURABLE_DETAIL_DURABLE_TYPES_HPP
 
+#include <perdure/bytes/codec.hpp>
+#include <perdure/bytes/crc32c.hpp>
 #include <perdure/error.hpp>
 
 #include <cstddef>
@@ -28,6 +30,7 @@ class portable_oarchive;
 /* The user's types behind functions: all that the engine of a durable state knows of them. */
 namespace perdure::detail {
 
+class any_command;
 struct command_forms;
 struct durable_types;
 /// Of a state that stands beside another one in the same log, with its name.
@@ -46,6 +49,8 @@ public:
     virtual void load(portable_iarchive&, std::uint16_t version, bool sliced) = 0;
     /// Its type's own digest; 0 if it has none. See state_machine.
     virtual std::uint64_t digest() const { return 0; }
+    /// For a rehearsal: lines about what else the program makes of it before this command; null: after the last one.
+    virtual std::vector<std::string> rehearsed(any_command const*) const { return {}; }
     /// Replaces it by another one of its type, which gets what was there and is not used again.
     virtual void take(any_state& other) = 0;
 };
@@ -54,6 +59,9 @@ public:
 struct plain_result {
     std::uint64_t number = 0;
     std::string_view text{};
+
+    /// Equal for equal results, on all machines.
+    std::uint64_t digest() const noexcept { return text.empty() ? number : crc32c(as_bytes(text)); }
 };
 
 /// A command, and what applying it came to.
@@ -95,9 +103,9 @@ struct durable_types {
     std::uint16_t state_version = 1;
     std::uint16_t command_version = 1;
     std::uint8_t apply_version = 1;
-    command_forms (*forms)() = nullptr; ///< What this program reads.
-    bool exactly_once = false;          ///< See exactly_once_state.
-    bool strong_apply = false;          ///< See strong_apply.
+    std::function<command_forms()> forms{}; ///< What this program reads.
+    bool exactly_once = false;              ///< See exactly_once_state.
+    bool strong_apply = false;              ///< See strong_apply.
 
     std::type_info const* state = nullptr;
     /// Of commands that are a std::variant.

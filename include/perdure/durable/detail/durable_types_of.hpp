@@ -32,6 +32,16 @@
 /* What of a durable state depends on the user's types. Every program pays for it once a state, so it is small. */
 namespace perdure::detail {
 
+/// 0 if its type has none. A constant is added, so that a program with a digest of 0 is not taken for one without any.
+template <class State>
+std::uint64_t digest_of([[maybe_unused]] State const& s)
+{
+    if constexpr (requires { s.state_digest(); })
+        return s.state_digest() + std::uint64_t(0x9e3779b97f4a7c15);
+    else
+        return 0;
+}
+
 template <class State>
 class state_of final : public any_state {
 public:
@@ -53,17 +63,7 @@ public:
         };
         value = read_version<State>(version, read);
     }
-    std::uint64_t digest() const override
-    {
-        if constexpr (requires(State const& s) {
-                          {
-                              s.state_digest()
-                          } -> std::convertible_to<std::uint64_t>;
-                      })
-            return value.state_digest();
-        else
-            return 0;
-    }
+    std::uint64_t digest() const override { return digest_of(value); }
     void take(any_state& other) override { std::swap(value, static_cast<state_of&>(other).value); }
 };
 

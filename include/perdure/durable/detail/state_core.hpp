@@ -84,7 +84,8 @@ public:
     }
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
-    std::string const& directory() const noexcept override { return options_.directory; }
+    durable_options const& options() const noexcept override { return options_; }
+    durable_types const& types() const noexcept override { return codec_.types; }
     std::shared_ptr<command_log> const& log() const noexcept override { return log_; }
     position applied() const noexcept override { return applied_.reached(); }
     std::size_t under_way() const noexcept override { return pending_.size(); }

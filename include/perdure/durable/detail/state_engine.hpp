@@ -76,6 +76,8 @@ public:
     /// Has another state stand there: `who` runs it. @throws std::invalid_argument if that cannot be; see state_beside.
     virtual named_types const& add(std::string const& name, durable_types const&,
                                    std::weak_ptr<state_engine> who) = 0;
+    /// Of the first state, with those beside it.
+    virtual durable_types const& types() const noexcept = 0;
     virtual any_state const& beside(std::string const& name) const = 0;
     /// Opens the log for another one, if nobody has yet, and completes when it is open.
     virtual void join(arriving<durable_report>&) = 0;
@@ -84,7 +86,8 @@ public:
 
     // -- for copies of the state on other machines
 
-    virtual std::string const& directory() const noexcept = 0;
+    virtual durable_options const& options() const noexcept = 0;
+    std::string const& directory() const noexcept { return options().directory; }
     /// Null once abandoned.
     virtual std::shared_ptr<command_log> const& log() const noexcept = 0;
     /// A follower refuses commands with errc::read_only.

@@ -134,7 +134,7 @@ public:
     /// Its last words, when the opening as a whole has ended.
     durable_report const& conclude(error_code ec, char const* in)
     {
-        if (ec && in != nullptr && ec.category() != perdure::category())
+        if (ec && in != nullptr && ec.category() != perdure::category() && report_.detail.empty())
             report_.detail = options_->directory + in + ": " + ec.message();
         report_.took = world_.now() - since_;
         return report_;

@@ -4,7 +4,6 @@
 #ifndef PERDURE_REPLICATED_DETAIL_GROUP_LOG_HPP
 #define PERDURE_REPLICATED_DETAIL_GROUP_LOG_HPP
 
-#include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_log.hpp>
@@ -13,7 +12,7 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/group_message.hpp>
 #include <perdure/replicated/detail/group_status.hpp>
-#include <perdure/replicated/detail/make_peer_engine.hpp>
+#include <perdure/replicated/detail/link_share.hpp>
 #include <perdure/replicated/detail/member_forms.hpp>
 #include <perdure/replicated/detail/member_wishes.hpp>
 #include <perdure/replicated/detail/peer_engine.hpp>
@@ -78,7 +77,7 @@ public:
           log_(std::make_unique<durable_log_of<basic_wal<World>>>(world_, log_options())),
           store_(std::make_shared<exchanged_snapshots<World>>(
               world_, options_.directory + "/snapshots", options_.storage.snapshots)),
-          peers_(make_peer_engine(world_, options_.network, *this)),
+          peers_(make_group_peers(world_, options_, *this)),
           wishes_(executor_, replica_, options_.self, options_.consensus.election_timeout),
           forms_(options_.self, forms_in(codec_.types)),
           timer_(world_)
@@ -238,12 +237,10 @@ public:
     {
         if (!known)
             return comparison_.begin(at);
-        auto const r = command ? command->plain() : plain_result{.number = ~std::uint64_t(0)};
-        auto const text = as_bytes(r.text);
         auto state = all.digest();
         for (auto const& [name, other] : all.beside)
-            state = 31 * state + other->digest();
-        comparison_.applied(at, r.number ^ (text.empty() ? 0 : crc32c(text)), state);
+            state += other->digest();
+        comparison_.applied(at, command ? command->plain().digest() : ~std::uint64_t(0), state);
     }
 
     // -- snapshots
@@ -303,6 +300,13 @@ private:
         time_point deadline;
     };
 
+    /// On its way to the disk; see replica_effects.
+    struct log_change {
+        std::uint64_t number = 0;
+        bool begins_anew = false, trim = false;
+        std::size_t records = 0, bytes = 0;
+    };
+
     wal_options log_options() const
     {
         auto result = options_.storage.log;
@@ -310,7 +314,7 @@ private:
         // What is lost here is known to be lost, and fetched from others.
         result.mode = recovery_mode::salvage;
         result.verify_everything = true;
-        // Behind a snapshot the log is written anew, all of it in one group or not at all.
+        // After a snapshot the log may be written anew in one group.
         result.waiting_bytes_max = wal_format::record_bytes_limit;
         auto const record =
             options_.consensus.message_bytes + options_.consensus.command_bytes_max + 4096;
@@ -427,6 +431,8 @@ private:
         peers_->open(ec);
         if (ec) {
             report_->detail = "listening at " + options_.network.listen;
+            if (options_.connections)
+                report_->detail += ", where groups need different names and one executor";
             return;
         }
         phase_ = phase::open;
@@ -506,7 +512,7 @@ private:
              todo.messages) // First, so that other disks begin to work before this one.
             send(m);
         if (!todo.records.empty())
-            write(todo.change, todo.trim);
+            write({todo.change, todo.begins_anew, todo.trim});
         if (todo.members_changed)
             know_members();
         if (todo.fetch != 0)
@@ -560,15 +566,19 @@ private:
             owner_->confirmed(unanswered, errc::unavailable);
     }
 
-    /// This member cannot go on. The others can.
-    void fail(error_code ec, std::string detail)
+    /// This member cannot go on. The others can. `last_words`: for so long its connections stay, so that what it has sent arrives.
+    void fail(error_code ec, std::string detail, std::chrono::milliseconds last_words = {})
     {
         if (phase_ != phase::open)
             return;
         phase_ = phase::stopped;
         stopped_by_ = ec;
-        timer_.cancel();
-        peers_->stop();
+        timer_.expires_after(last_words);
+        if (last_words == last_words.zero())
+            peers_->stop();
+        else
+            timer_.async_wait(
+                asio::bind_executor(executor_, [peers = peers_](error_code) { peers->stop(); }));
         exchange_->stop_fetching();
         decided_.clear();
         for (; !commands_.empty(); commands_.pop_front())
@@ -582,11 +592,11 @@ private:
 
     // -- the log
 
-    void write(std::uint64_t change, bool trim)
+    void write(log_change c)
     {
         auto const all = replica_->take_records();
         std::vector<std::span<std::byte const>> const records(all.begin(), all.end());
-        log_change c{change, trim, records.size(), 0};
+        c.records = records.size();
         for (auto const r : records)
             c.bytes += r.size();
         error_code ec;
@@ -612,8 +622,10 @@ private:
         for (; count != 0; changes_.pop_front()) {
             auto const& c = changes_.front();
             number = c.number;
+            if (c.begins_anew)
+                began_anew_ = first;
             if (c.trim)
-                needed = first;
+                needed = began_anew_;
             first += c.records;
             count -= c.records;
             unwritten_ -= c.bytes;
@@ -698,7 +710,8 @@ private:
         owner_->differs(v.differs, "member " + std::to_string(with) +
                                        " came to another result; do both have the same program?");
         if (stops)
-            fail(errc::wrong_type, "the results of this member differ from those of a majority");
+            fail(errc::wrong_type, "the results of this member differ from those of a majority",
+                 std::chrono::milliseconds(50));
     }
 
     /// A snapshot of another member is safe here, so the log may count from it. Null: it did not come.
@@ -769,8 +782,24 @@ private:
         }
     }
 
+    /* What gets no answer in time is sent again. If copies of long entries could pile up, newer messages would wait for them and get
+     * no answer in time either, and a group that was slow once would stay so.
+     */
+    bool piles_up(outgoing_message const& m) const
+    {
+        std::size_t size = 0;
+        for (auto const& e : m.message.entries)
+            size += e.bytes.size();
+        constexpr std::size_t harmless = std::size_t{4} << 20;
+        return size > harmless && std::ranges::any_of(peers_->status(), [&](auto const& p) {
+                   return p.peer == m.to && p.waiting_bytes > harmless + 2 * size;
+               });
+    }
+
     void send(outgoing_message const& m)
     {
+        if (piles_up(m))
+            return;
         buffer_ = group_message::begin(group_message::kind::consensus);
         encode_message(m.message, buffer_);
         peers_->send(m.to, group_message::channel_of(m.message.kind),
@@ -871,6 +900,9 @@ private:
     {
         if (!closing_ || !wishes_.empty())
             return;
+        // perdure 0.2 would take entries for lost that are not written again yet.
+        if (replica_->log().rewrites() && now < closing_since_ + options_.patience)
+            return;
         // Who leads lets another one lead first, so that nobody has to find out.
         if (replica_->leader(now) == options_.self &&
             now < closing_since_ + options_.consensus.election_timeout)
@@ -935,13 +967,7 @@ private:
     bool keeping_forms_ = false, forms_kept_ = true;
     bool closes_log_ = false; ///< Once they are kept.
 
-    /// On its way to the disk.
-    struct log_change {
-        std::uint64_t number; ///< See replica_effects.
-        bool trim;
-        std::size_t records;
-        std::size_t bytes;
-    };
+    position began_anew_ = 0; ///< The record with which the log did so last.
     std::deque<log_change> changes_;
     std::size_t unwritten_ = 0; ///< Bytes of them.
 

@@ -13,6 +13,7 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/error.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -51,10 +52,13 @@ public:
             auto& w = **i;
             error_code ec;
             bool done = fulfilled(w.asked.wish, now);
-            if (!done && now >= w.deadline) {
+            if (done) {
+                done = w.asked.wish.what == member_wish::kind::lead || now >= w.deadline ||
+                       others_know_members(now);
+            } else if (now >= w.deadline) {
                 ec = errc::timed_out;
                 done = true;
-            } else if (!done && now >= w.next_try && leader != 0) {
+            } else if (now >= w.next_try && leader != 0) {
                 w.next_try = now + pause_;
                 done = leader == self_ && !grant(w.asked.wish, now);
                 if (done)
@@ -127,6 +131,17 @@ private:
             return replica_->leader(now) == w.who;
         }
         return true;
+    }
+
+    /* Until they know that a change is chosen, they need a quorum of the members before it. The operator may switch one of these off
+     * as soon as we answer.
+     */
+    bool others_know_members(time_point now) const
+    {
+        return std::ranges::all_of(replica_->others().reports(), [&](member_report const& r) {
+            return r.asked < now - pause_ || r.chosen >= replica_->members().index ||
+                   !pulse::counts(r, replica_->members());
+        });
     }
 
     asio::any_io_executor executor_;

@@ -12,6 +12,7 @@
 #include <perdure/replicated/status.hpp>
 #include <perdure/world/any_world.hpp>
 
+#include <concepts>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -50,6 +51,14 @@ public:
 struct replicated_engine {
     std::shared_ptr<state_engine> state;
     std::shared_ptr<replicated_group> group;
+};
+
+/// A state or workflows whose group others can join.
+template <class T, class Executor>
+concept in_group = std::same_as<typename T::executor_type, Executor> && requires(T const& t) {
+    {
+        group_of(t)
+    } -> std::same_as<replicated_engine>;
 };
 
 /// Takes the options. @throws std::invalid_argument naming field, value and rule.

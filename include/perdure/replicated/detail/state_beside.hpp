@@ -102,7 +102,8 @@ public:
         return group_->snapshot_interval();
     }
     wal_counters log_counters() const override { return group_->log_counters(); }
-    std::string const& directory() const noexcept override { return group_->directory(); }
+    durable_options const& options() const noexcept override { return group_->options(); }
+    durable_types const& types() const noexcept override { return group_->types(); }
     std::shared_ptr<command_log> const& log() const noexcept override { return group_->log(); }
     void follow(bool yes) override { group_->follow(yes); }
     void save_to(durable_snapshots& to, std::vector<std::byte> resume,

@@ -29,18 +29,29 @@ public:
     asio::any_io_executor const& executor() const noexcept override { return home_->executor; }
     step_home const& home() const noexcept override { return *home_; }
     void provide(std::type_index type, void* service) override { home_->services[type] = service; }
-    void add(workflow_function f) override { functions_.push_back(std::move(f)); }
+    void add(workflow_function f) override { program_->functions.push_back(std::move(f)); }
+    state_engine const* journals() const noexcept override
+    {
+        return journals_ ? &journals_->engine() : nullptr;
+    }
+    replicated_engine group() const override
+    {
+        if (!journals_)
+            throw std::invalid_argument(
+                "the workflows are closed, so no state can join their group");
+        return journals_->group();
+    }
     void keep(own_state_type t) override
     {
-        for (auto const& own : *home_->own_states)
+        for (auto const& own : home_->own_states)
             if (own.name == t.name || own.type == t.type)
                 throw std::invalid_argument("workflows::keep: '" + t.name +
                                             "' or a state of its type is kept already");
-        home_->own_states->push_back(std::move(t));
+        home_->own_states.push_back(std::move(t));
     }
     void const* own_state(std::type_index type) const override
     {
-        for (auto const& own : *home_->own_states)
+        for (auto const& own : home_->own_states)
             if (own.type == type && journals_)
                 return journals_->state().own(own.name).value();
         throw std::logic_error("the workflows keep no state of type " + std::string(type.name()));
@@ -128,10 +139,10 @@ protected:
     journal_driver(World world, workflow_options options, Make const& make_journals)
         : driver<journal_driver, World>(std::move(world)),
           options_(std::move(options)),
-          home_(std::make_shared<step_home>())
+          home_(program_->home)
     {
         home_->executor = this->executor_;
-        journals_ = make_journals(types_of_workflows(home_->own_states));
+        journals_ = make_journals(types_of_workflows(program_));
     }
 
     /// Something is new in the journals.
@@ -159,7 +170,7 @@ protected:
     std::optional<workflow_journal> new_journal(void (*function)(),
                                                 std::vector<std::byte> const& arguments) const
     {
-        for (auto const& f : functions_)
+        for (auto const& f : program_->functions)
             if (f.address == function)
                 return workflow_journal{.function = f.name,
                                         .version = f.version,
@@ -219,6 +230,16 @@ protected:
         });
     }
 
+    /// What a workflow did may not be in its journal. In a group nobody knows: so all go on from their journals, in a new epoch that what is still on its way does not have.
+    template <class TooLarge>
+    void not_written(error_code ec, TooLarge too_large)
+    {
+        if (ec == errc::too_large || ec == errc::record_too_large)
+            too_large();
+        else if (!journals_->alone())
+            stop_running();
+    }
+
     /// A workflow has ended.
     void tell_result(std::string const& id)
     {
@@ -231,9 +252,9 @@ protected:
     }
 
     workflow_options options_;
+    std::shared_ptr<workflow_program> program_ = std::make_shared<workflow_program>();
     std::shared_ptr<step_home> home_;
     std::unique_ptr<journal_store> journals_;
-    std::vector<workflow_function> functions_;
     std::multimap<std::string, waiting<workflow_result>> results_; ///< Who waits for them.
     ended_ids ended_ids_;
     bool runs_here_ = false; ///< This process runs the workflows.
@@ -245,16 +266,6 @@ private:
         return [who](error_code ec, workflow_applied const& a) {
             who->complete_all(ec, a.taken != 0);
         };
-    }
-
-    /// What a workflow did may not be in its journal. In a group nobody knows: so all go on from their journals, in a new epoch that what is still on its way does not have.
-    template <class TooLarge>
-    void not_written(error_code ec, TooLarge& too_large)
-    {
-        if (ec == errc::too_large || ec == errc::record_too_large)
-            too_large();
-        else if (!journals_->alone())
-            stop_running();
     }
 
     void write_ids()

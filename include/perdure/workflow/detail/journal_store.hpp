@@ -47,6 +47,8 @@ public:
     }
     bool leads() const { return group_->status().leader == self_; }
 
+    state_engine const& engine() const noexcept { return *engine_; }
+    replicated_engine group() const { return {engine_, group_}; }
     workflow_state const& state() const
     {
         return static_cast<workflow_state const&>(engine_->state());
@@ -67,6 +69,7 @@ public:
         using waiting =
             of_workflows<waiting_command<workflow_journals, workflow_command, workflow_codec>>;
         auto& w = make_waiter<waiting>(std::move(f), engine_->executor(), &c);
+        w.program = &state().program();
         engine_->execute(w, w, nullptr);
     }
     /// f(error_code)

@@ -28,8 +28,8 @@ class workflow_core final : public journal_driver<World> {
     template <class... Results>
     using waiting = workflow_engine::waiting<Results...>;
     using run_ptr = std::shared_ptr<workflow_run>;
-    using base::ended_ids_, base::home_, base::journals_, base::options_, base::runs_here_,
-        base::world_;
+    using base::ended_ids_, base::home_, base::journals_, base::options_, base::program_,
+        base::runs_here_, base::world_;
     using base::entry, base::execute, base::has_ended, base::journal_of, base::nothing,
         base::on_loop, base::state, base::wall_clock, base::write;
 
@@ -74,7 +74,7 @@ public:
             else if (auto const run = runs_.find(id); run != runs_.end())
                 all.push_back(status(*run->second, journal));
             else
-                all.push_back(status(*replayed(id, journal), journal));
+                all.push_back(status(*program_->replayed(id, journal), journal));
         return all;
     }
 
@@ -225,29 +225,8 @@ private:
     void begin(std::string const& id, workflow_journal const& journal)
     {
         auto const run = runs_[id] = std::make_shared<workflow_run>(id, journal, home_);
-        run->begin(maker_for(journal));
+        run->begin(program_->maker_for(journal));
         go_on(run);
-    }
-
-    /// Where a workflow stands by its journal. Nothing begins.
-    run_ptr replayed(std::string const& id, workflow_journal const& j) const
-    {
-        auto run = std::make_shared<workflow_run>(id, j, home_);
-        run->begin(maker_for(j));
-        run->catch_up();
-        return run;
-    }
-
-    workflow_maker maker_for(workflow_journal const& j) const
-    {
-        for (auto const& f : this->functions_)
-            if (f.name == j.function && f.version >= j.version)
-                return f.make;
-        return [&j](steps&, std::vector<std::byte> const&)
-                   -> std::pair<std::coroutine_handle<>, workflow_end*> {
-            throw workflow_diverged("this program has no function '" + j.function +
-                                    "' of version " + std::to_string(j.version) + " or newer");
-        };
     }
 
     void go_on(run_ptr const run) // A copy: steps may do anything with us.
@@ -273,7 +252,7 @@ private:
     /// Whether the journal leads to the same steps again.
     void check(workflow_run& run)
     {
-        auto const again = replayed(run.id(), state().living().at(run.id()));
+        auto const again = program_->replayed(run.id(), state().living().at(run.id()));
         if (!again->parked().empty() || again->waits_for() != run.waits_for() ||
             again->has_ended() != run.has_ended())
             run.park("replayed from its journal it does something else: " +
@@ -426,9 +405,20 @@ private:
         auto c = entry(run->id(), run->round(), {.name = *s.name, .number = s.number});
         c.what = kind::change;
         c.change = *s.work->change;
-        write(std::move(c), nothing, for_run(run, [this, &s](run_ptr const& r) {
-                  keep(r, s, {.failed = true, .error = "its command is too large for the journal"});
-              }));
+        execute(std::move(c), [this, weak = std::weak_ptr(run), &s](error_code ec,
+                                                                    workflow_applied const&) {
+            auto const r = weak.lock();
+            if (ec == errc::unsupported_version) {
+                if (r) // It had no effect, and waits until all members of the group read it.
+                    sleep({wall_clock() + 1'000'000'000, r->id(), r->round(), *s.name, s.number});
+            } else if (ec) {
+                this->not_written(ec, [&] {
+                    if (r)
+                        keep(r, s,
+                             {.failed = true, .error = "its command is too large for the journal"});
+                });
+            }
+        });
     }
 
     /// What a step came to.
@@ -533,7 +523,7 @@ private:
         if (kept && !kept->was_begun())
             return begin(s.id, *journal);
         if (!kept) {
-            kept = replayed(s.id, *journal);
+            kept = program_->replayed(s.id, *journal);
             kept->begin_steps([](asked_step const&) {}); // They had begun.
         }
         auto const run = kept;

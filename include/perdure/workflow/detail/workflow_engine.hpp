@@ -25,6 +25,9 @@ struct replicated_options;
 
 namespace perdure::detail {
 
+class state_engine;
+struct replicated_engine;
+
 /// A function that runs as a workflow.
 struct workflow_function {
     std::string name;
@@ -51,6 +54,10 @@ public:
     using changed_handler = std::function<void(error_code, std::vector<std::byte> result)>;
     virtual void change(workflow_change, changed_handler) = 0;
     virtual step_home const& home() const noexcept = 0;
+    /// What keeps the journals; null once it is closed.
+    virtual state_engine const* journals() const noexcept = 0;
+    /// Of journals in a group. @throws std::invalid_argument once it is closed.
+    virtual replicated_engine group() const = 0;
     virtual void open(waiting<workflow_report>) = 0;
     virtual void start(std::string id, void (*function)(), std::vector<std::byte> arguments,
                        waiting<bool>) = 0;
@@ -62,8 +69,6 @@ public:
     virtual void abandon() = 0;
     virtual std::vector<workflow_status> list() const = 0;
 };
-
-struct replicated_engine;
 
 /// @throws std::invalid_argument, see validate.
 template <class World>

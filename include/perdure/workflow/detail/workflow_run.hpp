@@ -190,6 +190,14 @@ public:
             names.push_back(*s->name);
         return names;
     }
+    /// The same for people.
+    std::string waiting_text() const
+    {
+        std::string text;
+        for (auto const& name : waits_for())
+            text += (text.empty() ? "'" : ", '") + name + "'";
+        return text.empty() ? "nothing" : text;
+    }
 
 private:
     template <class F>
@@ -279,14 +287,6 @@ private:
     {
         return std::any_of(steps_.under_way_.begin(), steps_.under_way_.end(),
                            [](auto const* s) { return s->work != nullptr; });
-    }
-
-    std::string waiting_text() const
-    {
-        std::string text;
-        for (auto const& name : waits_for())
-            text += (text.empty() ? "'" : ", '") + name + "'";
-        return text.empty() ? "nothing" : text;
     }
 
     void resume(std::coroutine_handle<> h)

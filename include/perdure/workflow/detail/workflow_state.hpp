@@ -4,11 +4,15 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_STATE_HPP
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_STATE_HPP
 
+#include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
+#include <perdure/workflow/detail/ended_ids.hpp>
 #include <perdure/workflow/detail/own_state.hpp>
+#include <perdure/workflow/detail/workflow_program.hpp>
 #include <perdure/workflow/journal.hpp>
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -19,12 +23,13 @@
 
 namespace perdure::detail {
 
+using workflow_codec = archive_command_codec<workflow_command>;
+using journal_command = command_of<workflow_journals, workflow_command, workflow_codec>;
+
 /* What workflows keep on disk: their journals, and beside them the program's own states. */
 class workflow_state final : public any_state {
 public:
-    using types = std::vector<own_state_type>;
-
-    explicit workflow_state(std::shared_ptr<types const> t) : types_(std::move(t)) {}
+    explicit workflow_state(std::shared_ptr<workflow_program const> p) : program_(std::move(p)) {}
 
     workflow_journals journals;
 
@@ -32,22 +37,19 @@ public:
     {
         if (auto const found = own_.find(name); found != own_.end())
             return *found->second;
-        for (auto const& type : *types_)
-            if (type.name == name)
-                return *own_.emplace(name, type.make()).first->second;
-        throw boost::system::system_error(make_error_code(errc::unsupported_version),
-                                          "the workflows have a state '" + name +
-                                              "' beside them that this program does not keep");
+        return *own_.emplace(name, program_->own_state(name).make()).first->second;
     }
+    workflow_program const& program() const noexcept { return *program_; }
 
-    workflow_applied apply(workflow_command const& c)
+    /// `digest`: of the result, if it is a change.
+    workflow_applied apply(workflow_command const& c, std::uint64_t& digest)
     {
         if (c.what != workflow_command::kind::change)
             return journals.apply(c);
         bool const by_step = !c.id.empty();
         if (by_step && !journals.takes(c))
             return {};
-        workflow_applied done{1, own(c.change.state).apply(c.change)};
+        workflow_applied done{1, own(c.change.state).apply(c.change, digest)};
         if (by_step) {
             auto step = c;
             step.what = workflow_command::kind::add;
@@ -82,9 +84,48 @@ public:
         journals = std::move(o.journals);
         own_ = std::move(o.own_);
     }
+    std::uint64_t digest() const override
+    {
+        std::uint64_t sum = 0;
+        for (auto const& type : program_->home->own_states)
+            sum += own(type.name).digest();
+        return sum;
+    }
+
+    /// Replays each workflow when its journal is longest: before it ends, or after the last command.
+    std::vector<std::string> rehearsed(any_command const* next) const override
+    {
+        std::vector<std::string> lines;
+        auto const add = [&](std::string const& id) {
+            auto const j = journals.living().find(id);
+            if (j != journals.living().end() && id != ended_ids::journal_id())
+                lines.push_back("workflow " + id + ' ' +
+                                text_of(*program_->replayed(id, j->second)));
+        };
+        if (!next)
+            for (auto const& [id, journal] : journals.living())
+                add(id);
+        else if (auto const& c = static_cast<journal_command const*>(next)->command;
+                 c && (c->what == workflow_command::kind::end ||
+                       c->what == workflow_command::kind::again))
+            add(c->id);
+        return lines;
+    }
 
 private:
-    std::shared_ptr<types const> types_;
+    static std::string text_of(workflow_run const& run)
+    {
+        if (!run.parked().empty())
+            return "is parked: " + run.parked();
+        if (auto const& next = run.next())
+            return "begins again with " + std::to_string(crc32c(next->arguments));
+        if (auto const& end = run.outcome())
+            return end->failed ? "fails: " + end->error
+                               : "returns " + std::to_string(crc32c(end->result));
+        return "waits for " + run.waiting_text();
+    }
+
+    std::shared_ptr<workflow_program const> program_;
     mutable std::map<std::string, std::unique_ptr<own_state>> own_; ///< Made when they are needed.
 };
 
@@ -93,20 +134,37 @@ template <class Command>
 class of_workflows : public Command {
 public:
     using Command::Command;
+
+    std::vector<std::byte> encode(command_forms const* readers) const override
+    {
+        if (!readers || !this->command || this->command->what != workflow_command::kind::change)
+            return Command::encode(readers);
+        auto older = *this->command;
+        program->write_for(older.change, *readers);
+        return workflow_codec::encode(older);
+    }
     void apply(any_state& s, std::uint8_t /*version*/) override
     {
-        std::get<1>(this->result) = static_cast<workflow_state&>(s).apply(*this->command);
+        digest_ = 0;
+        std::get<1>(this->result) = static_cast<workflow_state&>(s).apply(*this->command, digest_);
     }
+    plain_result plain() const override { return {.number = digest_}; }
+
+    workflow_program const* program = nullptr; ///< That gives it; needed to encode it.
+
+private:
+    std::uint64_t digest_ = 0;
 };
 
-using workflow_codec = archive_command_codec<workflow_command>;
-
-inline durable_types types_of_workflows(std::shared_ptr<workflow_state::types const> const& own)
+inline durable_types types_of_workflows(std::shared_ptr<workflow_program const> const& program)
 {
     auto types = types_of<workflow_journals, workflow_command, workflow_codec>();
-    types.new_state = [own]() -> any_state* { return new workflow_state(own); };
-    types.new_command = []() -> any_command* {
-        return new of_workflows<command_of<workflow_journals, workflow_command, workflow_codec>>;
+    types.new_state = [program]() -> any_state* { return new workflow_state(program); };
+    types.new_command = []() -> any_command* { return new of_workflows<journal_command>; };
+    types.forms = [program] {
+        auto forms = forms_of<workflow_journals, workflow_command, workflow_codec>();
+        forms.inside = program->forms();
+        return forms;
     };
     return types;
 }

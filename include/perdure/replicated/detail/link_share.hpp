@@ -1,0 +1,158 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_LINK_SHARE_HPP
+#define PERDURE_REPLICATED_DETAIL_LINK_SHARE_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/replicated/detail/make_peer_engine.hpp>
+#include <perdure/replicated/detail/peer_engine.hpp>
+#include <perdure/replicated/detail/shared_link.hpp>
+#include <perdure/replicated/options.hpp>
+#include <perdure/replicated/shared_connections.hpp>
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* What one group has of a shared_link. The first one that opens makes the link, and it ends with the last one. */
+template <class World>
+class link_share final : public peer_engine {
+public:
+    /// @throws std::invalid_argument if the group does not fit to those that came before.
+    link_share(World world, replicated_options const& o, peer_listener& listener)
+        : world_(std::move(world)),
+          executor_(world_.get_executor()),
+          options_(o.network),
+          shared_(o.connections),
+          group_(std::make_shared<linked_group>(linked_group{o.group, &listener}))
+    {
+        auto const require = [&o](bool holds, std::string const& what) {
+            if (!holds)
+                throw std::invalid_argument(
+                    "group '" + o.group +
+                    "' shares its connections, so replicated_options::" + what);
+        };
+        require(!o.group.empty(), "group must name it");
+        auto& first = shared_->options_;
+        if (!first) {
+            first = options_;
+            first->cluster = "perdure groups";
+            first->peers.clear();
+            first->message_bytes_max = (std::min)(first->message_bytes_max + link::header_bytes,
+                                                  peer_format::message_bytes_limit);
+        }
+        require(o.self == first->self, "self must be " + std::to_string(first->self) +
+                                           " as in the others, not " + std::to_string(o.self));
+        require(options_.listen == first->listen, "listen must be '" + first->listen +
+                                                      "' as in the others, not '" +
+                                                      options_.listen + "'");
+        require(!options_.security || first->security,
+                "network.security must be given to the first group, too");
+        require(options_.message_bytes_max <= first->message_bytes_max,
+                "network.message_bytes_max of the first group must be at least " +
+                    std::to_string(options_.message_bytes_max));
+        for (auto const& p : options_.peers)
+            put_peer(p, {});
+    }
+    link_share(link_share const&) = delete;
+    link_share& operator=(link_share const&) = delete;
+    ~link_share() override { stop(); }
+
+    asio::any_io_executor const& executor() const noexcept override { return executor_; }
+    peer_link_options const& options() const noexcept override { return options_; }
+    std::string address() const override { return link_ ? link_->engine().address() : ""; }
+
+    void open(error_code& ec) override
+    {
+        auto l = std::static_pointer_cast<link>(shared_->link_.lock());
+        if (!l || l->is_over()) {
+            l = std::make_shared<link>(world_, *shared_->options_);
+            l->engine().open(ec);
+        }
+        if (!ec && l->engine().executor() != executor_)
+            ec = asio::error::invalid_argument;
+        if (!ec)
+            l->join(group_, ec);
+        if (!ec)
+            shared_->link_ = link_ = std::move(l);
+    }
+    void close() override
+    {
+        if (link_)
+            link_->leave(group_, true);
+    }
+    void stop() override
+    {
+        group_->listener = nullptr;
+        if (auto const l = std::exchange(link_, nullptr))
+            l->leave(group_, false);
+    }
+
+    error_code send(member_id to, std::uint8_t channel, std::span<std::byte const> message) override
+    {
+        return link_ ? link_->send(*group_, to, channel, message) : errc::closed;
+    }
+    void set_reading(bool yes) override
+    {
+        if (link_)
+            link_->listen(group_, yes);
+    }
+
+    void put_peer(member_address const& m, std::string const& or_at) override
+    {
+        if (m.id == options_.self)
+            return;
+        std::pair const where(m.address, or_at);
+        if (std::exchange(group_->peers[m.id], where) != where && link_)
+            link_->find_address(m.id, *group_);
+    }
+    void remove_peer(member_id id) override
+    {
+        if (group_->peers.erase(id) != 0 && link_)
+            link_->find_address(id, *group_);
+    }
+    std::vector<peer_link_status> status() const override
+    {
+        auto all = link_ ? link_->engine().status() : std::vector<peer_link_status>();
+        std::erase_if(all, [this](auto const& s) { return !group_->peers.contains(s.peer); });
+        for (auto& s : all)
+            s.connected = group_->connected.contains(s.peer);
+        return all;
+    }
+
+private:
+    using link = shared_link<World>;
+
+    World world_;
+    asio::any_io_executor executor_;
+    peer_link_options options_;
+    std::shared_ptr<shared_connections> shared_;
+    std::shared_ptr<linked_group> group_;
+    std::shared_ptr<link> link_; ///< From open() to stop().
+};
+
+/// The connections of a group: its own, or its share of those of several.
+template <class World>
+std::shared_ptr<peer_engine> make_group_peers(World const& world, replicated_options const& o,
+                                              peer_listener& listener)
+{
+    if (o.connections)
+        return std::make_shared<link_share<World>>(world, o, listener);
+    return make_peer_engine(world, o.network, listener);
+}
+
+} // namespace perdure::detail
+
+#endif

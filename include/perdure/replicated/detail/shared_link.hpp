@@ -1,0 +1,317 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_SHARED_LINK_HPP
+#define PERDURE_REPLICATED_DETAIL_SHARED_LINK_HPP
+
+#include <perdure/bytes/codec.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/detail/group_message.hpp>
+#include <perdure/replicated/detail/make_peer_engine.hpp>
+#include <perdure/replicated/detail/peer_engine.hpp>
+#include <perdure/replicated/peer_link_options.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// A group on a shared_link.
+struct linked_group {
+    std::string name;
+    peer_listener* listener = nullptr; ///< Null when it wants to hear nothing more.
+    /// Address, and where it may be instead; see peer_engine::put_peer.
+    std::map<member_id, std::pair<std::string, std::string>> peers{};
+    std::uint32_t number = 0; ///< By which others send to it; 0 while it does not listen.
+
+    struct numbers {
+        std::uint32_t here, there;
+    };
+    std::map<member_id, numbers> connected{}; ///< As it was told.
+};
+
+/* One peer_engine for several groups.
+ *
+ * A message begins with 4 bytes: the number that its receiver has given the group. Number 0 is the list of the sender's groups: for each
+ * 4 number, 4 size and the name. A process sends it when it connects and when it changes. Members are connected while both lists name their
+ * group, and a new number is a new connection. The list goes over channel 0, so a group's first message there comes after it.
+ */
+template <class World>
+class shared_link final : private peer_listener,
+                          public std::enable_shared_from_this<shared_link<World>> {
+public:
+    using group_ptr = std::shared_ptr<linked_group>;
+    static constexpr std::uint32_t header_bytes = 4;
+
+    shared_link(World const& world, peer_link_options options)
+        : engine_(make_peer_engine(world, std::move(options), *this)), soon_(world)
+    {
+    }
+    shared_link(shared_link const&) = delete;
+    shared_link& operator=(shared_link const&) = delete;
+    ~shared_link() { engine_->stop(); }
+
+    peer_engine& engine() const noexcept { return *engine_; }
+    /// The last group has left, and it takes no others.
+    bool is_over() const noexcept { return groups_.empty(); }
+
+    /// address_in_use: a group of this name is open.
+    void join(group_ptr const& g, error_code& ec)
+    {
+        if (!groups_.emplace(g->name, g).second) {
+            ec = asio::error::address_in_use;
+            return;
+        }
+        for (auto const& [id, where] : g->peers)
+            find_address(id, *g);
+        listen(g, true);
+    }
+    /// `closes`: it is told peers_closed(), and what it has sent is written.
+    void leave(group_ptr const& g, bool closes)
+    {
+        if (g == last_ && !closes)
+            engine_->stop();
+        if (!has(*g))
+            return;
+        listen(g, false);
+        groups_.erase(g->name);
+        g->connected.clear();
+        if (groups_.empty()) {
+            last_ = g;
+            return closes ? engine_->close() : engine_->stop();
+        }
+        if (closes)
+            closed_.push_back(g);
+        for (auto const& [id, where] : g->peers)
+            find_address(id, *g);
+        look_soon();
+    }
+
+    /// A group that does not listen is not connected: it must not hold up the others.
+    void listen(group_ptr const& g, bool yes)
+    {
+        if (yes == (g->number != 0) || !has(*g))
+            return;
+        listening_.erase(g->number);
+        g->number = yes ? ++last_number_ : 0;
+        if (yes)
+            listening_[g->number] = g;
+        for (auto& [id, p] : peers_)
+            p.knows_list = false;
+        look_soon();
+    }
+
+    /// A process is called while any group names it. What `newest` says is tried first.
+    void find_address(member_id id, linked_group const& newest)
+    {
+        std::vector<std::string> places;
+        auto const add = [&](linked_group const& g) {
+            if (auto const p = g.peers.find(id); p != g.peers.end())
+                for (auto const& place : {p->second.first, p->second.second})
+                    if (!place.empty() && std::ranges::find(places, place) == places.end())
+                        places.push_back(place);
+        };
+        if (has(newest))
+            add(newest);
+        for (auto const& [name, g] : groups_)
+            add(*g);
+        places.resize(2);
+        engine_->put_peer({id, places[0]}, places[1]);
+    }
+
+    error_code send(linked_group const& g, member_id to, std::uint8_t channel,
+                    std::span<std::byte const> message)
+    {
+        auto const there = g.connected.find(to);
+        if (there == g.connected.end())
+            return asio::error::not_connected;
+        buffer_.clear();
+        byte_writer out(buffer_);
+        out.u32(there->second.there);
+        out.bytes(message);
+        if (channel == group_message::log_channel) // A long entry then holds up only some groups.
+            channel =
+                static_cast<std::uint8_t>(channel + g.number % (peer_format::channels - channel));
+        return engine_->send(to, channel, buffer_);
+    }
+
+private:
+    /// A process that is connected.
+    struct peer {
+        std::uint64_t boot = 0;
+        bool knows_list = false;      ///< Ours, as it is now.
+        std::uint32_t told_up_to = 0; ///< The newest number that it was sent.
+        bool has_told = false;        ///< Its own list.
+        std::map<std::string, std::uint32_t> groups{};
+    };
+
+    bool has(linked_group const& g) const
+    {
+        auto const at = groups_.find(g.name);
+        return at != groups_.end() && at->second.get() == &g;
+    }
+
+    /// Groups are not told anything inside their own calls, and many that open send one list. A timer may outlive its loop.
+    void look_soon()
+    {
+        if (std::exchange(looks_soon_, true))
+            return;
+        soon_.expires_after({});
+        soon_.async_wait([weak = this->weak_from_this()](error_code) {
+            if (auto const self = weak.lock())
+                self->look();
+        });
+    }
+    void look()
+    {
+        looks_soon_ = false;
+        for (auto const& [id, p] : peers_) // Only the engine's calls change which there are.
+            compare_lists(id);
+        for (auto const& g : std::exchange(closed_, {}))
+            if (g->listener)
+                g->listener->peers_closed();
+    }
+
+    /// Sends ours if that is due, and tells each group what has changed for it.
+    void compare_lists(member_id id)
+    {
+        auto& p = peers_.at(id);
+        if (!p.knows_list) {
+            buffer_.assign(header_bytes, {});
+            byte_writer out(buffer_);
+            for (auto const& [number, g] : listening_) {
+                out.u32(number);
+                out.sized_text(g->name);
+            }
+            p.knows_list = !engine_->send(id, 0, buffer_); // Else again when there is room.
+            if (p.knows_list)
+                p.told_up_to = last_number_;
+        }
+        if (p.has_told)
+            tell_all([&](linked_group& g) { compare(g, id, p); });
+    }
+    static void compare(linked_group& g, member_id id, peer const& p)
+    {
+        auto const there = p.groups.find(g.name);
+        auto const known = g.connected.find(id);
+        if (known != g.connected.end() && known->second.here == g.number &&
+            there != p.groups.end() && known->second.there == there->second)
+            return;
+        if (g.connected.erase(id) != 0)
+            g.listener->peer_disconnected(id);
+        if (!g.listener || g.number == 0 || g.number > p.told_up_to)
+            return;
+        if (there != p.groups.end()) {
+            g.connected[id] = {g.number, there->second};
+            g.listener->peer_connected(id, p.boot + there->second);
+        } else if (g.peers.contains(id)) {
+            g.listener->peer_unreachable(id);
+        }
+    }
+
+    /// Whoever is told may open, close and destroy groups.
+    template <class F>
+    void tell_all(F f)
+    {
+        auto const self = this->shared_from_this();
+        std::vector<group_ptr> all;
+        all.reserve(groups_.size());
+        for (auto const& [name, g] : groups_)
+            all.push_back(g);
+        for (auto const& g : all)
+            if (g->listener)
+                f(*g);
+    }
+
+    void peer_connected(member_id id, std::uint64_t boot) override
+    {
+        peers_[id] = {.boot = boot};
+        compare_lists(id);
+    }
+    void peer_disconnected(member_id id) override
+    {
+        peers_.erase(id);
+        tell_all([id](linked_group& g) {
+            if (g.connected.erase(id) != 0)
+                g.listener->peer_disconnected(id);
+        });
+    }
+    void peer_unreachable(member_id id) override
+    {
+        tell_all([id](linked_group& g) {
+            if (g.peers.contains(id))
+                g.listener->peer_unreachable(id);
+        });
+    }
+    void peer_written(member_id id) override
+    {
+        if (auto const p = peers_.find(id); p != peers_.end() && !p->second.knows_list)
+            look_soon();
+    }
+    void message_received(member_id from, std::span<std::byte const> message) override
+    {
+        auto const self = this->shared_from_this();
+        byte_reader in(message);
+        auto const number = in.u32();
+        if (in.ok() && number == 0)
+            return read_list(from, in);
+        auto const to = listening_.find(number);
+        if (to == listening_.end())
+            return; // It was sent before the group closed.
+        auto const g = to->second;
+        if (std::ranges::find(heard_, g) == heard_.end())
+            heard_.push_back(g);
+        g->listener->message_received(from, message.subspan(header_bytes));
+    }
+    void read_list(member_id from, byte_reader& in)
+    {
+        auto& p = peers_.at(from);
+        p.has_told = true;
+        p.groups.clear();
+        while (in.ok() && in.remaining() != 0) {
+            auto const number = in.u32();
+            auto const name = in.sized_text(peer_format::cluster_bytes_max);
+            if (in.ok() && number != 0)
+                p.groups.emplace(name, number);
+        }
+        compare_lists(from);
+    }
+    void messages_end() override
+    {
+        auto const self = this->shared_from_this();
+        for (auto const& g : std::exchange(heard_, {}))
+            if (g->listener)
+                g->listener->messages_end();
+    }
+    void peers_closed() override
+    {
+        auto const self = this->shared_from_this();
+        if (last_->listener)
+            last_->listener->peers_closed();
+    }
+
+    std::shared_ptr<peer_engine> engine_;
+    typename World::timer soon_;
+    bool looks_soon_ = false;
+    std::map<std::string, group_ptr> groups_;      ///< That are open.
+    std::map<std::uint32_t, group_ptr> listening_; ///< Of them, by their numbers.
+    std::uint32_t last_number_ = 0;
+    std::vector<group_ptr> heard_;  ///< Got messages that came together.
+    std::vector<group_ptr> closed_; ///< And were not told yet.
+    group_ptr last_;                ///< Waits for the connections to end.
+    std::map<member_id, peer> peers_;
+    std::vector<std::byte> buffer_;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,92 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_PROGRAM_HPP
+#define PERDURE_WORKFLOW_DETAIL_WORKFLOW_PROGRAM_HPP
+
+#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/error.hpp>
+#include <perdure/workflow/detail/workflow_engine.hpp>
+#include <perdure/workflow/detail/workflow_run.hpp>
+#include <perdure/workflow/journal.hpp>
+
+#include <boost/system/system_error.hpp>
+
+#include <coroutine>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* What a program knows of workflows: their functions, and the states that it keeps beside them. Another member's may know others. */
+struct workflow_program {
+    std::shared_ptr<step_home> home = std::make_shared<step_home>();
+    std::vector<workflow_function> functions;
+
+    workflow_maker maker_for(workflow_journal const& j) const
+    {
+        for (auto const& f : functions)
+            if (f.name == j.function && f.version >= j.version)
+                return f.make;
+        return [&j](steps&, std::vector<std::byte> const&)
+                   -> std::pair<std::coroutine_handle<>, workflow_end*> {
+            throw workflow_diverged("this program has no function '" + j.function +
+                                    "' of version " + std::to_string(j.version) + " or newer");
+        };
+    }
+
+    /// Where a workflow stands by its journal. Nothing begins.
+    std::shared_ptr<workflow_run> replayed(std::string const& id, workflow_journal const& j) const
+    {
+        auto run = std::make_shared<workflow_run>(id, j, home);
+        run->begin(maker_for(j));
+        run->catch_up();
+        return run;
+    }
+
+    /// Throws errc::unsupported_version if it keeps none of this name.
+    own_state_type const& own_state(std::string const& name) const
+    {
+        for (auto const& type : home->own_states)
+            if (type.name == name)
+                return type;
+        throw boost::system::system_error(make_error_code(errc::unsupported_version),
+                                          "the workflows have a state '" + name +
+                                              "' beside them that this program does not keep");
+    }
+
+    /// Of the changes that it reads.
+    std::vector<named_forms> forms() const
+    {
+        std::vector<named_forms> all;
+        for (auto const& state : home->own_states)
+            for (std::size_t i = 0; i != state.commands.size(); ++i) {
+                all.push_back({name_of_forms(state.name, i), state.commands[i].forms()});
+                all.back().forms.classes.clear();
+            }
+        return all;
+    }
+
+    /// Encodes one of its changes again, for programs that may be older. Throws errc::unsupported_version if they have no such change.
+    void write_for(workflow_change& c, command_forms const& readers) const
+    {
+        auto const forms = forms_named(readers, readers.inside, name_of_forms(c.state, c.command));
+        if (!forms)
+            throw boost::system::system_error(make_error_code(errc::unsupported_version),
+                                              "a member of the group does not know this change");
+        own_state(c.state).commands.at(c.command).write_for(c, *forms);
+    }
+
+private:
+    static std::string name_of_forms(std::string const& state, std::size_t command)
+    {
+        return state + ' ' + std::to_string(command);
+    }
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,24 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TESTS_SUPPORT_SEEDS_HPP
+#define PERDURE_TESTS_SUPPORT_SEEDS_HPP
+
+#include <cstdint>
+#include <cstdlib>
+#include <numeric>
+#include <vector>
+
+/// The seeds of a search: PERDURE_SEEDS of them, or `usual`, from PERDURE_SEED or 1 on.
+inline std::vector<std::uint64_t> searched_seeds(std::uint64_t usual)
+{
+    auto const number = [](char const* variable, std::uint64_t otherwise) -> std::uint64_t {
+        auto const* const text = std::getenv(variable);
+        return text ? std::strtoull(text, nullptr, 10) : otherwise;
+    };
+    std::vector<std::uint64_t> all(number("PERDURE_SEEDS", usual));
+    std::iota(all.begin(), all.end(), number("PERDURE_SEED", 1));
+    return all;
+}
+
+#endif

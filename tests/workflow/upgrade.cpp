@@ -1,0 +1,308 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "support/catch.hpp"
+#include "support/temporary_directory.hpp"
+#include <perdure/replicated/rehearse.hpp>
+#include <perdure/replicated/replicated.hpp>
+#include <perdure/simulation/cluster.hpp>
+#include <perdure/workflow/replicated_workflows.hpp>
+#include <perdure/workflow/workflows.hpp>
+
+#include <boost/asio/io_context.hpp>
+
+#include <array>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <sstream>
+#include <string>
+#include <utility>
+#include <vector>
+
+/* Workflows and their states, when the program is replaced by a newer one. */
+using namespace perdure;
+using namespace std::chrono_literals;
+
+namespace {
+
+struct payment_v1 {
+    long cents = 0;
+    void serialize(auto& archive, unsigned) { archive& cents; }
+};
+struct payment {
+    using previous_version = payment_v1;
+    long cents = 0;
+    std::string note;
+    payment() = default;
+    payment(long c, std::string n) : cents(c), note(std::move(n)) {}
+    explicit payment(payment_v1&& old) : cents(old.cents) {}
+    explicit operator payment_v1() const { return {cents}; }
+    void serialize(auto& archive, unsigned) { archive& cents& note; }
+};
+struct refund {
+    long cents = 0;
+    void serialize(auto& archive, unsigned) { archive& cents; }
+};
+
+struct books {
+    static inline long fee = 0; ///< Of the program that opens next.
+    long cents = 0, own_fee = fee;
+    std::string notes;
+    long apply(payment_v1 const& p) { return cents += p.cents; }
+    long apply(payment const& p) { return notes += p.note, cents += p.cents - own_fee; }
+    long apply(refund const& r) { return cents -= r.cents; }
+    void serialize(auto& archive, unsigned) { archive& cents& notes; }
+};
+
+int steps_run = 0;
+int count_run()
+{
+    return ++steps_run;
+}
+
+workflow<long> pay_back(steps& run, long cents)
+{
+    co_await run("check", count_run);
+    co_return co_await run.apply<books, refund>(cents);
+}
+
+/// Three machines, of which some have the newer program.
+struct upgraded_shops {
+    using member = basic_replicated_workflows<simulation::world>;
+
+    upgraded_shops()
+    {
+        for (member_id id = 1; id <= 3; ++id)
+            machines.add(name(id), [this, id](simulation::world const& w) {
+                replicated_options group{.directory = "orders", .self = id};
+                for (member_id i = 1; i <= 3; ++i)
+                    group.members.push_back({i, machines.address(name(i)).to_string() + ":7000"});
+                group.storage.on_event = [this](durable_event const& e) { events.push_back(e); };
+                workflow_options o;
+                o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
+                auto const p = std::make_shared<process>(w, std::move(group), std::move(o));
+                if (newer[id]) {
+                    p->flows.keep<books, payment, refund>("books");
+                    p->flows.add("pay back", 1, pay_back);
+                } else {
+                    p->flows.keep<books, payment_v1>("books");
+                }
+                p->flows.async_open([](error_code ec, workflow_report const&) { CHECK(!ec); });
+                processes[id] = p;
+                return p;
+            });
+        machines.run_for(2s);
+    }
+
+    static std::string name(member_id id) { return {static_cast<char>('a' + id - 1)}; }
+    member& at(member_id id) { return processes[id].lock()->flows; }
+    void upgrade(member_id id)
+    {
+        newer[id] = true;
+        machines.restart(name(id));
+        machines.run_for(3s);
+    }
+    template <class Command>
+    std::pair<error_code, long> apply(member_id id, Command const& c)
+    {
+        std::optional<std::pair<error_code, long>> ended;
+        at(id).async_apply<books>(c)([&](error_code ec, long v) { ended = {ec, v}; });
+        REQUIRE(machines.run_until([&] { return ended.has_value(); }, 20s));
+        return *ended;
+    }
+
+    struct tally {
+        long apply(long const&) { return 0; }
+        void serialize(auto&, unsigned) {}
+    };
+    struct process {
+        process(simulation::world const& w, replicated_options group, workflow_options o)
+            : flows(w, std::move(group), std::move(o)), beside(flows, "beside")
+        {
+        }
+        member flows;
+        basic_replicated<tally, long, simulation::world> beside;
+    };
+    std::array<bool, 4> newer{};
+    std::array<std::weak_ptr<process>, 4> processes;
+    std::vector<durable_event> events;
+    simulation::cluster machines{1};
+};
+
+} // namespace
+
+TEST_CASE("workflow: changes of its states are written as all members read them", "[workflow][sim]")
+{
+    upgraded_shops s;
+    s.upgrade(1);
+    s.upgrade(2);
+    CHECK(s.apply(1, payment(100, "first")) == std::pair(error_code(), 100L));
+    CHECK(s.apply(3, payment_v1{10}) == std::pair(error_code(), 110L));
+    CHECK(s.apply(1, refund{1}).first == errc::unsupported_version);
+    CHECK(s.at(1).state<books>().notes.empty());
+
+    // A step waits for the last member, and the one before it is not done again meanwhile.
+    s.processes[1].lock()->beside.async_hand_over(1, [](error_code ec) { CHECK(!ec); });
+    s.machines.run_for(1s);
+    steps_run = 0;
+    s.at(1).async_start("1", pay_back, 30)([](error_code ec, bool) { CHECK(!ec); });
+    s.machines.run_for(5s);
+    REQUIRE(s.at(1).list().size() == 1);
+    CHECK(s.at(1).list()[0].waits_for == std::vector<std::string>{"change books"});
+    s.upgrade(3);
+    CHECK(s.at(1).list().empty());
+    CHECK(steps_run == 1);
+
+    CHECK(s.apply(3, payment(20, "second")) == std::pair(error_code(), 100L));
+    s.machines.run_for(2s);
+    for (member_id id = 1; id <= 3; ++id) {
+        CHECK(s.at(id).state<books>().cents == 100);
+        CHECK(s.at(id).state<books>().notes == "second");
+    }
+    CHECK(s.events.empty());
+}
+
+TEST_CASE("workflow: members compare what changes of its states come to", "[workflow][sim]")
+{
+    upgraded_shops s;
+    s.upgrade(1);
+    s.upgrade(2);
+    books::fee = 1;
+    s.upgrade(3);
+    books::fee = 0;
+    CHECK(s.events.empty());
+    CHECK(!s.apply(1, payment(100, "")).first);
+    s.machines.run_for(3s);
+    REQUIRE(!s.events.empty());
+    CHECK(s.events[0].kind == durable_event_kind::differs);
+}
+
+namespace {
+
+int planted = 0; ///< What a new program does otherwise.
+
+workflow<long> sell(steps& run, long cents)
+{
+    if (planted == 1)
+        co_await run("added", count_run);
+    if (planted != 2)
+        co_await run(planted == 3 ? "renamed" : "reserve", count_run);
+    payment const p(cents, "sold");
+    auto const total = co_await run.apply<books>(p);
+    if (cents > 100)
+        co_await run.signal<int>(planted == 4 ? "agreed" : "approved");
+    co_return planted == 5 ? cents : total;
+}
+
+template <class Workflows>
+void prepare(Workflows& flows)
+{
+    flows.template keep<books, payment>("books");
+    if (planted != 6)
+        flows.add("sell", 1, sell);
+}
+
+/// Two workflows end, and one waits.
+template <class Workflows>
+void use(asio::io_context& io, Workflows& flows)
+{
+    prepare(flows);
+    int ended = 0;
+    auto const wait = [&] {
+        for (auto const before = ended; ended == before;)
+            io.run_one();
+    };
+    auto const count = [&](error_code ec, auto const&...) {
+        CHECK(!ec);
+        ++ended;
+    };
+    auto const work = asio::make_work_guard(io);
+    flows.async_open(count);
+    wait();
+    for (auto const& [id, cents] : {std::pair("a\nb", 200L), {"c", 10L}, {"d", 20L}}) {
+        flows.async_start(id, sell, cents)(count);
+        wait();
+    }
+    flows.async_result("d", count);
+    wait();
+    flows.async_close(count);
+    wait();
+}
+
+/// `rehearsed(digests)` constructs the program's objects on the copy.
+template <class F>
+void finds_all(F rehearsed)
+{
+    auto const digests = [&](int mistake) {
+        planted = mistake;
+        books::fee = mistake == 7;
+        std::ostringstream out;
+        auto const report = rehearsed(out);
+        CHECK(report.commands != 0);
+        CHECK(report.refused == 0);
+        planted = 0;
+        books::fee = 0;
+        return out.str();
+    };
+    steps_run = 0;
+    auto const old = digests(0);
+    CHECK_THAT(old, Catch::Contains(" workflow a?b waits for 'signal approved'\n") &&
+                        Catch::Contains(" workflow d returns "));
+    CHECK(digests(0) == old);
+    for (int mistake = 1; mistake <= 7; ++mistake) {
+        CAPTURE(mistake);
+        CHECK(digests(mistake) != old);
+    }
+    CHECK_THAT(digests(3), Catch::Contains(" workflow c is parked: step 'reserve' ran before"));
+    CHECK(steps_run == 0);
+}
+
+} // namespace
+
+TEST_CASE("rehearsal: a program whose workflows do something else is found", "[workflow][sim]")
+{
+    temporary_directory const directory;
+    asio::io_context io;
+    error_code ec;
+    SECTION("on one disk")
+    {
+        workflow_options const o{.directory = directory / "orders"};
+        workflows first(io, o);
+        use(io, first);
+        finds_all([&](std::ostream& out) {
+            workflows flows(io, o);
+            prepare(flows);
+            return rehearse(flows, out, ec, 0);
+        });
+        CHECK(!ec);
+        std::ostringstream out;
+        rehearse(first, out, ec);
+        CHECK(ec == errc::closed);
+    }
+    SECTION("beside another state of a group")
+    {
+        using shop = replicated<upgraded_shops::tally, long>;
+        replicated_options const o{
+            .directory = directory / "shop", .self = 1, .members = {{1, ""}}};
+        {
+            shop first(io, o);
+            replicated_workflows flows(first, "orders");
+            use(io, flows);
+            first.async_close([&](error_code e) { ec = e; });
+            io.restart();
+            io.run();
+        }
+        finds_all([&](std::ostream& out) {
+            shop first(io, o);
+            replicated_workflows flows(first, "orders");
+            prepare(flows);
+            return rehearse(first, out, ec);
+        });
+        std::ostringstream out;
+        auto const without = rehearse(shop(io, o), out, ec);
+        CHECK(without.detail == "is for a state that this program does not have");
+        CHECK(!ec);
+    }
+}
