@@ -67,6 +67,8 @@ inline constexpr form simple[] = {
     {"DECRBY", 3, 3, true},
     {"EXPIRE", 3, 3, true},
     {"PEXPIRE", 3, 3, true},
+    {"EXPIREAT", 3, 3, true},
+    {"PEXPIREAT", 3, 3, true},
     {"PERSIST", 2, 2, true},
     {"MULTI", 1, 1, true, plan::target::client},
     {"EXEC", 1, 1, true, plan::target::client},

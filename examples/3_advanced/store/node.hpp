@@ -45,12 +45,7 @@ namespace store {
 
 /// Ports differ between nodes too, so that several can be on one machine.
 struct ports {
-    static constexpr std::size_t shared = 99, transactions = 98; ///< Stand for a shard's number.
-
-    static int group(std::size_t node, std::size_t shard)
-    {
-        return static_cast<int>(7000 + 100 * node + shard);
-    }
+    static int groups(std::size_t node) { return static_cast<int>(7400 + node); }
     static int redis(std::size_t node) { return static_cast<int>(6400 + node); }
     static int page(std::size_t node) { return static_cast<int>(8400 + node); }
 };
@@ -74,9 +69,8 @@ public:
           self_(static_cast<member_id>(self)),
           first_hosts_(hosts),
           directory_(std::move(directory)),
-          shared_(on, options("shared", ports::shared, known_from(hosts))),
-          transactions_(on, {on, disks_.get_executor()},
-                        options("transactions", ports::transactions, known_from(hosts)),
+          shared_(on, options("shared", known_from(hosts))),
+          transactions_(on, {on, disks_.get_executor()}, options("transactions", known_from(hosts)),
                         shard_count, [this](std::size_t s, redis::request words, bool changes) {
                             return ask(s, std::move(words), changes);
                         })
@@ -220,8 +214,8 @@ public:
             for (auto const id : p.holders)
                 if (!contains(nodes, id))
                     nodes.push_back(id);
-        bring(shared_, ports::shared, nodes);
-        bring(transactions_.group(), ports::transactions, nodes);
+        bring(shared_, no_shard, nodes);
+        bring(transactions_.group(), no_shard, nodes);
         moving_ = 0;
         for (std::size_t s = 0; s != shard_count; ++s) {
             auto& p = parts_[s];
@@ -280,6 +274,7 @@ private:
         int unwanted = 0; ///< Calls of look().
     };
 
+    static constexpr std::size_t no_shard = shard_count;
     inline static std::string const away = "-AWAY\r\n";
 
     static std::int64_t milliseconds_since_1970()
@@ -318,18 +313,19 @@ private:
         return p.group && (p.holders.empty() || contains(p.holders, self_));
     }
 
-    static std::string address(std::string const& host, member_id id, std::size_t shard_index)
+    static std::string address(std::string const& host, member_id id)
     {
-        return host + ":" + std::to_string(ports::group(id, shard_index));
+        return host + ":" + std::to_string(ports::groups(id));
     }
 
-    perdure::replicated_options options(std::string const& name, std::size_t shard_index,
+    perdure::replicated_options options(std::string const& name,
                                         std::map<member_id, std::string> const& members) const
     {
         perdure::replicated_options o;
         o.directory = directory_ + "/" + name;
         o.self = self_;
         o.group = "store-" + name;
+        o.connections = connections_; // One port for all groups of this node.
         o.patience = std::chrono::seconds(5);
         // A long word keeps an event loop busy for tenths of a second, which others must not take for a failure.
         o.consensus.election_timeout = std::chrono::seconds(1);
@@ -339,7 +335,7 @@ private:
         o.consensus.bytes_waiting_max = 2 * o.consensus.command_bytes_max;
         o.network.message_bytes_max = redis::word_max + 2 * beside;
         for (auto const& [id, host] : members)
-            o.members.push_back({id, address(host, id, shard_index)});
+            o.members.push_back({id, address(host, id)});
         return o;
     }
 
@@ -398,11 +394,11 @@ private:
         };
         for (auto const id : wanted)
             if (auto const* const m = member(id); !m || m->role != perdure::member_role::voter) {
-                g.async_add_member({id, address(host_of(id), id, shard_index)},
-                                   perdure::member_role::voter, asio::detached);
+                g.async_add_member({id, address(host_of(id), id)}, perdure::member_role::voter,
+                                   asio::detached);
                 return false;
             }
-        bool const stays = contains(wanted, self_), is_shard = shard_index < shard_count;
+        bool const stays = contains(wanted, self_), is_shard = shard_index != no_shard;
         auto const heir = std::ranges::find_if(wanted, [&](member_id id) {
             auto const* const m = member(id);
             return m->reachable && m->lag < 100;
@@ -430,7 +426,7 @@ private:
         auto const name = "shard-" + std::to_string(s);
         // Each group has its files on a thread of its own, so that none waits for the disk of another.
         perdure::system_world const world(executor_, disks_.get_executor());
-        p.group = std::make_shared<shard_group>(world, options(name, s, members));
+        p.group = std::make_shared<shard_group>(world, options(name, members));
         p.group->async_open(
             [&p, name](perdure::error_code ec, perdure::replicated_report const& report) {
                 if (!ec)
@@ -496,6 +492,8 @@ private:
     std::vector<std::string> first_hosts_;
     std::string directory_;
     perdure::hash_ring ring_; ///< Of shards.
+    std::shared_ptr<perdure::shared_connections> connections_ =
+        std::make_shared<perdure::shared_connections>();
     perdure::coordination shared_;
     transactions transactions_;
 

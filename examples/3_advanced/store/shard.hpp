@@ -17,6 +17,11 @@
 #include <string_view>
 #include <utility>
 
+// The test builds the version before, too, and upgrades from it.
+#ifndef STORE_VERSION
+#define STORE_VERSION 2
+#endif
+
 namespace store {
 
 /// A request that changes a shard.
@@ -53,9 +58,13 @@ public:
         std::string if_committed{};
     };
 
+    /// Version 2 knows EXPIREAT and PEXPIREAT. A group applies its changes as version 1 did until all its members have version 2.
+    static constexpr int apply_version = STORE_VERSION;
+
     /// The reply to what changes something.
-    std::string apply(change const& c)
+    std::string apply(change const& c, std::uint8_t version = apply_version)
     {
+        version_ = version;
         now_ = std::max(now_, c.now);
         remove_ended();
         auto const& w = c.words;
@@ -164,6 +173,7 @@ private:
     std::string prepare(redis::request const& w)
     {
         shard after;
+        after.version_ = version_;
         after.now_ = now_;
         after.changes_ = changes_;
         promise p;
@@ -253,8 +263,10 @@ private:
                     return redis::error("ERR decrement would overflow");
                 return add(w[1], name == "INCRBY" ? by : -by);
             }
-            if (name == "EXPIRE" || name == "PEXPIRE") {
-                auto const until = now_ + duration(w[2], name == "EXPIRE" ? 1000 : 1);
+            bool const absolute = version_ >= 2 && (name == "EXPIREAT" || name == "PEXPIREAT");
+            if (name == "EXPIRE" || name == "PEXPIRE" || absolute) {
+                auto const until =
+                    (absolute ? 0 : now_) + duration(w[2], name[0] == 'P' ? 1 : 1000);
                 if (!find(w[1]))
                     return redis::integer(0);
                 until <= now_ ? void(remove(w[1])) : end_at(w[1], until);
@@ -405,6 +417,7 @@ private:
         return redis::integer(sum);
     }
 
+    std::uint8_t version_ = 1; ///< Of the change that is applied just now, so it is not stored.
     std::int64_t now_ = 0;
     all_values values_;
     std::set<std::pair<std::int64_t, std::string>> ending_; ///< What vanishes, by when.

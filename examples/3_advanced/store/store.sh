@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# store.sh STORE WATCH: nodes that are asked by redis-cli, redis-benchmark, a client library and a browser while one of them is killed,
-# frozen and loses its disk, and another one takes the place of the first.
+# store.sh STORE WATCH [BEFORE]: nodes that are asked by redis-cli, redis-benchmark, a client library and a browser while one of them is
+# killed, frozen and loses its disk, and another one takes the place of the first. They begin with the version BEFORE, and each restart
+# upgrades one.
 set -euo pipefail
-program=$(realpath "$1") watch=$(realpath "$2") money=$(realpath "$(dirname "$0")/money.py")
+new=$(realpath "$1") old=$(realpath "${3:-$1}") watch=$(realpath "$2") money=$(realpath "$(dirname "$0")/money.py")
 cd "$(dirname "$0")/../../.."
 source scripts/system.sh
 refresh_package_lists
@@ -35,7 +36,9 @@ expect() {
     fail "'${*:2}' gives '$got'; '$1' was expected"
 }
 
+program=$old
 for node in 1 2 3; do start $node; done
+program=$new
 expect OK ask 1 set greeting hello
 expect hello ask 2 get greeting
 expect 5 ask 3 append number 12345
@@ -99,6 +102,15 @@ kill -9 "${pids[3]}"
 wait "${pids[3]}" || rm -rf store-3
 start 3; echo "node 3 lost its disk"
 sleep 4
+
+expect OK ask 1 set upgraded yes
+[[ $old == "$new" ]] || expect "ERR unknown command 'expireat'" ask 1 expireat upgraded 1 # Node 2 does not know it.
+kill "${pids[2]}"
+wait "${pids[2]}" || fail "node 2 ended with $?"
+start 2
+vanishes() { ask 1 expireat upgraded 1 >/dev/null && ask 2 exists upgraded; }
+expect 0 vanishes
+echo "all nodes were upgraded, and know a new command"
 
 moving() { curl -s "127.0.0.1:840$1/status" | grep -o '"moving":[0-9]*'; }
 expect '"moving":0' moving 1
