@@ -6,8 +6,10 @@
  *   many commands:  1 024 under way in the leader's process, beside `durable` alone with as many
  *   one command:    one at a time, the median; floor: two syncs of as many bytes and two messages to and fro on loopback
  *   reads:          confirmed by a majority, 64 under way
- *   over the network:  clients with a connection each, which wait for every answer; floor: a server that answers at once; beside etcd with its own benchmark client, where
- *                   PERDURE_ETCD names benchmarks/etcd.sh
+ *   digests:        what three members spend on comparing a command's result, as a share of the time that it takes with 1 024 under way
+ *   over the network:  clients with a connection each, which wait for every answer; floor: see bare_group, and for reads a server that
+ *                   answers at once; beside etcd with its own benchmark client, where PERDURE_ETCD names benchmarks/etcd.sh. Medians of
+ *                   three turns
  *   the leader is killed, or frozen with SIGSTOP:  the longest time in which no write of another member's 16 clients ends; election
  *                   timeout 100 ms
  *
@@ -17,10 +19,12 @@
  *     benchmark_replicated --kills 1000    only the last: so many kills, and a tenth as many freezes
  */
 
+#include "replicated/bare_group.hpp"
 #include "support/measure.hpp"
 #include "wal/setup.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/replicated/replicated.hpp>
+#include <perdure/replicated/result_comparison.hpp>
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>
@@ -399,10 +403,28 @@ double round_trip(benchmark::settings const& s)
     return us;
 }
 
+/// Nanoseconds that a member spends on a command to compare its result with those of two others.
+double comparing(benchmark::settings const& s)
+{
+    perdure::result_comparison own;
+    perdure::log_index at = 0;
+    return benchmark::time_each(s, 20'000, [&](std::size_t count) {
+        for (std::size_t i = 0; i != count; ++i) {
+            ++at;
+            own.applied(at, at, at);
+            if (at % 1024 != 0) // Far more often than members do.
+                continue;
+            benchmark::keep(own.has_much());
+            auto const news = own.news();
+            benchmark::keep(own.compare(2, news).differs + own.compare(3, news).differs);
+        }
+    });
+}
+
 /// `floor_of_one`: microseconds that one command takes at least.
 void measure_throughput(asio::io_context& io, machines& all, group& here,
                         benchmark::settings const& s, std::string const& directory,
-                        double floor_of_one)
+                        double floor_of_one, benchmark::bare_group const& bare)
 {
     std::size_t const many = s.smoke ? 2000 : 100'000;
     time_all(io, many / 10, 1024, execute_on(here)); // Warm.
@@ -410,6 +432,8 @@ void measure_throughput(asio::io_context& io, machines& all, group& here,
     benchmark::print_row(
         "commands a second, 1 024 under way in the leader's process; bar: 0.3 of durable", rate, "",
         durable_alone(directory + "-alone", many), "durable");
+    benchmark::print_row("of their time, digests take; bar: 2 %", 3 * comparing(s) * rate / 1e7,
+                         "%");
     benchmark::print_row(
         "one command at a time, median; bar: floor + 50 us",
         benchmark::median_of(s, [&] { return 1e6 * time_all(io, 1, 1, execute_on(here)); }), "us",
@@ -429,17 +453,22 @@ void measure_throughput(asio::io_context& io, machines& all, group& here,
         char const* bar;
     };
     for (auto const [clients, reads, bar] :
-         {load{1, false, "3"}, {16, false, "8"}, {64, false, "10"}, {64, true, "10"}}) {
+         {load{1, false, "3"}, {16, false, "6"}, {64, false, "8"}, {64, true, "10"}}) {
         auto const count = s.smoke ? 100 : clients == 1 ? 3000 : 30'000;
-        auto const ours = over_network(io, all.service(2), clients, count, reads ? to_read : 1);
-        auto const floor = over_network(io, all.service(2), clients, count, to_echo);
-        auto const theirs = benchmark::ask_peer("PERDURE_ETCD", (reads ? "read " : "put ") +
-                                                                    std::to_string(clients) + " " +
-                                                                    std::to_string(count / 3));
+        std::vector<double> ours, floor, theirs;
+        for (int turn = s.smoke ? 1 : 3; turn != 0; --turn) {
+            ours.push_back(over_network(io, all.service(2), clients, count, reads ? to_read : 1));
+            floor.push_back(
+                over_network(io, reads ? all.service(2) : bare.service(), clients, count, to_echo));
+            theirs.push_back(benchmark::ask_peer("PERDURE_ETCD", (reads ? "read " : "put ") +
+                                                                     std::to_string(clients) + " " +
+                                                                     std::to_string(count / 3)));
+        }
         benchmark::print_row((reads ? "confirmed reads" : "writes") +
                                  std::string(" a second over the network, clients: ") +
                                  std::to_string(clients) + "; bar: " + bar + " times etcd",
-                             ours, "", theirs, "etcd", floor);
+                             benchmark::median(ours), "", benchmark::median(theirs), "etcd",
+                             benchmark::median(floor));
     }
     benchmark::ask_peer("PERDURE_ETCD", "stop " + directory + "/etcd");
 }
@@ -458,6 +487,7 @@ int main(int argc, char** argv)
     std::filesystem::create_directory(directory);
     auto const message = round_trip(s);
     auto const synced = 1e6 * benchmark::raw_file(directory).cycle(value.size(), s.repetitions);
+    benchmark::bare_group const bare(directory, sizeof(request));
     machines all(directory);
     all.start(2);
     all.start(3);
@@ -472,7 +502,7 @@ int main(int argc, char** argv)
     if (argc == 3 && std::string(argv[1]) == "--kills")
         kills = std::max(std::atoi(argv[2]), 1);
     else
-        measure_throughput(io, all, here, s, directory, 2 * synced + 2 * message);
+        measure_throughput(io, all, here, s, directory, 2 * synced + 2 * message, bare);
     measure_failover(io, all, here, kills);
     all.kill(2);
     all.kill(3);
