@@ -104,6 +104,8 @@ TEST_CASE("check: who is alive, gone, silent or unwell", "[detector][asio]")
     CHECK(text(busy) == "unwell: answers 503");
     CHECK(busy.attempts == 2);
     CHECK(check(io, "http://" + odd.at()).found == health::unwell);
+    http_server by_echo(io, "HTTP/1.1 200 OK\n\n");
+    CHECK(check(io, "http://" + by_echo.at()).alive());
 
     auto const silent = check(io, "http://" + hung.at());
     CHECK(silent.found == health::silent);

@@ -5,8 +5,14 @@
 #include "support/scripted_http_server.hpp"
 #include <perdure/snapshot/http_object_client.hpp>
 
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+
 #include <chrono>
+#include <exception>
 #include <functional>
+#include <memory>
 #include <random>
 #include <span>
 #include <stdexcept>
@@ -113,6 +119,12 @@ std::string answer(std::string const& status, std::string const& headers = {},
            "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
 }
 
+std::string chunked_part(std::string const& body)
+{
+    return "HTTP/1.1 206 Partial Content\r\nTransfer-Encoding: chunked\r\n\r\n" +
+           std::to_string(body.size()) + "\r\n" + body + "\r\n0\r\n\r\n";
+}
+
 struct exchange {
     std::string name;
     call make;
@@ -153,6 +165,8 @@ exchange const exchanges[] = {
     {"the whole object in place of its end", get_range(8, 5), {found, found}, "89"},
     {"more than was asked for", get_range(2, 3), {answer("206 Partial Content", "Content-Range: bytes 0-9/10\r\n", "0123456789")}, "234"},
     {"a part in pieces", get_range(2, 5), {answer("206 Partial Content", "Content-Range: bytes 2-4/10\r\n", "234"), answer("206 Partial Content", "Content-Range: bytes 5-6/10\r\n", "56")}, "23456", {"=2-6\r\n", "=5-6\r\n"}},
+    {"half a part", get_range(2, 3), {{"HTTP/1.1 206 Partial Content\r\nContent-Length: 3\r\n\r\n2", reply::close}, answer("206 Partial Content", {}, "234")}, "234", {}, "partial message; asked again"},
+    {"a part that is too long at its end", both(get_range(2, 3), get()), {answer("206 Partial Content", "Content-Range: bytes 2-9/10\r\n", "23456789"), found}, "234, 0123456789"},
     {"a part up to the end", get_range(8, 3), {answer("206 Partial Content", "Content-Range: bytes 8-9/10\r\n", "89"), answer("416 Range Not Satisfiable")}, "89"},
     {"a part that is cut where no length says so", get_range(2, 3), {{"HTTP/1.1 206 Partial Content\r\nContent-Range: bytes 2-4/10\r\n\r\n2", reply::close}, answer("206 Partial Content", "Content-Range: bytes 3-4/10\r\n", "34")}, "234"},
     {"another part", get_range(2, 3), {answer("206 Partial Content", "Content-Range: bytes 5-7/10\r\n", "567")}, "error: ", {}, "another part: 'bytes 5-7/10'"},
@@ -162,6 +176,7 @@ exchange const exchanges[] = {
     {"one request for what follows", read_on(), {answer("206 Partial Content", "Content-Range: bytes 0-2/10\r\n", "012"), answer("206 Partial Content", "Content-Range: bytes 3-9/10\r\n", "3456789")}, "012,345,6789,", {"=0-2\r\n", "=3-9\r\n"}},
     {"cut on the way", read_on(), {answer("206 Partial Content", {}, "012"), {"HTTP/1.1 206 Partial Content\r\nContent-Length: 7\r\n\r\n3456", reply::close}, answer("206 Partial Content", {}, "789")}, "012,345,6789,", {"=0-2\r\n", "=3-9\r\n", "=7-9\r\n"}},
     {"something else meanwhile", read_on(get()), {answer("206 Partial Content", {}, "012"), answer("206 Partial Content", {}, "3456789"), found, answer("206 Partial Content", {}, "6789")}, "012,345,0123456789 as \"1\",6789,", {"=0-2\r\n", "=3-9\r\n", "GET /b/k", "=6-9\r\n"}},
+    {"parts in chunks are asked for one by one", read_on(), {chunked_part("012"), chunked_part("345"), chunked_part("6789")}, "012,345,6789,", {"=0-2\r\n", "=3-5\r\n", "=6-9\r\n"}},
     {"a server that knows no parts", read_on(), {found, found, found}, "012,345,6789,"},
 
     // Connections.
@@ -358,19 +373,33 @@ TEST_CASE("HTTP object client: options of which no request can be made are refus
 namespace {
 
 // An answer as a connection gives it, in pieces of any size.
-struct piecewise {
+struct piecewise final : perdure::detail::stream_inside {
+    using endpoint = boost::asio::ip::tcp::endpoint;
+
+    piecewise(boost::asio::io_context& loop, std::string text, std::mt19937_64& r)
+        : io(loop), bytes(std::move(text)), random(r)
+    {
+    }
+    void read_some(std::unique_ptr<perdure::detail::read_operation> o) override
+    {
+        o->result = boost::asio::buffer_copy(o->buffers(),
+                                             boost::asio::buffer(bytes, 1 + random() % 400));
+        bytes.erase(0, o->result);
+        auto const ec = o->result == 0 ? error_code(boost::asio::error::eof) : error_code();
+        boost::asio::post(io, [o = std::move(o), ec]() mutable { o.release()->complete(ec); });
+    }
+    boost::asio::any_io_executor executor() const override { return io.get_executor(); }
+    bool is_open() const override { return true; }
+    endpoint remote_endpoint(error_code&) const override { return {}; }
+    void connect(endpoint const&, perdure::detail::world_completion) override {}
+    void write_some(std::unique_ptr<perdure::detail::write_operation>) override {}
+    void shutdown(error_code&) override {}
+    void cancel() override {}
+    void close(error_code&) override {}
+
+    boost::asio::io_context& io;
     std::string bytes;
     std::mt19937_64& random;
-    std::size_t at = 0;
-
-    std::size_t receive(std::span<std::byte> to, perdure::detail::http_patience, error_code& ec)
-    {
-        ec = {};
-        auto const n = std::min({to.size(), bytes.size() - at, 1 + random() % 400});
-        std::copy_n(reinterpret_cast<std::byte const*>(bytes.data()) + at, n, to.data());
-        at += n;
-        return n;
-    }
 };
 
 } // namespace
@@ -387,6 +416,16 @@ TEST_CASE("HTTP object client: whatever a server says, reading it ends within it
             if (r.bytes.size() < 1000)
                 corpus.push_back(r.bytes);
     auto const any = [&](std::string const& s) { return s.empty() ? 0 : random() % s.size(); };
+    boost::asio::io_context io(1);
+    auto const world = perdure::detail::erase_source<perdure::system_world>(io);
+    auto const run = [&](boost::asio::awaitable<void> operation) {
+        boost::asio::co_spawn(io, std::move(operation), [](std::exception_ptr const& e) {
+            if (e)
+                std::rethrow_exception(e);
+        });
+        io.restart();
+        io.run();
+    };
     std::size_t understood = 0;
     for (int n = 0; n != 50'000; ++n) {
         auto bytes = corpus[random() % corpus.size()];
@@ -412,10 +451,12 @@ TEST_CASE("HTTP object client: whatever a server says, reading it ends within it
             }
         }
         CAPTURE(bytes);
-        piecewise connection{bytes, random};
+        perdure::detail::http_connection connection(
+            world, perdure::any_stream(std::make_unique<piecewise>(io, bytes, random)));
         error_code ec;
-        bool keep = false;
-        auto const answer = perdure::detail::receive_answer(connection, 100, {}, keep, ec);
+        run(connection.ask({}, {}, 100, ec));
+        run(connection.read_all(ec));
+        auto const& answer = connection.answer();
         if (ec)
             continue;
         ++understood;

@@ -11,6 +11,7 @@ perdure_test(fork.cpp PARTS world LABELS asio)
 perdure_test(system_timer.cpp PARTS world LABELS asio threads)
 perdure_test(system_sockets.cpp PARTS world LABELS asio)
 perdure_test(any_streams.cpp PARTS simulation LABELS asio sim)
+perdure_test(http.cpp PARTS simulation LABELS asio sim)
 
 find_package(OpenSSL 3 QUIET)
 if(OpenSSL_FOUND)

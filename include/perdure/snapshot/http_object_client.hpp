@@ -4,11 +4,10 @@
 #ifndef PERDURE_SNAPSHOT_HTTP_OBJECT_CLIENT_HPP
 #define PERDURE_SNAPSHOT_HTTP_OBJECT_CLIENT_HPP
 
-#include <perdure/snapshot/detail/http_answer.hpp>
-#include <perdure/snapshot/detail/http_connection.hpp>
 #include <perdure/snapshot/detail/http_status.hpp>
 #include <perdure/snapshot/detail/http_text.hpp>
 #include <perdure/snapshot/object_backend.hpp>
+#include <perdure/world/detail/http_blocking.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -49,14 +48,12 @@ namespace detail {
 
 /* What basic_http_object_client leaves to others: how bytes come to the server, and what a request needs beside them. */
 struct plain_http {
-    using connection = http_connection;
-
     static constexpr std::string_view scheme = "http";
     static constexpr std::string_view port = "80"; // Not named in requests.
     // Whether a server that takes no connection or says nothing is asked again.
     static constexpr bool is_patient = false;
 
-    connection make_connection() const { return {}; }
+    static blocking_http make_connection() { return blocking_http(); }
     static std::string escaped(std::string const& path, std::string const& key)
     {
         return escaped_path(path, "?+") + escaped_path(key);
@@ -146,7 +143,7 @@ public:
     {
         begin();
         auto const more = std::uint64_t{2} * ahead_ + (std::uint64_t{1} << 20);
-        ahead_ = key == reading_ && offset == next_
+        ahead_ = key == reading_ && offset == next_ && streams_
                      ? static_cast<std::size_t>(std::min<std::uint64_t>(more, options_.body_bytes_max))
                      : 0;
         std::size_t done = 0;
@@ -200,7 +197,7 @@ protected:
     using verb = detail::http::verb;
     using field = detail::http::field;
     using response = detail::http_answer;
-    using clock = detail::http_patience::clock;
+    using clock = std::chrono::steady_clock;
 
     /// What is asked.
     struct request {
@@ -213,7 +210,6 @@ protected:
         std::string query{};                 ///< With its question mark, escaped.
         std::span<std::byte> wanted{};       ///< Where the part that is asked for shall be.
         std::uint64_t first = 0;             ///< Of the object's bytes, in that part.
-        bool goes_on = false;                ///< What is behind the wanted part will be read next.
         /// The answer may take minutes; meanwhile a byte now and then shows that the server works on it.
         bool takes_time = false;
     };
@@ -239,19 +235,15 @@ protected:
     {
         answered result;
         reading_.clear();
-        if (std::exchange(rest_.left, 0) != 0)
-            connection_.close(); // Nobody wants what is still on its way.
         if (('/' + asked.key + '/').find("/../") != std::string::npos) {
             ec = make_error_code(boost::system::errc::invalid_argument);
             tell(asked, "not sent, because '..' leads out of the place that the options name");
             return result;
         }
         for (int attempt = 1;; ++attempt) {
-            // It was closed meanwhile, or holds an answer to nothing; or something on the way has forgotten it by now.
-            if (connection_.readable() || clock::now() - last_answer_ > idle_max)
-                connection_.close();
+            // A connection may have been closed meanwhile, or hold bytes that nobody wants; or something on the way has forgotten it.
+            bool const kept = clock::now() - last_answer_ <= idle_max && connection_.is_idle();
             ec = {};
-            bool const kept = connection_.is_open();
             auto const unready = protocol_.prepare();
             if (!unready.empty())
                 ec = make_error_code(boost::system::errc::permission_denied);
@@ -289,7 +281,7 @@ protected:
                 tell(asked, said + "; asked again");
             if ((sent && lost) || status >= 500)
                 result.unsure = ec;
-            detail::http_connection::rest(pause);
+            detail::blocking_http::pause(pause);
         }
     }
 
@@ -344,7 +336,7 @@ private:
                          error_code& ec, std::size_t ahead = 0)
     {
         request const asked{verb::get, key, {}, "Range", range_of(offset, (std::max)(out.size(), ahead)),
-                            {}, out, offset, ahead > out.size()};
+                            {}, out, offset};
         auto const answer = exchange(asked, {200, 206, 416}, ec).message;
         if (ec || answer.result_int() == 416) // Behind the end.
             return 0;
@@ -358,9 +350,9 @@ private:
                 return 0;
             }
         }
+        if (streams_)
+            return placed_;
         auto const& body = answer.body();
-        if (!body.wanted.empty())
-            return body.placed;
         if (offset - first >= body.size())
             return 0;
         auto const sent = std::span(body).subspan(static_cast<std::size_t>(offset - first));
@@ -371,23 +363,12 @@ private:
     // What has come of a part that is read on; nothing if it has to be asked for again.
     std::size_t take(std::span<std::byte> out)
     {
-        auto n = static_cast<std::size_t>(std::min<std::uint64_t>(out.size(), rest_.left));
-        auto& buffered = rest_.buffered;
-        if (n != 0 && !buffered.empty()) {
-            n = (std::min)(n, buffered.size());
-            std::copy_n(buffered.begin(), n, out.begin());
-            buffered.erase(buffered.begin(), buffered.begin() + static_cast<std::ptrdiff_t>(n));
-        } else if (n != 0) {
-            error_code ec;
-            n = connection_.receive(out.first(n), patience_, ec);
-            if (ec || n == 0) {
-                connection_.close();
-                rest_.left = n = 0;
-            }
-        }
-        rest_.left -= n;
+        if (!streams_ || !connection_.is_open())
+            return 0;
+        error_code ec;
+        connection_.wait(patience_, connection_->read_into(out, placed_, ec));
         last_answer_ = clock::now();
-        return n;
+        return placed_;
     }
     static std::string range_of(std::uint64_t offset, std::size_t size)
     {
@@ -410,20 +391,23 @@ private:
         auto patience = patience_;
         patience.steady = Protocol::is_patient && !asked.takes_time;
         auto const head = head_of(asked);
-        connection_.send(std::as_bytes(std::span(head)), patience, ec);
-        if (!ec)
-            connection_.send(asked.bytes, patience, ec);
-        // A server may answer, and turn away, before it has read everything.
-        bool const cut = ec.failed();
-        response answer;
-        bool keep = false;
-        if (!cut || connection_.readable())
-            answer =
-                detail::receive_answer(connection_, options_.body_bytes_max, patience, keep, ec, asked.wanted, asked.first, asked.goes_on ? &rest_ : nullptr);
-        if (cut || !keep)
-            connection_.close();
+        connection_.wait(patience, converse(asked, head, ec));
         last_answer_ = clock::now();
-        return answer;
+        return ec ? response() : std::move(connection_->answer());
+    }
+    // The part that was asked for comes where it is wanted, without a stay in memory of its own.
+    asio::awaitable<void> converse(request const& asked, std::string_view head, error_code& ec)
+    {
+        co_await connection_->ask(head, asked.bytes, options_.body_bytes_max, ec);
+        auto const& answer = connection_->answer();
+        std::string const range(answer[field::content_range]);
+        streams_ = !ec && !asked.wanted.empty() && answer.result_int() == 206 &&
+                   connection_->has_length() &&
+                   (range.empty() || detail::parse_content_range(range) == asked.first);
+        if (streams_)
+            co_await connection_->read_into(asked.wanted, placed_, ec);
+        else
+            co_await connection_->read_all(ec);
     }
 
     // Proxies compress unasked.
@@ -451,10 +435,10 @@ private:
             fields.set(field::content_length, std::to_string(asked.bytes.size()));
         auto const where = target(asked);
         protocol_.complete(to_string(asked.method), where, asked.bytes, fields);
-        auto text = std::string(to_string(asked.method)) + ' ' + where + " HTTP/1.1\r\n";
+        detail::http_fields all;
         for (auto const& f : fields)
-            text += std::string(f.name_string()) + ": " + std::string(f.value()) + "\r\n";
-        return text + "\r\n";
+            all.emplace_back(f.name_string(), f.value());
+        return detail::http_head(to_string(asked.method), where, all);
     }
 
     static bool is_lost(error_code ec)
@@ -462,7 +446,7 @@ private:
         namespace errors = boost::system::errc;
         return ec == detail::http::error::end_of_stream ||
                ec == detail::http::error::partial_message || ec == errors::connection_reset ||
-               ec == errors::broken_pipe;
+               ec == errors::broken_pipe || ec == errors::connection_aborted;
     }
 
     static bool is_silent(error_code ec)
@@ -504,13 +488,14 @@ private:
 
     http_object_options options_;
     Protocol protocol_;
-    typename Protocol::connection connection_;
+    detail::blocking_http connection_;
     detail::http_patience patience_{}; // Of the call under way.
     clock::time_point last_answer_{};
-    detail::http_rest rest_{}; // of the part that is read on,
-    std::string reading_{};    // of this object,
-    std::uint64_t next_ = 0;   // from there on,
-    std::size_t ahead_ = 0;    // and how much was asked for at once
+    bool streams_ = false;   // The last answer's body goes straight to the caller,
+    std::size_t placed_ = 0; // and so many bytes of it went last.
+    std::string reading_{};  // The object that is read on,
+    std::uint64_t next_ = 0; // from there on,
+    std::size_t ahead_ = 0;  // and how much was asked for at once.
 };
 
 /// The client for servers that take requests as they are.

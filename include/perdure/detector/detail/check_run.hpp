@@ -10,23 +10,26 @@
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/detail/host_port.hpp>
+#include <perdure/world/detail/http_transport.hpp>
 
-#include <boost/asio/buffer.hpp>
+#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/ip/address.hpp>
-#include <boost/asio/write.hpp>
 
 #include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <iterator>
 #include <memory>
 #include <optional>
+#include <span>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -176,10 +179,10 @@ private:
     {
         if (target_.what == check_target::kind::udp)
             return ask_by_datagram(number);
-        stream_.emplace(world_);
-        stream_->async_connect(*address_, heard(number, target_.what == check_target::kind::http
-                                                            ? &check_run::ask_for_status
-                                                            : &check_run::answered));
+        stream_ = std::make_shared<http_transport>(world_, any_stream(world_));
+        bool const http = target_.what == check_target::kind::http;
+        stream_->stream().async_connect(
+            *address_, heard(number, http ? &check_run::ask_for_status : &check_run::answered));
     }
 
     void ask_by_datagram(std::uint32_t number)
@@ -201,37 +204,33 @@ private:
     {
         if (ec)
             return answered(ec);
-        text_ = "GET " + target_.path + " HTTP/1.1\r\nHost: " + to_string(target_.at) +
-                "\r\nUser-Agent: perdure\r\nConnection: close\r\n\r\n";
-        asio::async_write(*stream_, asio::buffer(text_),
-                          [next = heard(result_.attempts, &check_run::read_status)](
-                              error_code e, std::size_t) { next(e); });
+        asio::co_spawn(world_.get_executor(), read_status(stream_, result_.attempts),
+                       [self = shared_from_this()](std::exception_ptr const& e) {
+                           if (e)
+                               std::rethrow_exception(e);
+                       });
     }
-    void read_status(error_code ec)
+    /// Looks at no more than "HTTP/1.1 200", because simple health endpoints continue with what a parser would refuse.
+    asio::awaitable<void> read_status(std::shared_ptr<http_transport> stream, std::uint32_t number)
     {
-        if (ec)
-            return answered(ec);
-        text_.clear();
-        read_more();
+        http_fields const fields{
+            {"Host", to_string(target_.at)}, {"User-Agent", "perdure"}, {"Connection", "close"}};
+        auto const head = http_head("GET", target_.path, fields);
+        error_code ec;
+        co_await stream->send(head, {}, ec);
+        bool const sent = !ec;
+        std::array<char, 256> text{};
+        std::size_t n = 0;
+        while (!ec && n < 12)
+            n += co_await stream->receive(std::as_writable_bytes(std::span(text)).subspan(n), ec);
+        if (lasts(number))
+            sent ? judge_status({text.data(), n}, ec) : answered(ec);
     }
-    void read_more()
-    {
-        stream_->async_read_some(
-            asio::buffer(piece_),
-            [self = shared_from_this(), number = result_.attempts](error_code ec, std::size_t n) {
-                if (!self->lasts(number))
-                    return;
-                self->text_.append(self->piece_.data(), n);
-                if (!ec && self->text_.size() < 12) // "HTTP/1.1 200"
-                    return self->read_more();
-                self->judge_status(ec);
-            });
-    }
-    void judge_status(error_code ec)
+    void judge_status(std::string_view text, error_code ec)
     {
         std::uint32_t status = 0;
-        if (text_.size() >= 12 && text_.starts_with("HTTP/1."))
-            std::from_chars(text_.data() + 9, text_.data() + 12, status);
+        if (text.size() >= 12 && text.starts_with("HTTP/1."))
+            std::from_chars(text.data() + 9, text.data() + 12, status);
         if (status == 0)
             return fail(health::unwell, ec ? ec : error_code(asio::error::invalid_argument));
         result_.http_status = status;
@@ -272,7 +271,8 @@ private:
     }
     void stop_asking()
     {
-        stream_.reset();
+        if (auto const stream = std::exchange(stream_, nullptr))
+            stream->close();
         socket_.reset();
     }
 
@@ -293,11 +293,9 @@ private:
     done done_;
     any_world::timer limit_;
     std::optional<asio::ip::tcp::endpoint> address_;
-    std::optional<any_stream> stream_;
+    std::shared_ptr<http_transport> stream_;
     std::optional<any_datagram_socket> socket_;
     time_point begun_{}, asked_{};
-    std::string text_;
-    std::array<char, 256> piece_{};
     check_result result_{};
 };
 

@@ -10,18 +10,10 @@
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/detail/host_port.hpp>
+#include <perdure/world/detail/http_connection.hpp>
 
 #include <boost/asio/awaitable.hpp>
-#include <boost/asio/buffer.hpp>
-#include <boost/asio/error.hpp>
-#include <boost/asio/ip/address.hpp>
-#include <boost/asio/redirect_error.hpp>
 #include <boost/asio/use_awaitable.hpp>
-#include <boost/asio/write.hpp>
-#include <boost/beast/core/flat_buffer.hpp>
-#include <boost/beast/http/error.hpp>
-#include <boost/beast/http/parser.hpp>
-#include <boost/beast/http/string_body.hpp>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 
@@ -30,6 +22,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -52,10 +45,6 @@ struct etcd_answer {
  * writes sends a condition with it.
  */
 class etcd_gateway {
-    using parser = boost::beast::http::response_parser<boost::beast::http::string_body>;
-
-    static auto told(error_code& ec) { return asio::redirect_error(asio::use_awaitable, ec); }
-
 public:
     struct settings {
         std::vector<host_port> members;
@@ -84,14 +73,15 @@ public:
             // A machine may be slow, so those that come later get more time.
             auto const longest = settings_.patience / (1 << round);
             auto const time = (std::min)(settings_.attempt, longest) * (1 << round);
-            allow(c, (std::min)(world_.now() + time, until));
             answer.ec = {};
-            if (!kept)
-                co_await connect(*c, member, answer.ec);
+            if (kept)
+                c->allow({.end = (std::min)(world_.now() + time, until)});
+            else
+                co_await connect(*c, time, until, answer.ec);
             if (!answer.ec)
                 co_await exchange(*c, path, text, answer);
-            c->limit.cancel();
-            if (c->stream.is_open() && member == member_ && idle_.size() < idle_max)
+            c->rest();
+            if (c->stream().is_open() && member == member_ && idle_.size() < idle_max)
                 idle_.push_back(c);
             bool const refused = is_of_one(answer.ec);
             if (answer.ec != condition::transient && !(refused && attempt < last_member)) {
@@ -99,7 +89,7 @@ public:
                     answer.ec = errc::unavailable;
                 co_return answer;
             }
-            if (kept && !c->late && !c->stream.is_open()) {
+            if (kept && !c->is_late() && !c->stream().is_open()) {
                 idle_.clear(); // Members end connections that rest, and when they begin anew.
                 continue;
             }
@@ -126,32 +116,26 @@ public:
         auto const member = member_;
         auto const c = connection_to(member);
         etcd_answer answer;
-        allow(c, world_.now() + settings_.attempt);
-        co_await connect(*c, member, answer.ec);
+        co_await connect(*c, settings_.attempt, world_.now() + settings_.patience, answer.ec);
         if (!answer.ec)
             co_await sign_in(*c, {}, answer);
-        parser watch;
-        watch.eager(true);
-        watch.body_limit(boost::none);
         if (!answer.ec)
-            co_await send(*c, "/v3/watch", text, answer.ec);
-        while (!answer.ec && !watch.is_header_done())
-            co_await receive(*c, watch, answer.ec);
+            co_await send(*c, "/v3/watch", text, std::uint64_t(-1), answer.ec);
         bool const reached = !answer.ec;
         // A stream may be dead without a sign, so another one follows it.
-        allow(c, world_.now() + (std::min)(settings_.patience, stream_longest));
-        while (!answer.ec && !find_event(watch, answer)) {
-            if (watch.is_done())
-                read_end(watch, answer);
+        c->allow({.end = world_.now() + (std::min)(settings_.patience, stream_longest)});
+        while (!answer.ec && !find_event(c->answer(), answer)) {
+            if (c->is_done())
+                read_end(c->answer(), answer);
             else
-                co_await receive(*c, watch, answer.ec);
+                co_await c->read_some(answer.ec);
         }
-        c->limit.cancel();
+        c->rest();
         if (answer.ec)
             answer.ec = code_of(*c, answer.ec);
         if (is_of_one(answer.ec))
             leave(member);
-        if (answer.ec == condition::transient && !(reached && c->late)) {
+        if (answer.ec == condition::transient && !(reached && c->is_late())) {
             leave(member);
             co_await rest(std::chrono::milliseconds(50));
         }
@@ -164,19 +148,14 @@ public:
 private:
     static constexpr std::size_t idle_max = 8;
     static constexpr std::uint64_t answer_bytes_max = std::uint64_t{64} << 20;
-    static constexpr std::size_t receive_bytes = 4096; ///< At once.
     static constexpr std::chrono::nanoseconds stream_longest = std::chrono::minutes(1);
 
-    struct connection {
-        connection(any_world const& w, host_port const& to)
-            : host(to_string(to)), stream(w.streams()->make_stream_to(to.host)), limit(w)
+    struct connection : http_connection {
+        connection(any_world const& w, host_port const& member)
+            : http_connection(w, any_stream(w.streams()->make_stream_to(member.host))), to(member)
         {
         }
-        std::string host;
-        any_stream stream;
-        any_world::timer limit;
-        boost::beast::flat_buffer buffer{};
-        bool late = false;
+        host_port to;
     };
     using connection_ptr = std::shared_ptr<connection>;
 
@@ -199,18 +178,6 @@ private:
         idle_.clear();
     }
 
-    /// All that waits on the connection ends by then.
-    static void allow(connection_ptr const& c, time_point until)
-    {
-        c->limit.expires_at(until);
-        c->limit.async_wait([weak = std::weak_ptr(c)](error_code ec) {
-            auto const late = weak.lock();
-            if (ec || !late)
-                return;
-            late->late = true;
-            late->stream.close(ec);
-        });
-    }
     /// One side does not trust the other. The header that names the category needs OpenSSL.
     static bool is_of_tls(error_code ec)
     {
@@ -223,9 +190,9 @@ private:
     }
     static error_code code_of(connection const& c, error_code ec)
     {
-        if (c.late)
+        if (c.is_late())
             return errc::timed_out;
-        if (ec == boost::beast::http::error::body_limit)
+        if (ec == http::error::body_limit)
             return errc::too_large;
         // What the network says comes to the same; what etcd said has a meaning.
         bool const said = ec.category() == perdure::category() ||
@@ -240,62 +207,32 @@ private:
         co_await pause.async_wait(asio::use_awaitable);
     }
 
-    asio::awaitable<void> connect(connection& c, std::size_t member, error_code& ec)
+    /// The member gets `time` once its address is known, because a slow name is not its fault. Everything ends at `until`.
+    asio::awaitable<void> connect(connection& c, std::chrono::nanoseconds time, time_point until,
+                                  error_code& ec)
     {
-        auto const& to = settings_.members[member];
-        asio::ip::tcp::endpoint at(asio::ip::make_address(to.host, ec), to.port);
-        if (ec) {
-            auto const found = co_await look_up(to, ec);
-            if (found.empty())
-                ec = errc::unavailable;
-            else
-                at = found[turn_++ % found.size()];
-        }
+        auto const port = std::to_string(c.to.port);
+        std::vector<asio::ip::tcp::endpoint> found;
+        co_await find_server(world_, c.to.host, port, until, found, ec);
+        c.allow({.end = (std::min)(world_.now() + time, until)});
         if (!ec)
-            co_await c.stream.async_connect(at, told(ec));
-        if (ec)
-            ec = code_of(c, ec);
+            co_await c.connect(found[found.size() > 1 ? turn_++ % found.size() : 0], ec);
+        if (!ec)
+            co_return;
+        ec = code_of(c, ec);
+        c.close();
     }
-    asio::awaitable<std::vector<asio::ip::tcp::endpoint>> look_up(host_port const& name,
-                                                                  error_code& ec)
-    {
-        auto token = told(ec);
-        return asio::async_initiate<decltype(token),
-                                    void(error_code, std::vector<asio::ip::tcp::endpoint>)>(
-            [](auto handler, any_world world, std::string host, std::string port) {
-                resolve(world, host, port, std::move(handler));
-            },
-            token, world_, name.host, std::to_string(name.port));
-    }
-
-    // Beast's own way to send and receive goes through the loop several times, which is a tenth of what etcd takes for a request.
 
     asio::awaitable<void> send(connection& c, std::string_view path, std::string const& body,
-                               error_code& ec)
+                               std::uint64_t bytes_max, error_code& ec)
     {
-        auto request =
-            "POST " + std::string(path) + " HTTP/1.1\r\nHost: " + c.host +
-            "\r\nContent-Type: application/json\r\nContent-Length: " + std::to_string(body.size());
+        http_fields fields{{"Host", to_string(c.to)},
+                           {"Content-Type", "application/json"},
+                           {"Content-Length", std::to_string(body.size())}};
         if (!token_.empty())
-            request += "\r\nAuthorization: " + token_;
-        request += "\r\n\r\n" + body;
-        co_await asio::async_write(c.stream, asio::buffer(request), told(ec));
-    }
-
-    /// Some more of an answer.
-    static asio::awaitable<void> receive(connection& c, parser& answer, error_code& ec)
-    {
-        c.buffer.commit(
-            co_await c.stream.async_read_some(c.buffer.prepare(receive_bytes), told(ec)));
-        if (ec == asio::error::eof) {
-            ec = boost::beast::http::error::end_of_stream;
-            if (answer.got_some())
-                answer.put_eof(ec);
-        } else if (!ec) {
-            c.buffer.consume(answer.put(c.buffer.data(), ec));
-            if (ec == boost::beast::http::error::need_more)
-                ec = {};
-        }
+            fields.emplace_back("Authorization", token_);
+        auto const head = http_head("POST", path, fields);
+        co_await c.ask(head, std::as_bytes(std::span(body)), bytes_max, ec);
     }
 
     asio::awaitable<void> exchange(connection& c, std::string_view path, std::string const& body,
@@ -317,7 +254,7 @@ private:
     /// Gets a token if there is only this one. A password is slow to check, by intention, so one asks for all.
     asio::awaitable<void> sign_in(connection& c, std::string_view old, etcd_answer& answer)
     {
-        while (!signs_in_.expired() && !c.late)
+        while (!signs_in_.expired() && !c.is_late())
             co_await rest(std::chrono::milliseconds(5));
         answer.ec = {};
         if (settings_.user.empty() || token_ != old)
@@ -336,29 +273,21 @@ private:
     asio::awaitable<void> post(connection& c, std::string_view path, std::string const& body,
                                etcd_answer& answer)
     {
-        answer.ec = {};
-        co_await send(c, path, body, answer.ec);
-        parser received;
-        received.eager(true);
-        received.body_limit(answer_bytes_max);
-        while (!answer.ec && !received.is_done())
-            co_await receive(c, received, answer.ec);
+        co_await send(c, path, body, answer_bytes_max, answer.ec);
+        co_await c.read_all(answer.ec);
         bool const lost = answer.ec.failed();
-        if (lost || !received.keep_alive()) {
-            error_code ignored;
-            c.stream.close(ignored);
-        }
-        auto const status = received.get().result_int();
+        auto const status = c.answer().result_int();
         if (lost)
             answer.ec = code_of(c, answer.ec);
         else
-            read(received.get().body(), status, answer);
+            read(body_of(c.answer()), status, answer);
+        c.answer() = {}; // An idle connection keeps no large body.
         // With a smaller status than these it was refused before it began.
         bool const began = lost || status >= 500 || status == 408;
         answer.unsure = answer.unsure || (began && answer.ec == condition::transient);
     }
 
-    static void read(std::string const& text, unsigned status, etcd_answer& answer)
+    static void read(std::string_view text, unsigned status, etcd_answer& answer)
     {
         auto value = json::parse(text, answer.ec);
         bool const understood = !answer.ec && value.is_object();
@@ -371,11 +300,12 @@ private:
     }
 
     /// Whether the stream has told what it was asked for; takes what it has told.
-    static bool find_event(parser& watch, etcd_answer& answer)
+    static bool find_event(http_answer& watch, etcd_answer& answer)
     {
-        auto& text = watch.get().body();
-        for (std::size_t end; (end = text.find('\n')) != text.npos; text.erase(0, end + 1)) {
-            read(text.substr(0, end), watch.get().result_int(), answer);
+        auto& text = watch.body();
+        for (std::size_t end; (end = body_of(watch).find('\n')) != std::string_view::npos;) {
+            read(body_of(watch).substr(0, end), watch.result_int(), answer);
+            text.erase(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(end + 1));
             auto const result = object_in(answer.body, "result");
             auto const& events = array_in(result, "events");
             answer.body = first_in(events);
@@ -395,9 +325,9 @@ private:
     }
 
     /// A stream ends with an error, or with its member.
-    static void read_end(parser& watch, etcd_answer& answer)
+    static void read_end(http_answer const& watch, etcd_answer& answer)
     {
-        read(watch.get().body(), watch.get().result_int(), answer);
+        read(body_of(watch), watch.result_int(), answer);
         if (!answer.ec || answer.ec == errc::malformed)
             answer.ec = errc::unavailable;
     }

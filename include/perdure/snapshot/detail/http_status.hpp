@@ -5,9 +5,11 @@
 #define PERDURE_SNAPSHOT_DETAIL_HTTP_STATUS_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/world/detail/http_connection.hpp>
 
 #include <boost/beast/http/status.hpp>
 
+#include <algorithm>
 #include <string>
 
 // What the status of an answer means to a caller.
@@ -27,7 +29,6 @@ public:
     char const* name() const noexcept override { return "perdure.http"; }
     std::string message(int status) const override
     {
-        namespace http = boost::beast::http;
         return "the object store answered " + std::to_string(status) + ' ' +
                std::string(http::obsolete_reason(static_cast<http::status>(status)));
     }
@@ -61,6 +62,19 @@ inline error_code error_of_status(unsigned status)
     default:
         return {static_cast<int>(status), others};
     }
+}
+
+// What a person needs of an answer that is not as expected: a redirect leads somewhere, an error begins with its cause.
+inline std::string text_of(http_answer const& answer)
+{
+    auto text = std::to_string(answer.result_int()) + ' ' + std::string(answer.reason());
+    if (auto const to = std::string(answer[http::field::location]); !to.empty())
+        text += ", to '" + to + "', which is not followed";
+    if (!answer.body().empty())
+        text += ": " + std::string(body_of(answer).substr(0, 300));
+    std::replace_if(
+        text.begin(), text.end(), [](char c) { return c >= 0 && c < ' '; }, ' ');
+    return text;
 }
 
 } // namespace perdure::detail

@@ -4,10 +4,10 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_S3_PROTOCOL_HPP
 #define PERDURE_SNAPSHOT_DETAIL_S3_PROTOCOL_HPP
 
-#include <perdure/snapshot/detail/http_answer.hpp>
 #include <perdure/snapshot/detail/http_status.hpp>
 #include <perdure/snapshot/detail/http_text.hpp>
 #include <perdure/snapshot/detail/tls_connection.hpp>
+#include <perdure/world/detail/http_blocking.hpp>
 
 #include <algorithm>
 #include <array>
@@ -88,8 +88,7 @@ inline std::string signed_escape(std::string_view text, std::string_view also = 
 // What stands between <name> and </name> in an answer, each time.
 inline std::vector<std::string> texts_in(http_answer const& answer, std::string const& name)
 {
-    std::string_view rest(reinterpret_cast<char const*>(answer.body().data()),
-                          answer.body().size());
+    auto rest = body_of(answer);
     std::vector<std::string> found;
     auto const begin = '<' + name + '>';
     for (auto at = rest.find(begin); at != rest.npos; at = rest.find(begin)) {
@@ -113,8 +112,6 @@ inline std::string text_in(http_answer const& answer, std::string const& name)
  * Source: Amazon S3 API reference, "Authenticating Requests (AWS Signature Version 4)" and "Error responses".
  */
 struct s3_protocol {
-    using connection = tls_connection;
-
     std::string_view scheme = "https";
     std::string_view port = "443";
     std::shared_ptr<SSL_CTX> tls{}; // null: plain HTTP
@@ -128,7 +125,15 @@ struct s3_protocol {
 
     static constexpr bool is_patient = true;
 
-    connection make_connection() const { return connection(tls); }
+    blocking_http make_connection() const
+    {
+        if (!tls)
+            return blocking_http();
+        return blocking_http([context = tls](any_stream below, std::string const& host) {
+            return any_stream(std::make_unique<stream_adapter<tls_connection>>(
+                tls_connection(std::move(below), context.get(), host)));
+        });
+    }
     static std::string escaped(std::string const& path, std::string const& key)
     {
         return signed_escape(escaped_path(path + key), "/%");
