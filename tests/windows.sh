@@ -75,7 +75,7 @@ if [[ " ${parts[*]} " =~ \ (retry|detector|wal|snapshot|durable)\  ]]; then
 fi
 
 left_out='<(openssl|sys|netinet|arpa)/|<(unistd|fcntl|signal|poll|lz4|zstd)\.h>|pugixml|open_psa|ketama\.hpp|owners\.hpp|create_symlink'
-left_out+='|/(lz4|zstd|aes_gcm|tls|s3|http_object_client)\.hpp|http_object_server|lasting_faults|aligned_alloc|operator new|perdure/simulation'
+left_out+='|/(lz4|zstd|aes_gcm|tls|s3)\.hpp|scripted_http_server|lasting_faults|aligned_alloc|operator new|perdure/simulation'
 # marked WORD: the files that CMake builds with that word, or a name that no file has.
 marked() { cat "tests/$part"/{CMakeLists.txt,*.cmake} 2>/dev/null | sed -nE "s|^perdure_test\((\S+) .*\b$1\b.*|/\1|p; \$ a none"; }
 
@@ -107,7 +107,7 @@ for part in "${parts[@]}"; do
     flush
     { echo '#include <winsock2.h>'
       echo '#include <windows.h>'
-      { grep -rLE 'openssl|pugixml|ketama\.hpp|open_psa|lz4\.h|zstd\.h|http_connection|http_object_client' "include/perdure/$part.hpp" "include/perdure/$part" || true; } |
+      { grep -rLE 'openssl|pugixml|ketama\.hpp|open_psa|lz4\.h|zstd\.h' "include/perdure/$part.hpp" "include/perdure/$part" || true; } |
           grep -v /detail/ | sort | sed 's|^include/\(.*\)|#include <\1>|'
     } >"$build/behind_$part.cpp"
     objects -O0 <<<"$build/behind_$part.cpp" >/dev/null || failed=1

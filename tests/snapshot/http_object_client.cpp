@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/http_object_server.hpp"
 #include "support/scripted_http_server.hpp"
 #include <perdure/snapshot/http_object_client.hpp>
 
@@ -9,6 +10,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 
+#include <atomic>
 #include <chrono>
 #include <exception>
 #include <functional>
@@ -17,7 +19,9 @@
 #include <span>
 #include <stdexcept>
 #include <string>
+#include <sys/wait.h>
 #include <thread>
+#include <unistd.h>
 #include <vector>
 
 namespace {
@@ -337,6 +341,28 @@ TEST_CASE("HTTP object client: a slow network is no silent one", "[snapshot][asi
     reader.join();
 }
 
+TEST_CASE("HTTP object client: a forked child makes its own connection",
+          "[snapshot][asio][threads]")
+{
+    std::atomic<int> connections = 0;
+    test::http_object_server server(
+        [](auto const& request, auto const& store) { return store(request); },
+        [&](test::http_object_server& s, boost::asio::ip::tcp::socket& socket) {
+            ++connections;
+            s.serve(socket);
+        });
+    http_object_client client({.host = "127.0.0.1", .port = server.port()});
+    CHECK(put_new()(client) == "stored as \"1\"");
+    auto const child = ::fork();
+    if (child == 0)
+        ::_exit(get()(client) == "xxx as \"1\"" ? 0 : 1);
+    int status = -1;
+    ::waitpid(child, &status, 0);
+    CHECK(status == 0);
+    CHECK(connections == 2);
+    CHECK(get()(client) == "xxx as \"1\"");
+}
+
 TEST_CASE("HTTP object client: the host is named as servers expect it", "[snapshot][asio][threads]")
 {
     for (std::string const host : {"localhost", "::1", "[::1]"}) {
@@ -382,8 +408,8 @@ struct piecewise final : perdure::detail::stream_inside {
     }
     void read_some(std::unique_ptr<perdure::detail::read_operation> o) override
     {
-        o->result = boost::asio::buffer_copy(o->buffers(),
-                                             boost::asio::buffer(bytes, 1 + random() % 400));
+        o->result =
+            boost::asio::buffer_copy(o->buffers(), boost::asio::buffer(bytes, 1 + random() % 400));
         bytes.erase(0, o->result);
         auto const ec = o->result == 0 ? error_code(boost::asio::error::eof) : error_code();
         boost::asio::post(io, [o = std::move(o), ec]() mutable { o.release()->complete(ec); });

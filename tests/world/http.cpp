@@ -96,6 +96,25 @@ std::vector<std::string> dripping(std::size_t count, std::size_t bytes)
     return pieces;
 }
 
+/// Streams of a World whose name server never answers.
+struct nameless_streams final : detail::streams_inside {
+    void resolve(std::string const&, std::string const&,
+                 std::unique_ptr<detail::resolve_operation>) const override
+    {
+    }
+    std::unique_ptr<detail::stream_inside> make_stream() const override { return {}; }
+    std::unique_ptr<detail::acceptor_inside> make_acceptor() const override { return {}; }
+};
+
+asio::awaitable<void> find_name(simulation::world w, error_code& ec)
+{
+    auto const world = detail::erase(w).with(std::make_shared<nameless_streams>());
+    std::string const host = "store.test";
+    std::string const port = "80";
+    std::vector<asio::ip::tcp::endpoint> found;
+    co_await detail::find_server(world, host, port, w.now() + 10s, found, ec);
+}
+
 std::string const too_late = make_error_code(errc::timed_out).message();
 
 } // namespace
@@ -135,4 +154,15 @@ TEST_CASE("HTTP: a server that takes no more of a request may have answered it",
     auto const stuck = play({.request_bytes = 16 << 20});
     CHECK(stuck.said == too_late);
     CHECK(stuck.took == 10s);
+}
+
+TEST_CASE("HTTP: the wait for a name ends", "[world][sim]")
+{
+    error_code ec;
+    simulation::cluster machines(1);
+    machines.add("client", [&](simulation::world const& w) {
+        asio::co_spawn(w.get_executor(), find_name(w, ec), asio::detached);
+    });
+    machines.run_for(11s);
+    CHECK(ec == errc::timed_out);
 }

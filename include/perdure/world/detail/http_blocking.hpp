@@ -21,6 +21,11 @@
 #include <thread>
 #include <utility>
 
+#if !defined(_WIN32)
+#include <fcntl.h>
+#include <sys/ioctl.h>
+#endif
+
 namespace perdure::detail {
 
 /* An http_connection for callers that block, such as file jobs: it has its own event loop, which the caller's thread runs while it waits.

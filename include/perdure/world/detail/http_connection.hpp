@@ -136,8 +136,8 @@ private:
     asio::awaitable<void> parse_more(error_code& ec)
     {
         if (!unread_.empty()) {
-            unread_ =
-                unread_.subspan(parser_->put(asio::const_buffer(unread_.data(), unread_.size()), ec));
+            unread_ = unread_.subspan(
+                parser_->put(asio::const_buffer(unread_.data(), unread_.size()), ec));
             if (ec != http::error::need_more)
                 co_return;
         }

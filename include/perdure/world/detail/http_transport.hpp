@@ -100,7 +100,7 @@ public:
     {
         for (ec = {}; !ec && head.size() + body.size() != 0;) {
             std::array const some{asio::buffer(head.data(), head.size()),
-                                  asio::buffer(body.data(), (std::min)(body.size(), piece))};
+                                  asio::buffer(body.data(), (std::min)(body.size(), write_max))};
             sending_ = true;
             auto const n = co_await stream_.async_write_some(some, awaited(ec));
             ended(ec);
@@ -122,24 +122,28 @@ public:
     }
 
 private:
-    /// Of a write, because Windows reports no progress until it has taken all of one.
-    static constexpr std::size_t piece = std::size_t{256} * 1024;
+#if defined(_WIN32) // It reports no progress until it has taken all of a write.
+    static constexpr std::size_t write_max = std::size_t{256} * 1024;
+#else
+    static constexpr std::size_t write_max = std::size_t{1} << 30;
+#endif
 
     void ended(error_code& ec)
     {
-        sending_ = false;
         if (!ec)
             note_life();
         else if (late_)
             ec = errc::timed_out;
         else if (ec.category().name() == std::string_view("asio.ssl.stream"))
             ec = asio::error::connection_reset; // TLS did not end it: anybody could have cut it.
+        sending_ = false;
     }
     void note_life()
     {
         if (patience_)
             silent_at_ = world_.now() + patience_->step;
-        on_the_way_ = unconfirmed_ ? unconfirmed_() : 0;
+        if (unconfirmed_ && (sending_ || on_the_way_ != 0))
+            on_the_way_ = unconfirmed_();
     }
     time_point deadline() const
     {
@@ -177,9 +181,10 @@ private:
     any_world::timer limit_;
     std::function<int()> unconfirmed_;
     std::optional<http_patience> patience_;
-    std::optional<time_point> steady_until_; ///< The next bytes must come by then, given those so far.
-    time_point silent_at_{};                 ///< A step after the last sign of life.
-    int on_the_way_ = 0;                     ///< Unconfirmed bytes at that sign.
+    std::optional<time_point>
+        steady_until_;       ///< The next bytes must come by then, given those so far.
+    time_point silent_at_{}; ///< A step after the last sign of life.
+    int on_the_way_ = 0;     ///< Unconfirmed bytes at that sign.
     bool sending_ = false;
     bool late_ = false;
 };
