@@ -215,8 +215,9 @@ private:
         std::vector<asio::ip::tcp::endpoint> found;
         co_await find_server(world_, c.to.host, port, until, found, ec);
         c.allow({.end = (std::min)(world_.now() + time, until)});
+        auto const turn = found.size() > 1 ? turn_++ % found.size() : 0;
         if (!ec)
-            co_await c.connect(found[found.size() > 1 ? turn_++ % found.size() : 0], ec);
+            co_await c.connect(found[turn], ec);
         if (!ec)
             co_return;
         ec = code_of(c, ec);

@@ -93,8 +93,12 @@ public:
     http_answer& answer() { return parser_->get(); }
     /// Whether the headers name the length of the body. Precondition: ask has succeeded.
     bool has_length() const { return parser_->content_length().has_value(); }
-    /// Whether all of the body was read. Precondition: ask has succeeded.
-    bool is_done() const { return parser_->is_done() || parser_->content_length() == taken_; }
+    /// Whether an answer was read to its end.
+    bool is_done() const
+    {
+        return parser_ && parser_->is_header_done() &&
+               (parser_->is_done() || parser_->content_length() == taken_);
+    }
 
     /// Adds some more to the answer. Precondition: !is_done().
     asio::awaitable<void> read_some(error_code& ec)
