@@ -40,6 +40,7 @@ template std::shared_ptr<streams_inside const>
     make_system_streams<system_world>(asio::any_io_executor);
 template any_world make_system_datagrams<system_world>(asio::any_io_executor);
 template std::shared_ptr<log_engine> make_log_engine(any_world, wal_options);
+template struct log_calls<any_world>;
 template std::shared_ptr<snapshot_engine> make_snapshot_engine(any_world const&, std::string,
                                                                snapshot_options);
 

@@ -7,7 +7,8 @@
 /* From a call to the disk, and back:
  *
  *   basic_wal.hpp           async_append() and all else that users call: small templates in front of log_engine.hpp
- *   detail/log_state.hpp    append() -> write() -> written(): has a group written, and tells who waits
+ *   detail/log_state.hpp    the engine: what its parts share. log_calls.hpp has the calls that wait, log_life.hpp opens and closes
+ *   detail/log_pump.hpp     write() -> written(): has a group written, and tells who waits
  *   detail/collector.hpp    where appends of all threads meet in one group
  *   detail/log_core.hpp     decides what is written where (log_writing.hpp), what may go (log_keeping.hpp), what is next. No I/O
  *   detail/group_job.hpp    seals, writes and syncs one group, off the loop
@@ -18,6 +19,7 @@
  *   format.hpp              the bytes, as in docs/formats/wal.md; group_builder.hpp makes them, segment_scanner.hpp checks them
  */
 
+#include <perdure/wal/backward_reader.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/log_follower.hpp>
 #include <perdure/wal/log_scrubber.hpp>

@@ -86,7 +86,7 @@ public:
           compressor_(how),
           options_(options),
           base_(std::move(base)),
-          next_(std::make_shared<shared_chunks>())
+          next_(new shared_chunks())
     {
         header_.flags |= snapshot_format::flag_shared;
     }

@@ -538,9 +538,7 @@ private:
     template <class T>
     void remember(T& v)
     {
-        if (auto const* const s =
-                detail::serializer_of_pointers_to<portable_iarchive, serializer_for<T>, T>())
-            remember_part(&v, static_cast<pointer_serializer const&>(*s));
+        detail::pointers_to<portable_iarchive, serializer_for<T>>::remember(*this, v);
     }
 
     template <class P>
@@ -670,6 +668,8 @@ private:
     void* object_as(std::uint32_t id, boost::serialization::extended_type_info const& wanted);
     void* part(pointer_serializer const& serializer, std::uint64_t number,
                boost::serialization::extended_type_info const& wanted);
+    template <class, class>
+    friend struct detail::pointers_to;
     void remember_part(void* object, pointer_serializer const& serializer);
     void move_parts(void const* from, void const* to, std::size_t size, std::size_t since) noexcept
     {
@@ -691,7 +691,7 @@ private:
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
     void const* constructing_ = nullptr; // memory of a new object until its constructor has run
     detail::class_table versions_;
-    std::unique_ptr<detail::loaded_objects> objects_;
+    std::shared_ptr<detail::loaded_objects> objects_; // see portable_oarchive::pointers_
     std::size_t parts_ = 0;  // how many of them it knows: those that are read from now on have this number and higher ones
     std::size_t newest_ = 0; // the first part of what was read last
     std::vector<pointer_serializer const*> registered_;
@@ -786,7 +786,7 @@ portable_iarchive::get_class(pointer_serializer const* own)
 PERDURE_DECL detail::loaded_objects& portable_iarchive::objects()
 {
     if (!objects_)
-        objects_ = std::make_unique<detail::loaded_objects>();
+        objects_ = std::make_shared<detail::loaded_objects>();
     return *objects_;
 }
 PERDURE_DECL std::uint32_t portable_iarchive::object_count() const noexcept

@@ -459,9 +459,7 @@ private:
     void remember(T const& v)
     {
         if constexpr (tracked<T>)
-            if (auto const* const s = detail::serializer_of_pointers_to<
-                    portable_oarchive, serializer_for<T>, T>())
-                remember_part(&v, static_cast<pointer_serializer const&>(*s));
+            detail::pointers_to<portable_oarchive, serializer_for<T>>::remember(*this, v);
     }
 
     template <class P>
@@ -548,6 +546,8 @@ private:
     // A class met before is named by its number; a new one by its key, its registration, or the pointer's own type.
     void put_class(pointer_serializer const& serializer, bool derived);
     void register_class(pointer_serializer const& serializer);
+    template <class, class>
+    friend struct detail::pointers_to;
     void remember_part(void const* object, pointer_serializer const& serializer);
     detail::saved_pointers& pointers();
 
@@ -561,7 +561,8 @@ private:
     std::uint32_t depth_ = 0;
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
     detail::class_table versions_;
-    std::unique_ptr<detail::saved_pointers> pointers_; // once there was one
+    // Once there was one. Not a unique_ptr, whose destructor every program would compile.
+    std::shared_ptr<detail::saved_pointers> pointers_;
 };
 
 #if PERDURE_BODIES
@@ -611,7 +612,7 @@ PERDURE_DECL void portable_oarchive::refill()
 PERDURE_DECL detail::saved_pointers& portable_oarchive::pointers()
 {
     if (!pointers_)
-        pointers_ = std::make_unique<detail::saved_pointers>();
+        pointers_ = std::make_shared<detail::saved_pointers>();
     return *pointers_;
 }
 

@@ -69,6 +69,7 @@ class basic_wal {
     }, "a log needs a World with time, files and entropy");
 
     using engine = detail::log_engine;
+    using calls = detail::log_calls<any_world>;
     using append_signature = void(error_code, position);
     using plain_signature = void(error_code);
 
@@ -107,7 +108,7 @@ public:
      *               The log is unchanged then, and may be opened again.
      *  @par Preconditions  it is not open, being opened or closed.
      */
-    recovery_report open(error_code& ec) { return engine_->open(ec); }
+    recovery_report open(error_code& ec) { return calls{*engine_}.open(ec); }
     recovery_report open()
     {
         error_code ec;
@@ -177,7 +178,7 @@ public:
     {
         return asio::async_initiate<Token, append_signature>(
             [how](auto handler, std::shared_ptr<engine> e, std::span<std::byte const> bytes) {
-                e->append({&bytes, 1}, make_waiter(std::move(handler), *e, how, 0));
+                calls{*e}.append({&bytes, 1}, make_waiter(std::move(handler), *e, how, 0));
             },
             token, engine_, record);
     }
@@ -212,7 +213,7 @@ public:
         return asio::async_initiate<Token, append_signature>(
             [how](auto handler, std::shared_ptr<engine> e,
                   std::span<std::span<std::byte const> const> all) {
-                e->append(all, make_waiter(std::move(handler), *e, how, 0));
+                calls{*e}.append(all, make_waiter(std::move(handler), *e, how, 0));
             },
             token, engine_, records);
     }
@@ -236,7 +237,7 @@ public:
         return asio::async_initiate<Token, append_signature>(
             [first](auto handler, std::shared_ptr<engine> e,
                     std::span<std::span<std::byte const> const> all) {
-                e->append(all, make_waiter(std::move(handler), *e, durability::disk, first));
+                calls{*e}.append(all, make_waiter(std::move(handler), *e, durability::disk, first));
             },
             token, engine_, records);
     }
@@ -257,7 +258,7 @@ public:
     position append(std::span<std::byte const> record, durability how, error_code& ec)
         requires detail::lets_threads_wait<World>
     {
-        return engine_->append_blocking({&record, 1}, how, ec);
+        return calls{*engine_}.append_blocking({&record, 1}, how, ec);
     }
     /// @throws boost::system::system_error
     position append(std::span<std::byte const> record, durability how = durability::disk)
@@ -285,7 +286,7 @@ public:
                           error_code& ec)
         requires detail::lets_threads_wait<World>
     {
-        return engine_->append_blocking(records, how, ec);
+        return calls{*engine_}.append_blocking(records, how, ec);
     }
     /// @throws boost::system::system_error
     position append_group(std::span<std::span<std::byte const> const> records,
@@ -295,14 +296,14 @@ public:
         error_code ec;
         auto const at = append_group(records, how, ec);
         if (ec)
-            throw boost::system::system_error(ec, engine_->describe("append to", ec));
+            throw boost::system::system_error(ec, calls{*engine_}.describe("append to", ec));
         return at;
     }
     /// Returns when everything up to `p` is on disk; as append(). `ec`: as async_wait_durable.
     void wait_durable(position p, error_code& ec)
         requires detail::lets_threads_wait<World>
     {
-        engine_->wait_durable_blocking(p, ec);
+        calls{*engine_}.wait_durable_blocking(p, ec);
     }
 
     /** Completes when everything up to `p` is on disk.
@@ -320,7 +321,7 @@ public:
     {
         return asio::async_initiate<Token, append_signature>(
             [p](auto handler, std::shared_ptr<engine> e) {
-                e->wait_durable(make_waiter(std::move(handler), *e, durability::disk, p));
+                calls{*e}.wait_durable(make_waiter(std::move(handler), *e, durability::disk, p));
             },
             token, engine_);
     }
@@ -338,7 +339,7 @@ public:
     position replay(position from, F&& f, error_code& ec)
     {
         detail::record_visitor_of<F&> visitor(f);
-        return engine_->replay(from, visitor, ec);
+        return calls{*engine_}.replay(from, visitor, ec);
     }
     template <std::invocable<position, std::span<std::byte const>> F>
     position replay(position from, F&& f)
@@ -374,7 +375,7 @@ public:
     position replay_backward(position from, F&& f, error_code& ec)
     {
         detail::record_visitor_of<F&> visitor(f);
-        return engine_->replay_backward(from, visitor, ec);
+        return calls{*engine_}.replay_backward(from, visitor, ec);
     }
 
     /** The same as replay() off the loop; `f` is called on get_executor(), for up to half a MiB at a time.
@@ -392,8 +393,8 @@ public:
         return asio::async_initiate<Token, append_signature>(
             [from](auto handler, std::shared_ptr<engine> e, F visitor) {
                 auto ex = executor_of(handler, *e);
-                e->replay(from, std::make_unique<detail::record_visitor_of<F>>(std::move(visitor)),
-                          std::move(handler), std::move(ex));
+                e->replay(from, detail::new_visitor(std::move(visitor)), std::move(handler),
+                          std::move(ex));
             },
             token, engine_, std::move(f));
     }
@@ -435,7 +436,7 @@ public:
     }
 
     /// Who keeps records from being trimmed, the one that keeps most first.
-    std::vector<hold_info> holds() const { return engine_->holds(); }
+    std::vector<hold_info> holds() const { return calls{*engine_}.holds(); }
 
     /// Up to where trims and retention would have the records gone: first_position() unless holds
     /// keep more.
@@ -467,7 +468,7 @@ public:
         return asio::async_initiate<Token, plain_signature>(
             [last](auto handler, std::shared_ptr<engine> e) {
                 auto ex = executor_of(handler, *e);
-                e->truncate(last, std::move(handler), std::move(ex));
+                calls{*e}.truncate(last, std::move(handler), std::move(ex));
             },
             token, engine_);
     }

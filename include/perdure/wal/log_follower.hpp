@@ -9,6 +9,7 @@
 #include <perdure/wal/detail/log_operation.hpp>
 #include <perdure/wal/detail/log_state.hpp>
 
+#include <boost/asio/bind_executor.hpp>
 #include <boost/asio/post.hpp>
 
 #include <cassert>

@@ -109,7 +109,7 @@ struct files_adapter final : files_inside {
 
     std::unique_ptr<files_inside> copy() const override
     {
-        return std::make_unique<files_adapter<owned>>(owned(files));
+        return std::unique_ptr<files_inside>(new files_adapter<owned>(owned(files)));
     }
     std::unique_ptr<file_inside> open(std::string const& path, open_mode mode,
                                       error_code& ec) override
@@ -117,7 +117,7 @@ struct files_adapter final : files_inside {
         auto f = files.open(path, mode, ec);
         if (!f.is_open())
             return nullptr;
-        return std::make_unique<file_adapter<typename owned::file>>(std::move(f));
+        return std::unique_ptr<file_inside>(new file_adapter<typename owned::file>(std::move(f)));
     }
     void rename(std::string const& from, std::string const& to, rename_mode mode,
                 error_code& ec) override
@@ -240,8 +240,7 @@ public:
     /// Has a copy of `files`.
     template <world_file_operations Files>
         requires(!std::same_as<Files, any_files>)
-    explicit any_files(Files files)
-        : inside_(std::make_unique<detail::files_adapter<Files>>(std::move(files)))
+    explicit any_files(Files files) : inside_(new detail::files_adapter<Files>(std::move(files)))
     {
     }
     /// Works with what is lent to it, and does not outlive that. A copy of *this has a copy of that.

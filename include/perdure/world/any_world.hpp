@@ -49,7 +49,14 @@ struct world_operation {
 /// The handler of such an operation, of one type for all.
 class world_completion {
 public:
-    explicit world_completion(std::unique_ptr<world_operation> o) : operation_(std::move(o)) {}
+    /// Owns the operation from now on.
+    world_completion(world_operation* o, asio::any_io_executor executor,
+                     asio::cancellation_slot slot)
+        : operation_(o)
+    {
+        o->executor = std::move(executor);
+        o->slot = slot;
+    }
 
     using executor_type = asio::any_io_executor;
     executor_type get_executor() const noexcept { return operation_->executor; }
@@ -79,7 +86,8 @@ struct world_inside {
     virtual std::uint64_t entropy() const = 0;
     virtual std::string process_name() const = 0;
     virtual any_files blocking_files() const = 0;
-    virtual void run_file_job(std::unique_ptr<world_operation>) const = 0;
+    /// The completion owns the operation, and is there as long as the job is.
+    virtual void run_file_job(world_operation&, world_completion) const = 0;
     virtual std::unique_ptr<timer_inside> make_timer() const = 0;
     virtual bool lets_threads_wait() const = 0;
     /// The same World with file jobs of their own; null if there is no such thing.
@@ -104,10 +112,7 @@ world_completion make_completion(Handler handler, asio::any_io_executor const& h
 {
     asio::any_io_executor executor = asio::get_associated_executor(handler, home);
     asio::cancellation_slot const slot = asio::get_associated_cancellation_slot(handler);
-    std::unique_ptr<world_operation> o(new wait_operation<Handler>(std::move(handler)));
-    o->executor = std::move(executor);
-    o->slot = slot;
-    return world_completion(std::move(o));
+    return {new wait_operation(std::move(handler)), std::move(executor), slot};
 }
 
 template <class Job, class Handler>
@@ -141,11 +146,11 @@ struct job_operation final : world_operation {
 };
 
 template <class Result>
-struct any_job_signature {
+struct job_signature {
     using type = void(error_code, Result);
 };
 template <>
-struct any_job_signature<void> {
+struct job_signature<void> {
     using type = void(error_code);
 };
 
@@ -226,18 +231,22 @@ public:
     [[nodiscard]] auto async_file_job(Job&& job, Token&& token = {}) const
     {
         using result = std::invoke_result_t<std::decay_t<Job>&, files&, error_code&>;
-        using signature = typename detail::any_job_signature<result>::type;
+        using signature = typename detail::job_signature<result>::type;
         return asio::async_initiate<Token, signature>(
             [](auto handler, any_world const& w, std::decay_t<Job> j) {
-                using made = detail::job_operation<std::decay_t<Job>, decltype(handler)>;
-                auto const executor = asio::get_associated_executor(handler, w.executor_);
+                executor_type const executor = asio::get_associated_executor(handler, w.executor_);
                 auto const slot = asio::get_associated_cancellation_slot(handler);
-                auto o = std::make_unique<made>(std::move(j), std::move(handler));
-                o->executor = executor;
-                o->slot = slot;
-                w.inside_->run_file_job(std::move(o));
+                w.start(new detail::job_operation(std::move(j), std::move(handler)), executor,
+                        slot);
             },
             token, *this, std::forward<Job>(job));
+    }
+
+    /// async_file_job with a plain function, which is called on get_executor(). It costs the compiler a fifth of that.
+    template <class Job, class Done>
+    void file_job(Job job, Done done, asio::cancellation_slot slot = {}) const
+    {
+        start(new detail::job_operation(std::move(job), std::move(done)), executor_, slot);
     }
 
     /// See has_time.
@@ -261,6 +270,12 @@ public:
                 },
                 token, this);
         }
+        /// async_wait with a plain function; see file_job.
+        template <class Done>
+        void wait(Done done)
+        {
+            inside_->wait({new detail::wait_operation(std::move(done)), executor_, {}});
+        }
 
     private:
         executor_type executor_;
@@ -268,6 +283,11 @@ public:
     };
 
 private:
+    void start(detail::world_operation* o, executor_type const& e, asio::cancellation_slot s) const
+    {
+        inside_->run_file_job(*o, {o, e, s});
+    }
+
     executor_type executor_;
     std::shared_ptr<detail::world_inside const> inside_;
     std::shared_ptr<detail::streams_inside const> streams_;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_DISK_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_DISK_LOG_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_log.hpp>
 #include <perdure/durable/detail/replay_gaps.hpp>
@@ -230,7 +231,7 @@ public:
         owner_ = nullptr;
         started_ = nullptr;
         closing_ = nullptr;
-        fetched_ = nullptr;
+        fetching_ = nullptr;
         if (auto const c = std::exchange(copier_, nullptr))
             c->log_ended();
         records_.reset();
@@ -343,19 +344,18 @@ private:
         if (!owner_->progress(durable_progress::stage::fetching, records_->next_position()))
             return;
         // The source may keep its callback: it must not keep us, nor reach us when we are gone or called twice.
-        fetched_ = std::make_shared<std::function<void(error_code, fetched_records)>>(
-            [this](error_code ec, fetched_records r) { fetched(ec, std::move(r)); });
+        fetching_ = new_shared<bool>();
         lost_ranges_(gaps_.first_gap(),
-                     [weak = std::weak_ptr(fetched_)](error_code ec, fetched_records r) {
-                         if (auto const f = weak.lock())
-                             (*f)(ec, std::move(r));
+                     [this, wanted = std::weak_ptr(fetching_)](error_code ec, fetched_records r) {
+                         if (!wanted.expired())
+                             fetched(ec, std::move(r));
                      });
     }
 
     void fetched(error_code ec, fetched_records found)
     {
         auto const self = this->shared_from_this();
-        fetched_ = nullptr;
+        fetching_ = nullptr;
         auto const count = found.size();
         if (!ec && !gaps_.fill_first(std::move(found)))
             ec = errc::acknowledged_data_lost;
@@ -396,7 +396,7 @@ private:
     durable_report* report_ = nullptr;
     done_function started_;
     gaps gaps_;
-    std::shared_ptr<std::function<void(error_code, fetched_records)>> fetched_;
+    std::shared_ptr<bool> fetching_; ///< Another one each time.
 };
 
 } // namespace perdure::detail

@@ -27,16 +27,19 @@ namespace perdure::detail {
 /// The records of a state, on a disk of this machine. Functions are called on the loop.
 class durable_log {
 public:
+    using opened_function = std::function<void(error_code, recovery_report)>;
+    using visit_function = std::function<void(position, std::span<std::byte const>)>;
+    using replayed_function = std::function<void(error_code, position)>;
+    using done_function = std::function<void(error_code)>;
+
     virtual ~durable_log() = default;
     /// `listener` is told what becomes of what is appended.
-    virtual void open(std::weak_ptr<log_listener> listener,
-                      std::function<void(error_code, recovery_report)>) = 0;
+    virtual void open(std::weak_ptr<log_listener> listener, opened_function) = 0;
     /// There are all or none of them after a crash. `ec` says why they are not taken.
     virtual void append(record_list, error_code& ec) = 0;
-    virtual void replay(position from, std::function<void(position, std::span<std::byte const>)>,
-                        std::function<void(error_code, position)>) = 0;
+    virtual void replay(position from, visit_function, replayed_function) = 0;
     virtual void trim(position up_to) = 0;
-    virtual void close(std::function<void(error_code)>) = 0;
+    virtual void close(done_function) = 0;
     /// See wal_options::waits_for_space.
     virtual void stop_waiting_for_space() {}
     /// Whether it waits for space.
@@ -48,12 +51,7 @@ public:
     virtual wal_counters counters() const = 0;
 };
 
-template <class Log>
-inline constexpr bool is_usual_log = false;
-template <class World>
-inline constexpr bool is_usual_log<basic_wal<World>> = true;
-
-/// A basic_wal, or what stands in for one.
+/// What stands in for a basic_wal.
 template <class Log>
 class durable_log_of final : public durable_log {
     template <class F>
@@ -69,29 +67,21 @@ public:
     {
     }
 
-    void open(std::weak_ptr<log_listener> listener,
-              std::function<void(error_code, recovery_report)> f) override
+    void open(std::weak_ptr<log_listener> listener, opened_function f) override
     {
-        if constexpr (is_usual_log<Log>)
-            log_access::engine(log_)->listen(std::move(listener));
-        else
-            listener_ = std::move(listener);
+        listener_ = std::move(listener);
         log_.async_open(on_loop(std::move(f)));
     }
-    void append(record_list records, error_code& ec) override
+    void append(record_list records, error_code&) override
     {
-        if constexpr (is_usual_log<Log>)
-            log_access::engine(log_)->append(records, ec);
-        else
-            for (auto const r : records)
-                log_.async_append(std::vector(r.begin(), r.end()),
-                                  on_loop([to = listener_](error_code failed, position at) {
-                                      if (auto const l = to.lock())
-                                          l->written(failed, at, 1);
-                                  }));
+        for (auto const r : records)
+            log_.async_append(std::vector(r.begin(), r.end()),
+                              on_loop([to = listener_](error_code failed, position at) {
+                                  if (auto const l = to.lock())
+                                      l->written(failed, at, 1);
+                              }));
     }
-    void replay(position from, std::function<void(position, std::span<std::byte const>)> visit,
-                std::function<void(error_code, position)> f) override
+    void replay(position from, visit_function visit, replayed_function f) override
     {
         log_.async_replay(from, std::move(visit), on_loop(std::move(f)));
     }
@@ -99,24 +89,7 @@ public:
     {
         log_.async_trim(up_to, on_loop([](error_code) {}));
     }
-    void close(std::function<void(error_code)> f) override
-    {
-        log_.async_close(on_loop(std::move(f)));
-    }
-    void stop_waiting_for_space() override
-    {
-        if constexpr (is_usual_log<Log>)
-            log_access::engine(log_)->stop_waiting_for_space();
-    }
-    bool is_full() const override
-    {
-        if constexpr (is_usual_log<Log>)
-            return log_access::engine(log_)->is_full();
-        else
-            return false;
-    }
-
-    Log& log() noexcept { return log_; }
+    void close(done_function f) override { log_.async_close(on_loop(std::move(f))); }
 
     wal_format::log_id id() const override { return log_.id(); }
     position first_position() const override { return log_.first_position(); }
@@ -125,8 +98,49 @@ public:
 
 private:
     asio::any_io_executor executor_;
-    std::weak_ptr<log_listener> listener_; ///< Of a log that cannot have one.
+    std::weak_ptr<log_listener> listener_;
     Log log_;
+};
+
+/// A basic_wal, whose engine is called without the templates for completion tokens.
+template <class World>
+class durable_log_of<basic_wal<World>> final : public durable_log {
+public:
+    template <class Source>
+    durable_log_of(Source const& world, wal_options options) : log_(world, std::move(options))
+    {
+    }
+
+    void open(std::weak_ptr<log_listener> listener, opened_function f) override
+    {
+        engine().listen(std::move(listener));
+        engine().open(std::move(f), engine().executor());
+    }
+    void append(record_list records, error_code& ec) override { engine().append(records, ec); }
+    void replay(position from, visit_function visit, replayed_function f) override
+    {
+        engine().replay(from, new_visitor(std::move(visit)), std::move(f), engine().executor());
+    }
+    void trim(position up_to) override
+    {
+        engine().trim(
+            up_to, [](error_code) {}, engine().executor());
+    }
+    void close(done_function f) override { engine().close(std::move(f), engine().executor()); }
+    void stop_waiting_for_space() override { engine().stop_waiting_for_space(); }
+    bool is_full() const override { return engine().is_full(); }
+
+    basic_wal<World>& log() noexcept { return log_; }
+
+    wal_format::log_id id() const override { return log_.id(); }
+    position first_position() const override { return log_.first_position(); }
+    position next_position() const override { return log_.next_position(); }
+    wal_counters counters() const override { return log_.counters(); }
+
+private:
+    log_engine& engine() const noexcept { return *log_access::engine(log_); }
+
+    basic_wal<World> log_;
 };
 
 } // namespace perdure::detail

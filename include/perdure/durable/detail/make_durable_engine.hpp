@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_MAKE_DURABLE_ENGINE_HPP
 #define PERDURE_DURABLE_DETAIL_MAKE_DURABLE_ENGINE_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/durable_parts.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
@@ -27,14 +28,15 @@ public:
 
     std::unique_ptr<durable_log> make_log(wal_options options) override
     {
-        return std::make_unique<durable_log_of<basic_wal<World>>>(world_, std::move(options));
+        return std::unique_ptr<durable_log>(
+            new durable_log_of<basic_wal<World>>(world_, std::move(options)));
     }
     std::unique_ptr<durable_snapshots>
     make_snapshots(std::string directory, snapshot_options options, durable_codec codec) override
     {
-        return std::make_unique<usual_snapshots<durable_codec>>(
+        return std::unique_ptr<durable_snapshots>(new usual_snapshots<durable_codec>(
             make_snapshot_engine(world_, std::move(directory), std::move(options)),
-            std::move(codec));
+            std::move(codec)));
     }
 
 private:
@@ -48,7 +50,7 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
 {
     std::shared_ptr<durable_parts> parts(given_parts);
     if (!parts)
-        parts = std::make_shared<usual_parts<World>>(world);
+        parts = new_shared<usual_parts<World>>(world);
     auto options = checked(std::move(given));
     durable_codec const codec{types, options.archive};
     auto const trials = try_snapshots(options, codec);
@@ -59,13 +61,12 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
         records.mode = recovery_mode::salvage;
         records.verify_everything = true;
     }
-    auto const log = std::make_shared<disk_log<World>>(world, parts->make_log(std::move(records)),
-                                                       options.lost_ranges);
+    auto const log = new_shared<disk_log<World>>(world, parts->make_log(std::move(records)),
+                                                 options.lost_ranges);
     auto const snapshots = [parts, codec](durable_options const& o) {
         return parts->make_snapshots(o.directory + "/snapshots", o.snapshots, codec);
     };
-    return std::make_shared<state_core<World>>(world, std::move(options), codec, log, snapshots,
-                                               trials);
+    return new_shared<state_core<World>>(world, std::move(options), codec, log, snapshots, trials);
 }
 
 } // namespace perdure::detail

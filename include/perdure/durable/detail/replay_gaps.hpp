@@ -7,7 +7,6 @@
 #include <perdure/wal/position.hpp>
 
 #include <cstddef>
-#include <deque>
 #include <map>
 #include <span>
 #include <utility>
@@ -58,7 +57,7 @@ public:
         auto const gap = gaps_.front();
         if (records.size() != gap.count())
             return false;
-        gaps_.pop_front();
+        gaps_.erase(gaps_.begin());
         for (position at = gap.first; at <= gap.last; ++at)
             held_.emplace(at, std::move(records[static_cast<std::size_t>(at - gap.first)]));
         return true;
@@ -75,7 +74,7 @@ public:
 private:
     position next_ = 1;
     std::map<position, bytes> held_;
-    std::deque<position_range> gaps_;
+    std::vector<position_range> gaps_;
 };
 
 } // namespace perdure::detail

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_SNAPSHOT_TRIALS_HPP
 #define PERDURE_DURABLE_DETAIL_SNAPSHOT_TRIALS_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/snapshot/archive_io.hpp>
@@ -52,7 +53,7 @@ private:
 template <class Codec>
 std::shared_ptr<snapshot_trials> try_snapshots(durable_options& options, Codec codec)
 {
-    auto trials = std::make_shared<snapshot_trials>(options.trials);
+    auto trials = new_shared<snapshot_trials>(options.trials);
     if (!options.snapshots.trial_load)
         options.snapshots.trial_load = [trials, codec = std::move(codec)](byte_source& source) {
             auto const bytes = source.rest();

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_CORE_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_CORE_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/command_record.hpp>
@@ -79,7 +80,7 @@ public:
           closing_for_(executor_)
     {
         state_ = &applied_.value();
-        opening_ = std::make_shared<state_opening<World>>(world_, std::move(make_snapshots));
+        opening_ = new_shared<state_opening<World>>(world_, std::move(make_snapshots));
         snapshots_ = opening_->snapshots(options_); // Checks their options.
     }
 
@@ -538,15 +539,19 @@ private:
             std::vector<decided_command> all;
             std::vector<std::vector<std::byte>> records;
         };
-        auto const kept = std::make_shared<held_commands>();
-        kept->records.reserve(all.size());
+        held_commands kept;
+        kept.records.reserve(all.size());
         for (auto c : all) {
-            c.record = kept->records.emplace_back(c.record.begin(), c.record.end());
-            kept->all.push_back(c);
+            c.record = kept.records.emplace_back(c.record.begin(), c.record.end());
+            kept.all.push_back(c);
         }
-        // In front, if they belong to what is told just now.
-        held_.insert(going_on_ ? held_.begin() : held_.end(),
-                     [this, kept] { refused_late_ = decided(kept->all); });
+        plain_function decide = [this, kept = std::move(kept)] {
+            refused_late_ = decided(kept.all);
+        };
+        if (going_on_) // They belong to what is told just now.
+            held_.push_front(std::move(decide));
+        else
+            held_.push_back(std::move(decide));
     }
 
     void then(std::function<void(error_code)> f) override
@@ -568,7 +573,7 @@ private:
     {
         if (encodings_ != 0 || held_.empty())
             return;
-        auto const next = std::move(held_.front());
+        auto next = std::move(held_.front());
         held_.pop_front();
         going_on_ = true;
         next();
@@ -644,7 +649,7 @@ private:
                               std::move(done));
         // A large state that is saved whole stands still meanwhile. The loop does not.
         ++encodings_;
-        auto const ended = std::make_shared<bool>(false);
+        auto const ended = new_shared<bool>(false);
         save_state(
             to, applied_, types, options_, std::move(image), self,
             [self, ended, done = std::move(done)](error_code ec, snapshot_info const& info) {
@@ -709,8 +714,8 @@ private:
     {
         auto const self = this->shared_from_this();
         if (stands_still())
-            return held_.push_back([this, kept = std::make_shared<durable_image>(std::move(image)),
-                                    at] { install(std::move(*kept), at); });
+            return held_.push_back(
+                [this, kept = std::move(image), at]() mutable { install(std::move(kept), at); });
         if (snapshotting_) // Of the state that is replaced.
             snapshots_ = opening_->snapshots(options_);
         applied_.load(std::move(image), at + 1);
@@ -725,7 +730,7 @@ private:
     void forget_replaced()
     {
         if (auto old = applied_.release_replaced())
-            world_.apart().async_file_job(
+            world_.apart().file_job(
                 [old = std::move(old)](auto&, error_code&) mutable { old = nullptr; },
                 [](error_code) {});
     }
@@ -777,11 +782,11 @@ private:
     bool snapshotting_ = false;
     bool healing_ = false; ///< The snapshot under way ends the opening.
     static constexpr std::uint64_t large_bytes = 4 << 20;
-    std::uint64_t snapshot_bytes_ = 0;       ///< Of the last one, encoded.
-    unsigned encodings_ = 0;                 ///< While there are any, the state must not change.
-    std::deque<std::function<void()>> held_; ///< What was heard meanwhile.
-    bool going_on_ = false;                  ///< One of them is told.
-    error_code refused_late_;                ///< What one of them came to.
+    std::uint64_t snapshot_bytes_ = 0; ///< Of the last one, encoded.
+    unsigned encodings_ = 0;           ///< While there are any, the state must not change.
+    std::deque<plain_function> held_;  ///< What was heard meanwhile.
+    bool going_on_ = false;            ///< One of them is told.
+    error_code refused_late_;          ///< What one of them came to.
     error_code snapshot_error_;
     bool closing_ = false;
 

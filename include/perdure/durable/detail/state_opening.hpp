@@ -16,8 +16,6 @@
 #include <perdure/wal/position.hpp>
 #include <perdure/wal/recovery_report.hpp>
 
-#include <boost/asio/bind_executor.hpp>
-
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -147,19 +145,16 @@ private:
         auto commands = listed_commands(types);
         if (commands.empty())
             return done({}, nullptr);
-        world_.async_file_job(
-            [directory = options_->directory, commands = std::move(commands)](auto& files,
-                                                                              error_code&) {
-                return check_alternatives(files, directory, commands);
-            },
-            asio::bind_executor(
-                world_.get_executor(), [self = this->shared_from_this(), done = std::move(done)](
-                                           error_code, std::string const& moved) {
-                    if (moved.empty() || !self->options_)
-                        return done({}, nullptr);
-                    self->report_.detail = text_of_moved(moved, self->options_->directory);
-                    done(errc::wrong_type, nullptr);
-                }));
+        world_.file_job([directory = options_->directory, commands = std::move(commands)](
+                            auto& files,
+                            error_code&) { return check_alternatives(files, directory, commands); },
+                        [self = this->shared_from_this(),
+                         done = std::move(done)](error_code, std::string const& moved) {
+                            if (moved.empty() || !self->options_)
+                                return done({}, nullptr);
+                            self->report_.detail = text_of_moved(moved, self->options_->directory);
+                            done(errc::wrong_type, nullptr);
+                        });
     }
 
     World world_;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_USUAL_SNAPSHOTS_HPP
 #define PERDURE_DURABLE_DETAIL_USUAL_SNAPSHOTS_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_snapshots.hpp>
 #include <perdure/error.hpp>
@@ -13,7 +14,6 @@
 #include <perdure/snapshot/slices.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
-#include <boost/asio/bind_executor.hpp>
 
 #include <cstdint>
 #include <memory>
@@ -27,12 +27,6 @@ namespace perdure::detail {
 /// that who only includes it does not pay.
 template <class Codec>
 class usual_snapshots final : public durable_snapshots {
-    template <class F>
-    auto on_loop(F f)
-    {
-        return asio::bind_executor(store_->executor(), std::move(f));
-    }
-
 public:
     usual_snapshots(std::shared_ptr<snapshot_engine> store, Codec codec)
         : store_(std::move(store)), codec_(std::move(codec))
@@ -42,14 +36,13 @@ public:
 
     void load(loaded_function f) override
     {
-        auto const loader = std::make_shared<value_loader<durable_image, Codec>>(codec_);
+        auto const loader = new_shared<value_loader<durable_image, Codec>>(codec_);
         auto const op = store_->load(loader, std::nullopt);
-        op->waiting.push(
-            on_loop([loader, f = std::move(f)](error_code ec, snapshot_info const& info,
-                                               snapshot_report const& report) {
-                auto image = ec ? std::nullopt : loader->take();
-                f(ec, image ? &*image : nullptr, info, report);
-            }));
+        op->waiting.push([loader, f = std::move(f)](error_code ec, snapshot_info const& info,
+                                                    snapshot_report const& report) {
+            auto image = ec ? std::nullopt : loader->take();
+            f(ec, image ? &*image : nullptr, info, report);
+        });
         op->start();
     }
     void save(durable_image const& image, saved_function f) override
@@ -75,13 +68,14 @@ private:
     {
         check(options);
         std::vector<std::unique_ptr<slice_source>> one;
-        one.push_back(std::make_unique<generated_slices<durable_slices>>(std::move(slices)));
+        one.push_back(
+            std::unique_ptr<slice_source>(new generated_slices<durable_slices>(std::move(slices))));
         start(*store_->save(std::move(one), options, std::move(elsewhere)), position, std::move(f));
     }
 
     void start(snapshot_save& op, std::uint64_t position, saved_function f)
     {
-        op.waiting.push(on_loop(std::move(f)));
+        op.waiting.push(std::move(f));
         // A group counts by the last entry that the state holds, and not by the next one.
         op.start(codec_.of_group ? position - 1 : position, codec_.id(), codec_.version());
     }

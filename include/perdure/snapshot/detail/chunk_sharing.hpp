@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_CHUNK_SHARING_HPP
 #define PERDURE_SNAPSHOT_DETAIL_CHUNK_SHARING_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/snapshot/incremental_writer.hpp>
 #include <perdure/snapshot/reader.hpp>
 
@@ -77,7 +78,7 @@ public:
                 return nullptr;
             remember(newest, chunks);
         }
-        auto usable = std::make_shared<shared_chunks>(*base_);
+        auto usable = new_shared<shared_chunks>(*base_);
         // What is not there any more cannot be shared; what is mostly garbage should not be for long.
         std::map<std::uint64_t, std::uint64_t> live;
         std::erase_if(usable->chunks, [&](auto const& entry) {
@@ -155,7 +156,7 @@ public:
 private:
     void remember(std::uint64_t id, std::vector<snapshot_chunk> const& chunks)
     {
-        auto made = std::make_shared<shared_chunks>();
+        auto made = new_shared<shared_chunks>();
         for (auto const& c : chunks)
             if (c.pack != 0)
                 made->add(c);

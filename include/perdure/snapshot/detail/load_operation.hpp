@@ -106,7 +106,7 @@ public:
     void start() override
     {
         using found = std::pair<snapshot_info, snapshot_report>;
-        state_->world.async_file_job(
+        state_->world.file_job(
             [state = state_, loader = loader_, elsewhere = elsewhere_](auto&, error_code& ec) {
                 found f;
                 f.first = load_newest(state->catalogue, *loader, elsewhere, f.second, ec);

@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_MAKE_SNAPSHOT_ENGINE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_MAKE_SNAPSHOT_ENGINE_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/snapshot/detail/load_operation.hpp>
 #include <perdure/snapshot/detail/save_operation.hpp>
 #include <perdure/snapshot/detail/sliced_save.hpp>
@@ -28,7 +29,7 @@ protected:
 public:
     stored_snapshots(World const& world, Backend backend, snapshot_options options)
         : executor_(world.get_executor()),
-          state_(std::make_shared<state>(
+          state_(new_shared<state>(
               world, snapshot_catalogue<Backend>(std::move(backend), std::move(options))))
     {
     }
@@ -38,7 +39,7 @@ public:
 
     std::shared_ptr<snapshot_save> save(snapshot_value const& value) override
     {
-        auto op = std::make_shared<save_operation<state>>(state_);
+        auto op = new_shared<save_operation<state>>(state_, state_->catalogue.options().trial_load);
         op->encode(value);
         return op;
     }
@@ -46,14 +47,13 @@ public:
                                         slice_options options,
                                         std::optional<asio::any_io_executor> elsewhere) override
     {
-        return std::make_shared<sliced_save<state>>(state_, std::move(sources), options,
-                                                    std::move(elsewhere));
+        return new_shared<sliced_save<state>>(state_, std::move(sources), options,
+                                              std::move(elsewhere));
     }
     std::shared_ptr<snapshot_load> load(std::shared_ptr<snapshot_loader> loader,
                                         std::optional<asio::any_io_executor> elsewhere) override
     {
-        return std::make_shared<load_operation<state>>(state_, std::move(loader),
-                                                       std::move(elsewhere));
+        return new_shared<load_operation<state>>(state_, std::move(loader), std::move(elsewhere));
     }
 
     snapshot_info load_newest(snapshot_loader& loader, snapshot_report& report,
@@ -90,8 +90,8 @@ template <class World, snapshot_backend Backend>
 std::shared_ptr<snapshot_engine> make_snapshot_engine(World const& world, Backend backend,
                                                       snapshot_options options)
 {
-    return std::make_shared<stored_snapshots<World, Backend>>(world, std::move(backend),
-                                                              std::move(options));
+    return new_shared<stored_snapshots<World, Backend>>(world, std::move(backend),
+                                                        std::move(options));
 }
 
 template <class World>

@@ -74,33 +74,41 @@ inline basic_serializer const* archive_serializer_map<perdure::portable_iarchive
 
 namespace perdure::detail {
 
-/* The serializer of one archive for pointers to T, once put_pointer or get_object was compiled for T.
+/* How an archive remembers a T that lies by value in another object, once put_pointer or get_object was compiled for T.
  *
- * `known` costs a load where nobody points to a T, so no object of such a type is remembered.
+ * Where nobody points to a T, `known` costs a load. No object of such a type is remembered, and the tables for that are not compiled.
  */
 template <class Archive, class Serializer>
 struct pointers_to {
-    static inline boost::archive::detail::basic_serializer const* known = nullptr;
-    // Initialised before main in a program that uses it.
-    static inline bool const noted =
-        (known = &boost::serialization::singleton<Serializer>::get_const_instance()) != nullptr;
-};
+    using address = std::conditional_t<Archive::is_saving::value, void const*, void*>;
 
-// The same for any class that may be saved by value; null if the program has no pointers to it.
-template <class Archive, class Serializer, class T>
-boost::archive::detail::basic_serializer const* serializer_of_pointers_to()
-{
-    if constexpr (std::is_polymorphic_v<T>) {
-        // Pointers to a base class may point here too, if the class is exported or registered.
-        using type = typename boost::serialization::type_info_implementation<T>::type;
-        static auto const* const known =
-            boost::archive::detail::archive_serializer_map<Archive>::find(
-                boost::serialization::singleton<type>::get_const_instance());
-        return known;
-    } else {
-        return pointers_to<Archive, Serializer>::known;
+    template <class T>
+    static void remember(Archive& archive, T& object)
+    {
+        if constexpr (std::is_polymorphic_v<T>) {
+            // Pointers to a base class may point here too, if the class is exported or registered.
+            using type = typename boost::serialization::type_info_implementation<
+                std::remove_const_t<T>>::type;
+            static auto const* const exported =
+                boost::archive::detail::archive_serializer_map<Archive>::find(
+                    boost::serialization::singleton<type>::get_const_instance());
+            if (exported)
+                archive.remember_part(
+                    &object, static_cast<typename Archive::pointer_serializer const&>(*exported));
+        } else if (known) {
+            known(archive, &object);
+        }
     }
-}
+    static void remember_known(Archive& archive, address object)
+    {
+        archive.remember_part(object,
+                              boost::serialization::singleton<Serializer>::get_const_instance());
+    }
+
+    static inline void (*known)(Archive&, address) = nullptr;
+    // Initialised before main in a program that uses it.
+    static inline bool const noted = (known = &remember_known) != nullptr;
+};
 
 } // namespace perdure::detail
 

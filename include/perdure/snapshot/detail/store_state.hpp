@@ -9,9 +9,6 @@
 #include <perdure/world/any_world.hpp>
 
 #include <concepts>
-#include <functional>
-#include <memory>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -56,44 +53,6 @@ public:
 private:
     std::vector<store_operation*> operations_;
 };
-
-/* Publishes what `progress->writer` wrote, and calls done(error_code, snapshot_info) on the loop. `trial` loads it before it counts;
- * empty: it counts at once.
- *
- * A trial load takes as long as a load, and other jobs, such as the flushes of a log, must not wait for it.
- */
-template <class State, class Progress, class Done>
-void publish(std::shared_ptr<State> state, std::shared_ptr<Progress> progress,
-             std::function<void(byte_source&)> trial, Done done)
-{
-    auto& world = state->world;
-    world.async_file_job(
-        [state, progress](auto&, error_code& ec) {
-            auto info = state->catalogue.commit(*progress->writer, ec);
-            progress->writer.reset();
-            return info;
-        },
-        [state, trial = std::move(trial), done = std::move(done)](error_code ec,
-                                                                 snapshot_info info) mutable {
-            if (ec || !trial)
-                return done(ec, std::move(info));
-            auto const id = info.id;
-            auto const elsewhere = State::reads_beside ? state->world.apart() : state->world;
-            elsewhere.async_file_job(
-                [state, id, trial = std::move(trial)](auto&, error_code& e) {
-                    return state->catalogue.trial(id, trial, e);
-                },
-                [state, info = std::move(info),
-                 done = std::move(done)](error_code e, std::string why) mutable {
-                    auto settle = [state, e, why = std::move(why),
-                                   info = std::move(info)](auto&, error_code& result) mutable {
-                        result = e;
-                        return state->catalogue.settle(std::move(info), std::move(why), e);
-                    };
-                    state->world.async_file_job(std::move(settle), std::move(done));
-                });
-        });
-}
 
 } // namespace perdure::detail
 

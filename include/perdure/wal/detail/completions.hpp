@@ -12,7 +12,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <deque>
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <new>
@@ -20,6 +19,18 @@
 #include <vector>
 
 namespace perdure::detail {
+
+/// Posts the handler.
+inline void finish(plain_waiter& w, error_code const& ec)
+{
+    auto const ex = std::move(w.executor);
+    run_on(ex, [handler = std::move(w.handler), ec]() mutable { handler(ec); });
+}
+inline void finish(std::vector<plain_waiter>& all, error_code const& ec)
+{
+    for (auto& w : std::exchange(all, {}))
+        finish(w, ec);
+}
 
 /// Neighbours in a piece whose handlers have the same executor.
 class completion_run {
@@ -50,7 +61,7 @@ private:
     // behind 30 000 handlers that is half a millisecond in whoever asks. So each run asks for its own.
     static void merge_freed()
     {
-        void* volatile const large = ::operator new(2048);
+        void* const volatile large = ::operator new(2048);
         ::operator delete(large);
     }
 
@@ -71,7 +82,7 @@ public:
 
     void push(completion_run run) { push(item{std::move(run), {}}); }
     /// Calls `f` behind what was pushed before.
-    void push(std::function<void()> f) { push(item{{{}, 0, 0, {}}, std::move(f)}); }
+    void push(plain_function f) { push(item{{{}, 0, 0, {}}, std::move(f)}); }
 
     /// The execution context shuts down: the handlers are given away, to be destroyed, and those that
     /// come later are destroyed at once.
@@ -85,7 +96,7 @@ public:
 private:
     struct item {
         completion_run run;
-        std::function<void()> function; ///< In place of a run.
+        plain_function function; ///< In place of a run.
     };
     struct turn {
         std::shared_ptr<completion_queue> queue;
@@ -118,8 +129,8 @@ private:
         } self{*this, std::move(items_.front())};
         items_.pop_front();
         lock.unlock();
-        if (auto const f = std::exchange(self.now.function, {}))
-            f();
+        if (self.now.function)
+            self.now.function();
         else
             self.now.run();
     }

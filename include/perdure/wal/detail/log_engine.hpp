@@ -44,6 +44,12 @@ struct record_visitor_of final : record_visitor {
     F function;
 };
 
+template <class F>
+std::unique_ptr<record_visitor> new_visitor(F f)
+{
+    return std::unique_ptr<record_visitor>(new record_visitor_of<F>(std::move(f)));
+}
+
 /** Who appends records and is told once a group what became of them. Nobody else may append to that log.
  *
  *  Called on the log's executor, and never inside a call of the log.
@@ -70,16 +76,12 @@ public:
 
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual std::string const& directory() const noexcept = 0;
-    /// For people: what could not be done, and where.
-    virtual std::string describe(std::string const& what, error_code const&) const = 0;
 
-    virtual recovery_report open(error_code&) = 0;
     virtual void open(open_handler, asio::any_io_executor) = 0;
     virtual void close(plain_handler, asio::any_io_executor) = 0;
     /// The log's owner is gone: everybody who waits is told so.
     virtual void stop() = 0;
 
-    virtual void append(record_list, log_waiter&&) = 0;
     /// Of records that are appended without a waiter.
     virtual void listen(std::weak_ptr<log_listener>) = 0;
     /// All of them or none. `ec` says why they are not taken.
@@ -88,21 +90,14 @@ public:
     virtual bool is_full() const = 0;
     /// From now on it doesn't.
     virtual void stop_waiting_for_space() = 0;
-    virtual void wait_durable(log_waiter&&) = 0;
-    virtual position append_blocking(record_list, durability, error_code&) = 0;
-    virtual void wait_durable_blocking(position, error_code&) = 0;
 
-    virtual position replay(position from, record_visitor&, error_code&) = 0;
-    virtual position replay_backward(position from, record_visitor&, error_code&) = 0;
     virtual void replay(position from, std::unique_ptr<record_visitor>, position_handler,
                         asio::any_io_executor) = 0;
 
     virtual void trim(position up_to, plain_handler, asio::any_io_executor) = 0;
-    virtual void truncate(position last, plain_handler, asio::any_io_executor) = 0;
     virtual log_holds::id hold(position from, std::string who, error_code&) = 0;
     virtual void move_hold(log_holds::id, position from) = 0;
     virtual void release(log_holds::id) = 0;
-    virtual std::vector<hold_info> holds() const = 0;
     virtual position trim_wanted() const = 0;
 
     virtual bool is_open() const = 0;
@@ -112,6 +107,24 @@ public:
     virtual position durable() const = 0;
     virtual wal_counters counters() const = 0;
     virtual error_code failure() const = 0;
+};
+
+/// More of a log_engine: what a durable state does not need. It is not virtual, so only programs that call it compile it.
+template <class World>
+struct log_calls {
+    log_engine& engine;
+
+    recovery_report open(error_code&) const;
+    void append(record_list, log_waiter&&) const;
+    void wait_durable(log_waiter&&) const;
+    position append_blocking(record_list, durability, error_code&) const;
+    void wait_durable_blocking(position, error_code&) const;
+    position replay(position from, record_visitor&, error_code&) const;
+    position replay_backward(position from, record_visitor&, error_code&) const;
+    void truncate(position last, log_engine::plain_handler, asio::any_io_executor) const;
+    std::vector<hold_info> holds() const;
+    /// For people: what could not be done, and where.
+    std::string describe(std::string const& what, error_code const&) const;
 };
 
 /// Made of options that were validated.

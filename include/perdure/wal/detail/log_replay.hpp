@@ -9,7 +9,6 @@
 #include <perdure/wal/log_reader.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
-#include <boost/asio/bind_executor.hpp>
 #include <boost/asio/error.hpp>
 
 #include <memory>
@@ -38,11 +37,9 @@ public:
             directory_source source(files, directory);
             return reader->advance(source, ec);
         };
-        log_->world().async_file_job(
-            std::move(job), asio::bind_executor(log_->executor(), [self = this->shared_from_this()](
-                                                                      error_code ec, bool more) {
-                self->read(ec, more);
-            }));
+        log_->world().file_job(
+            std::move(job),
+            [self = this->shared_from_this()](error_code ec, bool more) { self->read(ec, more); });
     }
 
     void finish(error_code ec)

@@ -383,8 +383,7 @@ private:
     position proven_ = 0;
     log_flight flight_;
     // What was written since the last sync, for a continuation. The job that writes has it.
-    std::shared_ptr<std::vector<group_builder>> unsynced_ =
-        std::make_shared<std::vector<group_builder>>();
+    std::shared_ptr<std::vector<group_builder>> unsynced_{new std::vector<group_builder>};
     wal_counters counters_;
 };
 

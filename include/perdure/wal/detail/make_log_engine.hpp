@@ -4,6 +4,8 @@
 #ifndef PERDURE_WAL_DETAIL_MAKE_LOG_ENGINE_HPP
 #define PERDURE_WAL_DETAIL_MAKE_LOG_ENGINE_HPP
 
+#include <perdure/wal/detail/log_calls.hpp>
+#include <perdure/wal/detail/log_cutting.hpp>
 #include <perdure/wal/detail/log_state.hpp>
 
 namespace perdure::detail {
@@ -11,7 +13,7 @@ namespace perdure::detail {
 template <class World>
 std::shared_ptr<log_engine> make_log_engine(World world, wal_options options)
 {
-    return std::make_shared<log_state<World>>(std::move(world), std::move(options));
+    return new_shared<log_state<World>>(std::move(world), std::move(options));
 }
 
 } // namespace perdure::detail

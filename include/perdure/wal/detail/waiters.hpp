@@ -8,11 +8,13 @@
 #include <perdure/error.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/wal/position.hpp>
+#include <perdure/world/detail/operation_memory.hpp>
 
-#include <boost/asio/any_completion_handler.hpp>
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
+#include <boost/asio/cancellation_state.hpp>
 #include <boost/asio/prefer.hpp>
+#include <boost/asio/recycling_allocator.hpp>
 
 #include <algorithm>
 #include <concepts>
@@ -26,47 +28,80 @@
 
 namespace perdure::detail {
 
-/** asio::any_completion_handler that can be assigned.
+/** A completion handler of any type, in memory of its associated allocator.
  *
- *  Boost 1.81's own move assignment calls itself for ever.
+ *  Unlike asio::any_completion_handler it forgets the handler's executor, which costs the compiler a fifth as much.
  */
 template <class Signature>
-class erased_handler {
-public:
-    using handler_type = asio::any_completion_handler<Signature>;
+class erased_handler;
 
+template <class... Results>
+class erased_handler<void(Results...)> {
+public:
     erased_handler() = default;
     template <class Handler>
-        requires(!std::same_as<std::remove_cvref_t<Handler>, erased_handler>)
-    erased_handler(Handler&& handler) : handler_(std::forward<Handler>(handler))
+        requires(!std::same_as<Handler, erased_handler>)
+    erased_handler(Handler handler)
+        : kept_(&make_operation<kept_as<Handler>, recycled>(std::move(handler)))
     {
     }
-    erased_handler(erased_handler&&) noexcept = default;
-    erased_handler& operator=(erased_handler&& other) noexcept
+    erased_handler(erased_handler&& other) noexcept : kept_(std::exchange(other.kept_, nullptr)) {}
+    erased_handler& operator=(erased_handler other) noexcept
     {
-        if (this != &other) {
-            std::destroy_at(&handler_);
-            std::construct_at(&handler_, std::move(other.handler_));
-        }
+        std::swap(kept_, other.kept_);
         return *this;
     }
-    ~erased_handler() = default;
-
-    explicit operator bool() const noexcept { return static_cast<bool>(handler_); }
-    auto cancellation_slot() const noexcept
+    ~erased_handler()
     {
-        return asio::get_associated_cancellation_slot(handler_);
+        if (kept_)
+            kept_->destroy();
     }
-    template <class... Args>
-    void operator()(Args&&... args)
+
+    explicit operator bool() const noexcept { return kept_ != nullptr; }
+    asio::cancellation_slot cancellation_slot() const noexcept
     {
-        // From a local, because the call may destroy *this.
-        handler_type handler(std::move(handler_));
-        std::move(handler)(std::forward<Args>(args)...);
+        return kept_ ? kept_->cancellation.slot() : asio::cancellation_slot();
+    }
+    /// The call may destroy *this.
+    void operator()(Results... results)
+    {
+        std::exchange(kept_, nullptr)->call(std::move(results)...);
     }
 
 private:
-    handler_type handler_;
+    using recycled = asio::recycling_allocator<void>;
+
+    struct kept {
+        virtual void call(Results&&...) = 0; // frees *this first
+        virtual void destroy() noexcept = 0;
+        asio::cancellation_state cancellation;
+
+    protected:
+        ~kept() = default;
+    };
+    template <class Handler>
+    struct kept_as final : kept {
+        explicit kept_as(Handler&& h) : handler(std::move(h))
+        {
+            this->cancellation = asio::cancellation_state(
+                asio::get_associated_cancellation_slot(handler), asio::enable_total_cancellation());
+        }
+        void call(Results&&... r) override
+        {
+            release_operation<recycled>(*this, handler)(std::move(r)...);
+        }
+        void destroy() noexcept override { release_operation<recycled>(*this, handler); }
+        Handler handler;
+    };
+
+    kept* kept_ = nullptr;
+};
+
+/// Who asked a log for something but an append.
+struct plain_waiter {
+    erased_handler<void(error_code)> handler;
+    asio::any_io_executor executor;
+    position last = 0; ///< Of a cut.
 };
 
 /// A thread that waits inside a blocking call. It sleeps on its own word, so that waking it wakes no other.

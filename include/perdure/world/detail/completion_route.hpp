@@ -49,8 +49,7 @@ public:
         return entry() == other.entry();
     }
 
-    template <class F>
-    void post(F f) const
+    void post(plain_function f) const
     {
         asio::any_io_executor const executor = entry(); // A copy: *this may be gone before post returns.
         run_on(executor, std::move(f));

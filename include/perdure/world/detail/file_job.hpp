@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORLD_DETAIL_FILE_JOB_HPP
 #define PERDURE_WORLD_DETAIL_FILE_JOB_HPP
 
+#include <perdure/world/any_world.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/detail/completion_route.hpp>
 #include <perdure/world/detail/flusher.hpp>
@@ -71,7 +72,7 @@ private:
         if (route.is_direct())
             call();
         else
-            asio::dispatch(route.target(), std::move(call));
+            dispatch_to(route.target(), std::move(call));
     }
 
     void destroy() noexcept override
@@ -92,17 +93,9 @@ template <class Job, class Files>
 concept file_job_for = std::move_constructible<std::decay_t<Job>> &&
                        std::invocable<std::decay_t<Job>&, Files&, error_code&>;
 
-template <class Result>
-struct file_job_signature_of {
-    using type = void(error_code, Result);
-};
-template <>
-struct file_job_signature_of<void> {
-    using type = void(error_code);
-};
 template <class Files, class Job>
-using file_job_signature = typename file_job_signature_of<
-    std::invoke_result_t<std::decay_t<Job>&, Files&, error_code&>>::type;
+using file_job_signature =
+    typename job_signature<std::invoke_result_t<std::decay_t<Job>&, Files&, error_code&>>::type;
 
 template <class Files>
 struct file_job_initiation {

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORLD_DETAIL_FLUSHER_HPP
 #define PERDURE_WORLD_DETAIL_FLUSHER_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/detail/forks.hpp>
 #include <perdure/world/detail/intrusive_list.hpp>
@@ -362,16 +363,13 @@ public:
     using key_type = flusher;
     inline static asio::execution_context::id id;
 
-    explicit flusher(asio::execution_context& context)
-        : service(context), own_(std::make_shared<lane>())
-    {
-    }
+    explicit flusher(asio::execution_context& context) : service(context), own_(new lane) {}
 
     std::shared_ptr<lane> own_lane() const noexcept { return own_; }
 
     std::shared_ptr<lane> make_lane(asio::any_io_executor blocking)
     {
-        auto made = std::make_shared<lane>(std::move(blocking));
+        auto made = new_shared<lane>(std::move(blocking));
         std::lock_guard lock(mutex_);
         std::erase_if(borrowing_, [](auto const& l) { return l.expired(); });
         borrowing_.push_back(made);
@@ -399,11 +397,9 @@ private:
     void for_each_lane(F f)
     {
         f(*own_);
-        std::vector<std::weak_ptr<lane>> borrowing;
-        {
-            std::lock_guard lock(mutex_);
-            borrowing = borrowing_;
-        }
+        std::unique_lock lock(mutex_);
+        auto const borrowing = borrowing_;
+        lock.unlock();
         for (auto const& l : borrowing)
             if (auto const alive = l.lock())
                 f(*alive);

@@ -11,17 +11,86 @@
 #include <boost/asio/prefer.hpp>
 #include <boost/asio/require.hpp>
 
+#include <concepts>
+#include <cstddef>
+#include <new>
+#include <type_traits>
 #include <utility>
 
 namespace perdure::detail {
 
-/// What asio::post does with a function that is associated with nothing, for a third of the templates.
-template <class F>
-void run_on(asio::any_io_executor const& executor, F f)
+/** A function that is called later. It need not be copyable, and takes no memory from the heap unless it is large.
+ *
+ *  Each type of function costs the compiler two functions here, and more than twenty in an executor or a std::function.
+ */
+class plain_function {
+public:
+    plain_function() = default;
+    template <class F>
+        requires(!std::same_as<F, plain_function>)
+    plain_function(F f) : act_(&act<F>)
+    {
+        if constexpr (fits<F>)
+            ::new (room()) F(std::move(f));
+        else
+            ::new (room()) F*(new F(std::move(f)));
+    }
+    plain_function(plain_function&& other) noexcept : act_(std::exchange(other.act_, nullptr))
+    {
+        if (act_)
+            act_(step::end, other.room(), room());
+    }
+    ~plain_function()
+    {
+        if (act_)
+            act_(step::end, room(), nullptr);
+    }
+
+    explicit operator bool() const noexcept { return act_ != nullptr; }
+    void operator()() { act_(step::call, room(), nullptr); }
+
+private:
+    enum class step : bool { call, end };
+    static constexpr std::size_t room_size = 9 * sizeof(void*);
+    template <class F>
+    static constexpr bool fits = std::is_nothrow_move_constructible_v<F> &&
+                                 sizeof(F) <= room_size && alignof(F) <= alignof(void*);
+
+    /// The function ends `here`, and moves `there` unless that is null.
+    template <class F>
+    static void act(step s, void* here, void* there)
+    {
+        F* const f = fits<F> ? static_cast<F*>(here) : *static_cast<F**>(here);
+        if (s == step::call) {
+            (*f)();
+        } else if constexpr (fits<F>) {
+            if (there)
+                ::new (there) F(std::move(*f));
+            f->~F();
+        } else if (there) {
+            ::new (there) F*(f);
+        } else {
+            delete f;
+        }
+    }
+    void* room() noexcept { return room_; }
+
+    void (*act_)(step, void*, void*) = nullptr;
+    alignas(void*) std::byte room_[room_size];
+};
+
+/// What asio::post does with a function that is associated with nothing.
+inline void run_on(asio::any_io_executor const& executor, plain_function f)
 {
     asio::prefer(asio::require(executor, asio::execution::blocking.never),
                  asio::execution::relationship.fork)
         .execute(std::move(f));
+}
+
+/// The same for asio::dispatch.
+inline void dispatch_to(asio::any_io_executor const& executor, plain_function f)
+{
+    asio::prefer(executor, asio::execution::blocking.possibly).execute(std::move(f));
 }
 
 } // namespace perdure::detail

@@ -11,7 +11,6 @@
 #include <perdure/world/detail/operation_memory.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
-#include <boost/asio/dispatch.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/query.hpp>
 
@@ -86,11 +85,18 @@ private:
     static void call_there(waiting_operation& w)
     {
         struct call {
-            std::unique_ptr<waiting_operation, void (*)(waiting_operation*)> waiter;
-            void operator()() { waiter.release()->invoke(); }
+            waiting_operation* waiter;
+            explicit call(waiting_operation& o) : waiter(&o) {}
+            call(call&& other) noexcept : waiter(std::exchange(other.waiter, nullptr)) {}
+            ~call()
+            {
+                if (waiter)
+                    waiter->destroy();
+            }
+            void operator()() { std::exchange(waiter, nullptr)->invoke(); }
         };
         auto const target = w.route.target();
-        asio::dispatch(target, call{{&w, [](waiting_operation* dropped) { dropped->destroy(); }}});
+        dispatch_to(target, call(w));
     }
 
     waiting_list waiters_;
@@ -131,7 +137,7 @@ public:
         auto const found = weak.lock();
         if (!found || !found->attached())
             return;
-        asio::dispatch(found->executor, [weak, number] {
+        dispatch_to(found->executor, [weak, number] {
             auto const s = weak.lock();
             waiting_operation* const w = s ? s->waiters.find(number) : nullptr;
             if (!w)

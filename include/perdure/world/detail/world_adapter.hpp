@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORLD_DETAIL_WORLD_ADAPTER_HPP
 #define PERDURE_WORLD_DETAIL_WORLD_ADAPTER_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/world/any_datagrams.hpp>
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/concepts.hpp>
@@ -31,6 +32,25 @@ struct timer_adapter final : timer_inside {
     void wait(world_completion done) override { timer.async_wait(std::move(done)); }
 
     typename World::timer timer;
+};
+
+/// asio::system_executor that never blocks. It has no other properties, each of which any_io_executor would compile.
+struct system_threads {
+    static asio::execution_context& query(asio::execution::context_t) noexcept
+    {
+        return asio::query(asio::system_executor(), asio::execution::context);
+    }
+    static constexpr auto query(asio::execution::blocking_t) noexcept
+    {
+        return asio::execution::blocking.never;
+    }
+    template <class F>
+    void execute(F f) const
+    {
+        asio::require(asio::system_executor(), asio::execution::blocking.never)
+            .execute(std::move(f));
+    }
+    bool operator==(system_threads const&) const noexcept = default;
 };
 
 /// Without its files if `Files` is false: then they are not compiled.
@@ -65,18 +85,16 @@ struct world_adapter final : world_inside {
         else
             return any_files(std::unique_ptr<files_inside>());
     }
-    void run_file_job(std::unique_ptr<world_operation> o) const override
+    void run_file_job(world_operation& operation, world_completion done) const override
     {
-        if constexpr (Files) {
-            // The completion owns the operation, and is there as long as the job is.
-            auto* const operation = o.get();
+        if constexpr (Files)
             world.async_file_job(
-                [operation](typename World::files& lent, error_code& ec) {
-                    any_files files(std::make_unique<files_adapter<typename World::files&>>(lent));
-                    operation->run(files, ec);
+                [&operation](typename World::files& lent, error_code& ec) {
+                    any_files files(std::unique_ptr<files_inside>(
+                        new files_adapter<typename World::files&>(lent)));
+                    operation.run(files, ec);
                 },
-                world_completion(std::move(o)));
-        }
+                std::move(done));
     }
     std::unique_ptr<timer_inside> make_timer() const override
     {
@@ -90,8 +108,8 @@ struct world_adapter final : world_inside {
     {
         if constexpr (Files && blocks_threads<World> &&
                       std::constructible_from<World, asio::any_io_executor, asio::any_io_executor>)
-            return std::make_shared<world_adapter>(
-                World(world.get_executor(), asio::any_io_executor(asio::system_executor())));
+            return new_shared<world_adapter>(
+                World(world.get_executor(), asio::any_io_executor(system_threads())));
         else
             return nullptr;
     }
@@ -105,7 +123,7 @@ any_world erase(World world)
 {
     static_assert(has_files<World>, "a World with files is needed here");
     asio::any_io_executor executor(world.get_executor());
-    return {std::move(executor), std::make_shared<world_adapter<World, true>>(std::move(world))};
+    return {std::move(executor), new_shared<world_adapter<World, true>>(std::move(world))};
 }
 
 /// The same for datagrams, without files.
@@ -114,8 +132,7 @@ any_world erase_with_datagrams(World world)
 {
     static_assert(has_time<World> && has_datagrams<World>,
                   "a World with time and datagrams is needed here");
-    any_world const timed(world.get_executor(),
-                          std::make_shared<world_adapter<World, false>>(world));
+    any_world const timed(world.get_executor(), new_shared<world_adapter<World, false>>(world));
     return timed.with(std::make_shared<datagrams_adapter<World>>(std::move(world)));
 }
 

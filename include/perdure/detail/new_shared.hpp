@@ -1,0 +1,20 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DETAIL_NEW_SHARED_HPP
+#define PERDURE_DETAIL_NEW_SHARED_HPP
+
+#include <memory>
+
+namespace perdure::detail {
+
+/// std::make_shared with one more allocation, for which the compiler makes a third of the functions. For what is made seldom.
+template <class T, class... Args>
+std::shared_ptr<T> new_shared(Args&&... args)
+{
+    return std::shared_ptr<T>(new T(static_cast<Args&&>(args)...));
+}
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,198 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SNAPSHOT_DETAIL_CHUNKED_SAVE_HPP
+#define PERDURE_SNAPSHOT_DETAIL_CHUNKED_SAVE_HPP
+
+#include <perdure/snapshot/detail/snapshot_engine.hpp>
+#include <perdure/snapshot/detail/store_state.hpp>
+#include <perdure/snapshot/writer.hpp>
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+namespace perdure::detail {
+
+/* One save under way, whose chunks come from a derived class. They are written by one file job each, the next one started when one has
+ * ended, so that jobs of others come between.
+ *
+ *     begin -> chunk ... chunk -> commit -> trial -> settle -> end
+ *       |________|_________|___________ drop ___________________|
+ *
+ * The user's handler waits in a queue. Once publishing has begun it cannot be called back, so it moves into a second one, where
+ * cancellation does not reach it.
+ */
+template <class State>
+class chunked_save : public snapshot_save,
+                     public store_operation,
+                     public std::enable_shared_from_this<chunked_save<State>> {
+public:
+    ~chunked_save() override { leave(); }
+
+    void start(std::uint64_t position, std::uint32_t codec, std::uint32_t codec_version) override
+    {
+        if (failed_)
+            return dropped({});
+        state_->world.file_job(
+            [this, position, codec, codec_version](any_files&, error_code& ec) {
+                if (auto begun = state_->catalogue.begin(position, codec, codec_version, ec))
+                    writer_.emplace(std::move(*begun));
+                if (!ec && partitions_)
+                    writer_->partitions(*partitions_);
+            },
+            then{this->shared_from_this(), &chunked_save::written});
+    }
+
+    void cancel() override
+    {
+        waiting.cancel_all();
+        publishing_.cancel_all();
+    }
+
+protected:
+    struct chunk {
+        chunk_buffer bytes;
+        std::uint16_t partition = 0;
+    };
+
+    /// `trial` loads the snapshot before it counts; empty: it counts at once.
+    chunked_save(std::shared_ptr<State> const& state, std::function<void(byte_source&)> trial,
+                 std::optional<std::uint32_t> partitions)
+        : snapshot_save(state->world.get_executor()),
+          state_(state),
+          trial_(std::move(trial)),
+          partitions_(partitions),
+          publishing_(state->world.get_executor())
+    {
+        state_->add(*this);
+    }
+
+    /// There may be room for more chunks.
+    virtual void produce() = 0;
+    /// A chunk of this partition has left chunks_.
+    virtual void taken(std::uint16_t /*partition*/) {}
+    /// Whether something runs that has to be awaited.
+    virtual bool is_producing() const { return false; }
+    /// Whether no chunks come any more.
+    virtual bool is_whole() const = 0;
+
+    /// Before members of a derived class are destroyed: they may own the store, which would cancel *this.
+    void leave() noexcept { state_->remove(*this); }
+    bool given_up() const { return failed_ || waiting.empty(); }
+
+    /// Starts the next job, unless one is under way.
+    void write_next()
+    {
+        if (writing_)
+            return;
+        if (given_up()) {
+            if (!is_producing())
+                run(state_->world, &chunked_save::drop, &chunked_save::dropped);
+        } else if (!chunks_.empty()) {
+            chunk_ = std::move(chunks_.front());
+            chunks_.pop_front();
+            auto const partition = chunk_.partition;
+            run(state_->world, &chunked_save::write, &chunked_save::written);
+            taken(partition);
+            produce();
+        } else if (is_whole()) {
+            publishing_.take_all(waiting);
+            run(state_->world, &chunked_save::commit, &chunked_save::committed);
+        } else {
+            produce();
+        }
+    }
+
+    std::shared_ptr<State> state_;
+    std::deque<chunk> chunks_; ///< Not written yet.
+    bool writing_ = true;      ///< A job is under way, or it has not started, or has ended.
+    error_code failed_;
+    std::string detail_; ///< Of the error.
+
+private:
+    struct then {
+        std::shared_ptr<chunked_save> self;
+        void (chunked_save::*step)(error_code);
+        void operator()(error_code ec) const { ((*self).*step)(ec); }
+    };
+    void run(any_world const& where, void (chunked_save::*job)(error_code&),
+             void (chunked_save::*step)(error_code))
+    {
+        writing_ = true;
+        where.file_job([this, job](any_files&, error_code& ec) { (this->*job)(ec); },
+                       then{this->shared_from_this(), step});
+    }
+
+    // -- each job, and what follows it on the loop
+
+    void write(error_code& ec) { writer_->append(chunk_.bytes.bytes(), ec, chunk_.partition); }
+    void written(error_code ec)
+    {
+        writing_ = false;
+        chunk_ = {};
+        if (!failed_)
+            failed_ = ec;
+        write_next();
+    }
+
+    // Destroying the upload removes what it wrote.
+    void drop(error_code&) { writer_.reset(); }
+    void dropped(error_code)
+    {
+        info_.detail = std::move(detail_);
+        complete(failed_);
+    }
+
+    void commit(error_code& ec)
+    {
+        info_ = state_->catalogue.commit(*writer_, ec);
+        writer_.reset();
+    }
+    void committed(error_code ec)
+    {
+        if (ec || !trial_)
+            return complete(ec);
+        // A trial load takes as long as a load, and other jobs, such as the flushes of a log, must not wait for it.
+        run(State::reads_beside ? state_->world.apart() : state_->world, &chunked_save::try_loading,
+            &chunked_save::tried);
+    }
+
+    void try_loading(error_code& ec) { why_ = state_->catalogue.trial(info_.id, trial_, ec); }
+    void tried(error_code ec)
+    {
+        refused_ = ec;
+        run(state_->world, &chunked_save::settle, &chunked_save::complete);
+    }
+
+    void settle(error_code& ec)
+    {
+        ec = refused_;
+        info_ = state_->catalogue.settle(std::move(info_), std::move(why_), refused_);
+    }
+    void complete(error_code ec)
+    {
+        waiting.complete_all(ec, info_);
+        publishing_.complete_all(ec, info_);
+        trial_ = nullptr; // It may own whoever keeps *this.
+    }
+
+    // While a job is under way, these are the job's.
+    std::function<void(byte_source&)> trial_;
+    std::optional<std::uint32_t> partitions_;
+    std::optional<typename State::catalogue_type::writer> writer_;
+    chunk chunk_;
+    snapshot_info info_;
+    error_code refused_; ///< By the trial,
+    std::string why_;    ///< and why.
+
+    waiter_queue<void(error_code, snapshot_info)> publishing_;
+};
+
+} // namespace perdure::detail
+
+#endif

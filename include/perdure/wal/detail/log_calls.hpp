@@ -1,0 +1,174 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WAL_DETAIL_LOG_CALLS_HPP
+#define PERDURE_WAL_DETAIL_LOG_CALLS_HPP
+
+#include <perdure/wal/backward_reader.hpp>
+#include <perdure/wal/detail/log_state.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <mutex>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+// The calls of a log_state with a waiter for each record, and those that block their thread.
+
+/// Starts a wait of a handler with `start(waiter, at_once)`.
+template <class Log, class Start>
+void wait_on_loop(Log& log, log_waiter& w, Start start)
+{
+    // Erasing a handler takes over its slot and passes signals on to a slot of its own.
+    if (auto slot = w.handler.cancellation_slot(); slot.is_connected()) {
+        w.id = log.collector.new_id();
+        slot.assign([weak = log.weak_from_this(), id = w.id](asio::cancellation_type type) {
+            if (auto const alive = weak.lock(); alive && type != asio::cancellation_type::none) {
+                completion_batch aborted(*alive->completions);
+                alive->collector.cancel(id, aborted);
+                aborted.post();
+            }
+        });
+    }
+    completion_batch at_once(*log.completions);
+    log.pump.act(start(std::move(w), at_once));
+    at_once.post();
+}
+
+/// The same for this thread, until the wait is over.
+template <class Log, class Start>
+position wait_here(Log& log, durability how, position at, error_code& ec, Start start)
+{
+    thread_waiter self;
+    completion_batch at_once(*log.completions);
+    auto const duty = start(log_waiter{at, how, 0, {}, {}, &self}, at_once);
+    at_once.post();
+    log.pump.act(duty);
+    if (duty == log_collector::duty::lead)
+        log.pump.lead();
+    while (self.wait() == thread_waiter::word::lead)
+        log.pump.lead();
+    ec = self.ec();
+    return self.at();
+}
+
+template <class Log>
+auto appending(Log& log, record_list records)
+{
+    return [&log, records](log_waiter&& w, completion_batch& at_once) {
+        return log.collector.append(records, std::move(w), at_once);
+    };
+}
+template <class Log>
+auto until_durable(Log& log)
+{
+    return [&log](log_waiter&& w, completion_batch& at_once) {
+        std::lock_guard lock(log.mutex);
+        auto const at = w.at;
+        auto const ec = log.core.answer(at, log.collector.next());
+        if (!ec)
+            return log.collector.wait(std::move(w));
+        at_once.add(std::move(w), *ec, at);
+        return log_collector::duty::none;
+    };
+}
+
+template <class World>
+void log_calls<World>::append(record_list records, log_waiter&& waiter) const
+{
+    auto& log = log_state<World>::of(engine);
+    wait_on_loop(log, waiter, appending(log, records));
+}
+template <class World>
+position log_calls<World>::append_blocking(record_list records, durability how,
+                                           error_code& ec) const
+{
+    auto& log = log_state<World>::of(engine);
+    return wait_here(log, how, 0, ec, appending(log, records));
+}
+template <class World>
+void log_calls<World>::wait_durable(log_waiter&& waiter) const
+{
+    auto& log = log_state<World>::of(engine);
+    wait_on_loop(log, waiter, until_durable(log));
+}
+template <class World>
+void log_calls<World>::wait_durable_blocking(position at, error_code& ec) const
+{
+    auto& log = log_state<World>::of(engine);
+    wait_here(log, durability::disk, at, ec, until_durable(log));
+}
+
+template <class World>
+recovery_report log_calls<World>::open(error_code& ec) const
+{
+    for (auto& log = log_state<World>::of(engine);;) {
+        auto const ended =
+            ending_logs::instance().ended(); // One may end between our attempt and the wait.
+        auto job = log_opening_job(log);
+        auto files = log.world().blocking_files();
+        ec = {};
+        auto found = job(files, ec);
+        auto report = log_opened(log, ec, std::move(found));
+        // A log of this process that was destroyed may still end on the disk.
+        if (ec != errc::locked || !log.world().lets_threads_wait() ||
+            !ending_logs::instance().wait(log.directory(), ended, std::chrono::seconds(10)))
+            return report;
+    }
+}
+
+template <class World>
+position log_calls<World>::replay(position from, record_visitor& visitor, error_code& ec) const
+{
+    auto const& log = log_state<World>::of(engine);
+    if (log.refuses_to_read(from, ec))
+        return from;
+    log_reader reader(log.chain(), from, log.packing());
+    auto files = log.world().blocking_files();
+    directory_source source(files, log.directories());
+    while (reader.advance(source, ec))
+        reader.visit([&](position p, std::span<std::byte const> r) { visitor.visit(p, r); });
+    return reader.next_position();
+}
+
+template <class World>
+position log_calls<World>::replay_backward(position from, record_visitor& visitor,
+                                           error_code& ec) const
+{
+    auto const& log = log_state<World>::of(engine);
+    if (log.refuses_to_read(from, ec))
+        return from;
+    backward_reader reader(log.chain(), from, log.front(), log.packing());
+    auto files = log.world().blocking_files();
+    directory_source source(files, log.directories());
+    auto const visit = [&](position p, std::span<std::byte const> r) {
+        return visitor.visit(p, r);
+    };
+    while (reader.advance(source, ec))
+        if (!reader.visit(visit))
+            break;
+    return (std::min)(from, reader.lowest());
+}
+
+template <class World>
+std::vector<hold_info> log_calls<World>::holds() const
+{
+    return log_state<World>::of(engine).keeping().holds().all();
+}
+
+template <class World>
+std::string log_calls<World>::describe(std::string const& what, error_code const& ec) const
+{
+    std::string out = what + " the log in " + engine.directory();
+    if (ec == errc::no_space)
+        out += ", which needs " + std::to_string(log_state<World>::of(engine).locked()->lacked()) +
+               " bytes";
+    return out;
+}
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,127 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WAL_DETAIL_LOG_LIFE_HPP
+#define PERDURE_WAL_DETAIL_LOG_LIFE_HPP
+
+#include <perdure/wal/detail/log_files.hpp>
+#include <perdure/wal/detail/log_segments.hpp>
+
+#include <mutex>
+#include <utility>
+
+namespace perdure::detail {
+
+// How a log_state begins and ends.
+
+/// What opens the log: to run as a file job, or on the calling thread.
+template <class Log>
+auto log_opening_job(Log& log)
+{
+    std::lock_guard lock(log.mutex);
+    log.core.begin_opening();
+    auto const& world = log.world();
+    auto places = world.blocking_files();
+    log.options.directory = absolute_path(places, log.options.directory);
+    log.options.second_directory = absolute_path(places, log.options.second_directory);
+    opening_entropy const entropy{{world.entropy(), world.entropy()}, world.entropy()};
+    return [disk = log.disk, options = log.options, entropy,
+            now = log.now_ms()](any_files& fs, error_code& ec) mutable {
+        return std::exchange(disk, {})->open(fs, options, entropy, now, ec);
+    };
+}
+
+template <class Log>
+recovery_report log_opened(Log& log, error_code& ec, opened_log&& found)
+{
+    completion_batch at_once(*log.completions);
+    {
+        std::lock_guard lock(log.mutex);
+        if (!log.core.is(log_core::status::opening))
+            ec = asio::error::operation_aborted; // Destroyed meanwhile.
+        else if (ec)
+            log.core.not_opened();
+        if (ec) {
+            finish(log.closers, errc::closed);
+            return std::move(found.report);
+        }
+        log.core.opened(found, log.world().now());
+        log.tell_owner();
+        log.tell_readers();
+        auto const& writing = log.core.writing();
+        log.collector.open(writing.active().header, writing.written() + 1);
+        if (log.core.failure())
+            log.collector.refuse(log.core.failure(), at_once);
+        else if (writing.is_begun())
+            segment_entered(log);
+        if (!log.closers.empty())
+            begin_closing_log(log, at_once);
+    }
+    at_once.post();
+    log.watch.set();
+    return std::move(found.report);
+}
+
+// -- under the log's lock
+
+template <class Log>
+void log_closed(Log& log, error_code const& ec)
+{
+    log.core.closed();
+    log.tell_readers();
+    if (log.core.failure())
+        log.disk.reset();
+    finish(log.closers, ec);
+    log.watch.post();
+}
+
+template <class Log>
+void begin_closing_log(Log& log, completion_batch& at_once)
+{
+    log.core.begin_closing();
+    log.pump.stop_waiting_for_space();
+    log.collector.close(errc::closed, at_once);
+    if (log.core.failure())
+        log_closed(log, log.options.read_only ? error_code() : log.core.failure());
+    else
+        log.pump.want_seal();
+}
+
+/// Everything is written.
+template <class Log>
+void write_log_end(Log& log)
+{
+    auto const footer = log.core.plan_closing(log.world().now(), log.now_ms());
+    if (!footer) {
+        log.disk.reset();
+        return log_closed(log, errc::no_space);
+    }
+    log.world().file_job(
+        [disk = log.disk, footer = *footer,
+         used = log.core.writing().active().used_bytes](any_files&, error_code& ec) mutable {
+            std::exchange(disk, {})->close(used, footer, ec);
+        },
+        [self = log.shared_from_this()](error_code ec) {
+            std::lock_guard lock(self->mutex);
+            log_closed(*self, ec);
+        });
+}
+
+/// A failure is final, for everybody who waits.
+template <class Log>
+void fail_log(Log& log, error_code const& cause, completion_batch& done)
+{
+    log.core.fail(cause);
+    auto const& ec = log.core.failure();
+    done.add(log.collector.land(), ec);
+    log.collector.refuse(ec, done);
+    finish(log.trims, ec);
+    finish(log.cuts, ec);
+    log.tell_readers();
+    if (log.core.is(log_core::status::closing))
+        log_closed(log, ec);
+}
+
+} // namespace perdure::detail
+
+#endif

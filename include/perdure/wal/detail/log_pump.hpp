@@ -1,0 +1,305 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WAL_DETAIL_LOG_PUMP_HPP
+#define PERDURE_WAL_DETAIL_LOG_PUMP_HPP
+
+#include <perdure/wal/detail/collector.hpp>
+#include <perdure/wal/detail/group_job.hpp>
+#include <perdure/wal/detail/log_life.hpp>
+#include <perdure/wal/detail/log_segments.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <utility>
+
+namespace perdure::detail {
+
+/* Writes the groups of a log_state.
+ *
+ *     append() --post--> write() --file job--> written() --post--> waiters
+ *                          ^____________post______/
+ *
+ * While a group is under way the next one is collected. write() comes behind the completions of the group before, so that
+ * clients which append again when they are resumed share the next sync.
+ *
+ * A thread that appends and waits goes no such way if nobody is writing: it takes the collector's baton, does the file job
+ * itself, in lead(), and completes everybody whose records it wrote. So whatever belongs to writing is touched by the baton's
+ * holder, and under the lock, because the executor may look at it; the lock is never held for input or output.
+ */
+template <class Log>
+class log_pump {
+    using job = group_job<any_files>;
+    using duty = log_collector::duty;
+    using status = log_core::status;
+    using task = log_core::task;
+
+public:
+    explicit log_pump(Log& log)
+        : log_(log), pause_(log.world()), waits_for_space_(log.options.waits_for_space)
+    {
+    }
+
+    void listen(std::weak_ptr<log_listener> l) { listener_ = std::move(l); }
+
+    void act(duty d)
+    {
+        if (d == duty::wake)
+            run_on(log_.executor(), writing());
+        else if (d == duty::wake_behind)
+            log_.completions->push(writing());
+    }
+    void want_seal() { act(log_.collector.want_seal()); }
+
+    void give_back(bool wake_anyway)
+    {
+        auto const next = log_.collector.release(wake_anyway);
+        if (next.thread)
+            next.thread->wake();
+        else
+            act(next.duty);
+    }
+
+    /// A thread that waits writes for all.
+    void lead()
+    {
+        // Threads that the last group woke are about to append again, and may share this one.
+        for (int i = 0; i != 16 && !log_.collector.others_are_in(); ++i)
+            any_world::yield_thread();
+        auto next = take_group();
+        while (admit_some()) {
+        }
+        for (auto fs = log_.world().blocking_files(); next;) {
+            error_code ec;
+            auto r = (*next)(fs, ec);
+            next = written(ec, std::move(r));
+            if (log_.is_full())
+                return log_.post([this] { wait_for_space(); }); // Keeps the baton.
+        }
+        bool others = false;
+        {
+            std::lock_guard lock(log_.mutex);
+            log_.watch.set_soon();
+            // Only the pump closes and cuts; the seal that was to wake it may be in this group.
+            others = log_.core.next(!log_.cuts.empty()) != task::none;
+        }
+        give_back(others);
+    }
+
+    void cancel() { pause_.cancel(); }
+
+    // -- under the log's lock
+
+    bool is_full() const noexcept { return full_; }
+    void stop_waiting_for_space()
+    {
+        waits_for_space_ = false;
+        if (full_)
+            pause_.cancel();
+    }
+
+private:
+    auto writing()
+    {
+        return [this, alive = log_.shared_from_this()] { write(); };
+    }
+
+    // On the executor, whenever there may be something to do.
+    void write()
+    {
+        if (!log_.collector.begin_pump())
+            return; // Whoever writes comes back here.
+        if (write_group())
+            return;
+        {
+            std::lock_guard lock(log_.mutex);
+            auto const next = log_.core.next(!log_.cuts.empty());
+            if (next == task::cut)
+                return log_.cut(log_); // Keeps the baton.
+            if (next == task::close)
+                return write_log_end(log_); // Keeps the baton.
+        }
+        give_back(false);
+        log_.watch.set();
+    }
+
+    // By the baton's holder, who keeps it if there was anything.
+    bool write_group()
+    {
+        auto next = take_group();
+        if (!next)
+            return false;
+        submit(std::move(*next));
+        admit();
+        return true;
+    }
+
+    // What was collected, if anything was.
+    std::optional<job> take_group()
+    {
+        completion_batch at_once(*log_.completions);
+        std::optional<job> next;
+        {
+            std::lock_guard lock(log_.mutex);
+            auto& flight = log_.core.flight();
+            if (log_.core.writes() && log_.collector.take(flight.group, flight.sync, at_once))
+                next = plan();
+        }
+        at_once.post();
+        return next;
+    }
+
+    job plan()
+    {
+        log_.core.flight().trims = log_.trims.size();
+        job next{log_.core.plan(log_.world().now(), log_.now_ms()), log_.disk};
+        log_.watch.set_soon();
+        return next;
+    }
+
+    // Appends that wait for room are let in piece by piece, so that the loop gets to its other work.
+    void admit()
+    {
+        if (admit_some())
+            log_.post([this] { admit(); });
+    }
+    bool admit_some()
+    {
+        completion_batch at_once(*log_.completions);
+        bool const more = log_.collector.admit(at_once);
+        at_once.post();
+        return more;
+    }
+
+    void submit(job j)
+    {
+        log_.world().file_job(
+            std::move(j), [this, alive = log_.shared_from_this()](error_code ec, write_result r) {
+                if (auto again = written(ec, std::move(r)))
+                    return submit(std::move(*again));
+                if (log_.is_full())
+                    return wait_for_space();
+                auto const news = std::exchange(news_, {});
+                bool const writes = log_.collector.has_much() && write_group();
+                // What is appended in answer to it shares the next sync.
+                if (auto const to = news.count != 0 || news.ec ? listener_.lock() : nullptr)
+                    to->written(news.ec, news.first, news.count);
+                if (!writes)
+                    give_back(true);
+            });
+    }
+
+    // Returns what is to be written next of the same group. Else whoever waits for it is told.
+    std::optional<job> written(error_code const& ec, write_result r)
+    {
+        using outcome = log_core::outcome;
+        auto& core = log_.core;
+        completion_batch done(*log_.completions);
+        waiter_list landed;
+        {
+            std::lock_guard lock(log_.mutex);
+            auto const became = core.written(ec, r, log_.world().now());
+            if (r.rotated || became == outcome::elsewhere || became == outcome::again)
+                log_.tell_readers();
+            if (became == outcome::elsewhere)
+                return job{
+                    core.plan_elsewhere(ec, std::move(r), log_.world().entropy(), log_.now_ms()),
+                    log_.disk};
+            if (r.rotated || became == outcome::again) {
+                log_.collector.enter(core.writing().active().header);
+                if (!core.is(status::closed))
+                    segment_entered(log_);
+            }
+            if (became == outcome::again)
+                return plan();
+            if (behind_seal_ && (became == outcome::written || became == outcome::no_space)) {
+                core.flight().group = *std::exchange(behind_seal_, std::nullopt);
+                if (became == outcome::written) {
+                    synced(); // The next write comes behind the removal of segments.
+                    return plan();
+                }
+            }
+            bool const waited =
+                std::exchange(full_, became == outcome::no_space && waits_for_space_);
+            if (became == outcome::written) {
+                if (r.synced)
+                    synced();
+                landed = log_.collector.land();
+                news_ = {{}, core.flight().first, core.flight().records};
+            } else if (full_) {
+                if (!waited)
+                    core.gave_up(ec);
+            } else if (became == outcome::no_space &&
+                       log_.collector.roll_back(core.flight().first, done)) {
+                core.gave_up(ec);
+                finish(log_.trims, errc::no_space);
+                news_.ec = errc::no_space;
+            } else if (became != outcome::dropped) {
+                fail_log(log_, ec, done);
+                news_.ec = core.failure();
+            }
+            log_.tell_owner();
+        }
+        done.add(std::move(landed), {});
+        done.post();
+        return std::nullopt;
+    }
+
+    void synced()
+    {
+        log_.tell_readers();
+        if (!log_.core.is(status::closed))
+            remove_trimmed(log_);
+    }
+
+    // Keeps the baton: what is collected comes behind.
+    void wait_for_space()
+    {
+        pause_.expires_after(pause_when_full);
+        pause_.wait([this, alive = log_.shared_from_this()](error_code) {
+            if (auto again = try_again())
+                submit(std::move(*again));
+        });
+    }
+    // Nothing once the log has ended.
+    std::optional<job> try_again()
+    {
+        std::lock_guard lock(log_.mutex);
+        auto& core = log_.core;
+        if (!core.writes())
+            return std::nullopt;
+        // A seal that says what was trimmed needs little space, and may give much back.
+        auto& flight = core.flight();
+        if (core.wants_removal() && core.writing().is_begun() && flight.group.records() != 0) {
+            behind_seal_ = std::exchange(flight.group, {});
+            flight.group.begin(core.writing().active().header, behind_seal_->first());
+            flight.sync = true;
+        }
+        return plan();
+    }
+
+    // What became of the records that have no waiters.
+    struct group_news {
+        error_code ec;
+        position first = 0;
+        std::size_t count = 0;
+    };
+    static constexpr std::chrono::milliseconds pause_when_full{200};
+
+    Log& log_;
+    any_world::timer pause_;
+    std::weak_ptr<log_listener> listener_;
+    group_news news_; // By the baton's holder.
+
+    // Under the log's lock.
+    bool waits_for_space_;
+    bool full_ = false;                        // The group in flight waits for space.
+    std::optional<group_builder> behind_seal_; // That group, while a seal is written before it.
+};
+
+} // namespace perdure::detail
+
+#endif

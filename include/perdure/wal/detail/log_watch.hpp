@@ -1,0 +1,77 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WAL_DETAIL_LOG_WATCH_HPP
+#define PERDURE_WAL_DETAIL_LOG_WATCH_HPP
+
+#include <perdure/time.hpp>
+#include <perdure/world/any_world.hpp>
+
+#include <mutex>
+#include <optional>
+#include <utility>
+
+namespace perdure::detail {
+
+/// The timer of a log_state: notices a disk that stalls, and has a log sealed that is idle.
+template <class Log>
+class log_watch {
+public:
+    explicit log_watch(Log& log) : log_(log), timer_(log.world()) {}
+
+    /// On any thread, under the log's lock. The timer is the loop's.
+    void set_soon()
+    {
+        auto const next = log_.core.next_deadline();
+        if (next && (!due_ || *next < *due_) && !std::exchange(posted_, true))
+            post();
+    }
+    void post()
+    {
+        log_.post([this] { set(); });
+    }
+    void cancel() { timer_.cancel(); }
+
+    /// A timer that is set too early finds nothing to do and is set anew, which costs less than setting it for every group.
+    void set()
+    {
+        std::lock_guard lock(log_.mutex);
+        posted_ = false;
+        auto const next = log_.core.next_deadline();
+        if (next ? due_ && *due_ <= *next : !due_ || log_.core.is_working())
+            return;
+        due_ = next;
+        if (!next)
+            return timer_.cancel(); // It would keep the loop at work.
+        timer_.expires_at(*next);
+        timer_.wait([this, weak = log_.weak_from_this(), when = *next](error_code ec) {
+            if (auto const alive = weak.lock(); alive && !ec)
+                timed_out(when);
+        });
+    }
+
+private:
+    void timed_out(time_point when)
+    {
+        {
+            std::lock_guard lock(log_.mutex);
+            if (due_ != when)
+                return; // It was set anew.
+            due_.reset();
+            bool const wants_seal = log_.core.timeout(log_.world().now());
+            log_.tell_owner();
+            if (wants_seal)
+                return log_.pump.want_seal();
+        }
+        set();
+    }
+
+    Log& log_;
+    any_world::timer timer_;
+    std::optional<time_point> due_; // These two under the log's lock.
+    bool posted_ = false;
+};
+
+} // namespace perdure::detail
+
+#endif
