@@ -83,7 +83,7 @@ TEST_CASE("group format: the bytes of version 1.0", "[replicated][core]")
                         "04000000");
     for (std::size_t n = 0; n != bytes.size(); ++n)
         CHECK_FALSE(perdure::detail::decode_command_forms(std::span(bytes).first(n)));
-    forms.beside.push_back({"de", {.version = 2}});
+    forms.beside.push_back({.version = 2, .name = "de"});
     auto const two = perdure::detail::encode(forms);
     CHECK(hex(two) ==
           hex(bytes) + "010000000200000064650f00000001020001000000000000000000000000000000");

@@ -22,8 +22,9 @@ struct result_digest {
     log_index after = 0;   ///< The last entry before them.
     log_index up_to = 0;   ///< The last of them.
     std::uint64_t sum = 0; ///< Equal where all results are.
-    /// The state's own digests behind these entries; 0: its type has none, or it is not known.
-    std::uint64_t state_after = 0, state_up_to = 0;
+    /// The state's own digest as of `after`; 0: its type has none, or it is not known.
+    std::uint64_t state_after = 0;
+    std::uint64_t state_up_to = 0; ///< The same as of `up_to`.
 
     /// What is sent of it, in this order: see detail/fields.hpp.
     static void fields(auto& io, auto& d)

@@ -19,8 +19,6 @@
 
 namespace perdure::detail {
 
-struct named_forms;
-
 /* The newest forms of a command that a program reads. It reads all older ones, too, so several programs have the lowest of each in common. */
 struct command_forms {
     std::uint8_t apply = 1;         ///< See apply_version.
@@ -29,17 +27,13 @@ struct command_forms {
     /// Those of the alternatives, or of the command itself. Another program may have others in the same places.
     std::vector<std::string> names{};
     class_versions classes{}; ///< All of the program.
+    std::string name{};       ///< Of those in the two lists below.
     /// Of the states that stand beside the one with these commands; without `classes`.
-    std::vector<named_forms> beside{};
+    std::vector<command_forms> beside{};
     /// Likewise of commands that these carry as bytes: the changes that workflows make.
-    std::vector<named_forms> inside{};
+    std::vector<command_forms> inside{};
 
     friend bool operator==(command_forms const&, command_forms const&) = default;
-};
-struct named_forms {
-    std::string name;
-    command_forms forms;
-    friend bool operator==(named_forms const&, named_forms const&) = default;
 };
 
 /// Null if there are none of this name.
@@ -47,13 +41,13 @@ template <class All>
 auto* find_forms(All& all, std::string const& name)
 {
     auto const at = std::find_if(all.begin(), all.end(),
-                                 [&name](named_forms const& b) { return b.name == name; });
-    return at == all.end() ? nullptr : &at->forms;
+                                 [&name](command_forms const& b) { return b.name == name; });
+    return at == all.end() ? nullptr : &*at;
 }
 
 /// Those of this name with the classes of `whole`, in which they are `some`; nothing if there are none.
 inline std::optional<command_forms> forms_named(command_forms const& whole,
-                                                std::vector<named_forms> const& some,
+                                                std::vector<command_forms> const& some,
                                                 std::string const& name)
 {
     auto const* const known = find_forms(some, name);
@@ -94,10 +88,10 @@ inline void restrict_to(command_forms& common, command_forms const& other)
             lower(c, other.names[at]);
     }
     for (auto const some : {&command_forms::beside, &command_forms::inside})
-        std::erase_if(common.*some, [&](named_forms& b) {
+        std::erase_if(common.*some, [&](command_forms& b) {
             auto const* const known = find_forms(other.*some, b.name);
             if (known)
-                restrict_to(b.forms, *known);
+                restrict_to(b, *known);
             return !known;
         });
 }
@@ -119,7 +113,7 @@ inline void raise_to(command_forms& forms, command_forms const& other)
     for (auto const some : {&command_forms::beside, &command_forms::inside})
         for (auto const& o : other.*some)
             if (auto* const known = find_forms(forms.*some, o.name))
-                raise_to(*known, o.forms);
+                raise_to(*known, o);
             else
                 (forms.*some).push_back(o);
 }
@@ -149,7 +143,7 @@ inline std::vector<std::byte> encode(command_forms const& f)
         out.u32(static_cast<std::uint32_t>(some->size()));
         for (auto const& b : *some) {
             out.sized_text(b.name);
-            out.sized_bytes(encode(b.forms));
+            out.sized_bytes(encode(b));
         }
     }
     return bytes;
@@ -178,7 +172,7 @@ inline std::optional<command_forms> decode_command_forms(std::span<std::byte con
                 auto forms = decode_command_forms(in.sized_bytes(in.remaining()), depth - 1);
                 if (!forms)
                     return std::nullopt;
-                some->push_back({std::move(name), std::move(*forms)});
+                some->emplace_back(std::move(*forms)).name = std::move(name);
             }
     return in.ok() && f.apply != 0 && f.version != 0 ? std::optional(std::move(f)) : std::nullopt;
 }

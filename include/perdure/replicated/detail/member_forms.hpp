@@ -27,9 +27,9 @@ inline command_forms forms_in(durable_types const& types)
     auto all = types.forms();
     if (types.beside)
         for (auto const& [name, t] : *types.beside) {
-            auto forms = t.forms();
-            forms.classes.clear(); // They are in `all`.
-            all.beside.push_back({name, std::move(forms)});
+            all.beside.push_back(t.forms());
+            all.beside.back().name = name;
+            all.beside.back().classes.clear(); // They are in `all`.
         }
     return all;
 }

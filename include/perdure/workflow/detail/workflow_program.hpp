@@ -59,13 +59,14 @@ struct workflow_program {
     }
 
     /// Of the changes that it reads.
-    std::vector<named_forms> forms() const
+    std::vector<command_forms> forms() const
     {
-        std::vector<named_forms> all;
+        std::vector<command_forms> all;
         for (auto const& state : home->own_states)
             for (std::size_t i = 0; i != state.commands.size(); ++i) {
-                all.push_back({name_of_forms(state.name, i), state.commands[i].forms()});
-                all.back().forms.classes.clear();
+                all.push_back(state.commands[i].forms());
+                all.back().name = name_of_forms(state.name, i);
+                all.back().classes.clear();
             }
         return all;
     }

@@ -89,12 +89,6 @@ inline int open_process(int pid, error_code& ec) noexcept
     return fd;
 }
 
-inline constexpr int send_quietly = MSG_NOSIGNAL;
-inline int open_socket(int family, int type, int protocol) noexcept
-{
-    return ::socket(family, type | SOCK_CLOEXEC | SOCK_NONBLOCK, protocol);
-}
-
 // As many as fit the stack well.
 inline constexpr std::size_t datagrams_at_once = 64;
 

@@ -89,19 +89,6 @@ inline int open_process(int pid, error_code& ec) noexcept
     return -1;
 }
 
-inline constexpr int send_quietly = 0; // The socket is told.
-inline int open_socket(int family, int type, int protocol) noexcept
-{
-    int const s = ::socket(family, type, protocol);
-    int const yes = 1;
-    if (s >= 0) {
-        ::fcntl(s, F_SETFD, FD_CLOEXEC);
-        ::fcntl(s, F_SETFL, O_NONBLOCK);
-        ::setsockopt(s, SOL_SOCKET, SO_NOSIGPIPE, &yes, sizeof yes);
-    }
-    return s;
-}
-
 inline constexpr std::size_t datagrams_at_once = 1;
 
 template <class Datagram>

@@ -23,9 +23,6 @@
  *  | quiet_thread                        | for the lifetime of one, threads that are started get no signals |
  *  | name_thread(thread, name)           | for debuggers and people; the first 15 characters                |
  *  | open_process(pid, ec)               | what Asio can wait for: that the process has ended               |
- *  | open_socket(family, type, protocol) | one that never waits and is not for programs that this one       |
- *  |                                     | starts, or -1; not on Windows                                    |
- *  | send_quietly                        | flag of send: no signal where the peer has gone; not on Windows  |
  *  | receive_datagrams(s, slots, ec)     | takes what waits, datagrams_at_once at most; returns how many    |
  *  | send_datagrams(s, datagrams, ec)    | the same for the first of those to send                          |
  */
