@@ -404,6 +404,15 @@ TEST_CASE("replicated: a change of members that has completed counts, whoever is
         shrunk.machines.crash("d");
         shrunk.machines.crash("a");
         CHECK(shrunk.add_at(2, 1) == 2);
+
+        group pair(seed, 2);
+        CHECK(pair.add_at(1, 1) == 1);
+        REQUIRE(!pair.wish([&](auto h) { pair.at(1).async_remove_member(2, h); }));
+        pair.machines.crash("b");
+        pair.machines.crash("a");
+        pair.opened.clear();
+        pair.machines.restart("a");
+        CHECK(pair.add_at(1, 1) == 2);
     }
 }
 
@@ -894,8 +903,10 @@ TEMPLATE_TEST_CASE(
 {
     bool const stops = GENERATE(false, true);
     CAPTURE(stops);
+    int const equal = GENERATE(0, 100); // Commands before.
+    CAPTURE(equal);
     mixed_group<TestType::value> g(stops);
-    for (int i = 0; i != 100; ++i)
+    for (int i = 0; i != equal; ++i)
         g.execute[1](1);
     g.machines.run_for(3s);
     CHECK(g.events.empty());

@@ -46,6 +46,7 @@ struct total {
 
 /// Appends what it is given: a command too many or too few shows.
 struct text {
+    static constexpr bool exactly_once = true;
     std::string value;
     std::size_t apply(std::string const& more) { return (value += more).size(); }
     void serialize(auto& archive, unsigned) { archive& value; }
@@ -312,7 +313,11 @@ TEST_CASE("replicated: a state beside another one ends alone", "[replicated][sim
     // Closing it lets it finish, and refuses what comes then.
     std::optional<error_code> closed, late;
     g.process_at(2)->notes->async_execute("y", [&](error_code ec, std::size_t) { others = ec; });
-    g.process_at(2)->notes->async_close([&](error_code ec) { closed = ec; });
+    others.reset();
+    g.process_at(2)->notes->async_close([&](error_code ec) {
+        CHECK(others);
+        closed = ec;
+    });
     g.process_at(2)->notes->async_execute("z", [&](error_code ec, std::size_t) { late = ec; });
     g.run_for(1s);
     CHECK(others == no_error);
@@ -325,6 +330,94 @@ TEST_CASE("replicated: a state beside another one ends alone", "[replicated][sim
     g.run_for(2s);
     CHECK(closed == no_error);
     CHECK(g.note(3, "a") == errc::closed);
+}
+
+TEST_CASE("replicated: when the first state ends, nobody waits for the others", "[replicated][sim]")
+{
+    bool const closes = GENERATE(true, false);
+    CAPTURE(closes);
+    simulation::cluster machines(1);
+    machines.add("a", [](world const&) { return std::make_shared<int>(); });
+    std::optional<basic_replicated<total, long, world>> first;
+    first.emplace(machines.world_of("a"),
+                  replicated_options{.directory = "x", .self = 1, .members = {{1, ""}}});
+    basic_coordination<world> locks(*first, "locks");
+    basic_replicated_workflows<world> orders(*first, "orders", {.wall_clock = [] { return 1; }});
+    orders.add("order", 1, order);
+    orders.async_open([](error_code ec, workflow_report const&) { CHECK(!ec); });
+    machines.run_for(2s);
+    orders.async_start("1", order, 1)([](error_code ec, bool) { CHECK(!ec); });
+    machines.run_for(100ms);
+
+    std::vector<error_code> ended;
+    auto const note = [&](error_code ec, auto const&) { ended.push_back(ec); };
+    orders.async_result("1", note);
+    locks.async_watch("a", 100, note);
+    machines.run_for(100ms);
+    closes ? first->async_close([](error_code ec) { CHECK(!ec); }) : first.reset();
+    machines.run_for(1s);
+    orders.async_result("1", note);
+    machines.run_for(1s);
+    error_code const why = closes ? error_code(errc::closed) : asio::error::operation_aborted;
+    CHECK(ended == std::vector<error_code>(3, why));
+}
+
+TEST_CASE("replicated: workflows may be destroyed while they write", "[replicated][sim]")
+{
+    for (int wait = 0; wait != 40; ++wait) {
+        group<total> g(1);
+        auto const m = g.process_at(g.process_at(1)->first.status().leader);
+        m->orders->async_start("1", order, 1)([](error_code, bool) {});
+        g.run_for(wait * 200us);
+        m->orders.reset();
+        CHECK(g.add(1, 1) == no_error);
+    }
+}
+
+TEST_CASE("replicated: a client numbers its commands for each state", "[replicated][sim]")
+{
+    group<total> g(1);
+    std::vector<long> results;
+    auto const note = [&](error_code ec, auto result) {
+        CHECK(!ec);
+        results.push_back(static_cast<long>(result));
+    };
+    for (member_id id = 1; id <= 2; ++id) {
+        g.process_at(id)->first.async_execute_once({7, 1}, 5L, note);
+        g.process_at(id)->notes->async_execute_once({7, 1}, std::string("ab"), note);
+        g.run_for(1s);
+    }
+    CHECK(results == std::vector<long>{5, 2, 5, 2});
+}
+
+TEST_CASE("replicated: a member can go back while a new state has had no command",
+          "[replicated][sim]")
+{
+    group<total> g(1, false);
+    for (bool const newer : {true, false}) {
+        g.has_newer[1] = newer;
+        g.machines.restart("a");
+        g.run_for(2s);
+        for (int i = 0; i != 300; ++i) // Snapshots are taken meanwhile.
+            REQUIRE(g.add(1, 1) == no_error);
+    }
+    CHECK(g.process_at(1)->first.state().value == 600);
+    CHECK(g.complaints.empty());
+}
+
+TEST_CASE("replicated: a new disk uses all states while another member is down",
+          "[replicated][sim]")
+{
+    group<total> g(1);
+    CHECK(g.note(1, "a") == no_error);
+    g.machines.crash("c");
+    g.machines.crash("b");
+    g.machines.wipe("b");
+    g.machines.restart("b");
+    g.run_for(2s);
+    g.machines.restart("b");
+    g.run_for(2s);
+    CHECK(g.note(2, "b") == errc::unavailable); // Not for want of the state, but of a majority.
 }
 
 TEST_CASE("replicated: a state that cannot stand beside another one is refused by name",

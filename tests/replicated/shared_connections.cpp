@@ -22,6 +22,7 @@
 #include <set>
 #include <stdexcept>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -78,8 +79,9 @@ public:
                              .connections = processes_.at(id).lock()->port};
         o.storage.snapshot_every_bytes = 2000;
         o.consensus.bytes_kept = 500;
-        o.network.on_event = [this](peer_link_event const& e) {
-            connections += e.kind == peer_link_event_kind::connected;
+        o.network.on_event = [this, id](peer_link_event const& e) {
+            if (e.kind == peer_link_event_kind::connected)
+                connections.emplace(id, e.peer, machines.now());
         };
         return o;
     }
@@ -110,7 +112,8 @@ public:
         return *count;
     }
 
-    int connections = 0; ///< Each counts at both its ends.
+    /// Each counts at both its ends, however many groups hear of it.
+    std::set<std::tuple<member_id, member_id, simulation::duration>> connections;
     std::string complaints;
 
 private:
@@ -135,7 +138,7 @@ TEST_CASE("shared connections: groups have one connection for two processes, and
     for (std::size_t s = 0; s != shards; ++s)
         for (member_id id = 1; id <= 3; ++id)
             CHECK(c.add(id, s) == id);
-    CHECK(c.connections == 6);
+    CHECK(c.connections.size() == 6);
 
     // A leader that is gone is replaced at once, though its process is still connected.
     auto const leader = c.at(1, 0)->status().leader, other = leader % 3 + 1;
@@ -153,7 +156,7 @@ TEST_CASE("shared connections: groups have one connection for two processes, and
     c.machines.run_for(1s);
     CHECK(c.add(leader, 0) == 5);
     CHECK(c.add(leader, 1) == 200);
-    CHECK(c.connections == 6);
+    CHECK(c.connections.size() == 6);
 
     // The port closes with the last group, and opens with the next one.
     for (std::size_t s = 0; s != shards; ++s)
@@ -161,7 +164,7 @@ TEST_CASE("shared connections: groups have one connection for two processes, and
     c.open(leader, 3);
     c.machines.run_for(2s);
     CHECK(c.add(leader, 3) == 4);
-    CHECK(c.connections == 10);
+    CHECK(c.connections.size() == 10);
     CHECK(c.complaints.empty());
 }
 

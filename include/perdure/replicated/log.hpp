@@ -143,6 +143,9 @@ public:
     /// Everything up to `i` is chosen, as far as it is here. Precondition: what is here is what was chosen.
     void choose(log_index i) { chosen_ = (std::max)(chosen_, (std::min)(i, length())); }
 
+    /// The disk is to know what is chosen by now, even if nothing else changes.
+    void keep_chosen() { changed_ = true; }
+
     /** Takes chosen entries over from whoever has them. Own ones that contradict them were never chosen, and go with all behind
      *  them. The promise stays: a ballot that was refused before is refused after.
      *

@@ -68,6 +68,8 @@ public:
     }
     /// The highest ballot that the disk knows to be promised.
     ballot stored_promise() const { return last_.promised; }
+    /// Up to where the disk knows the log to be final.
+    log_index stored_chosen() const { return last_.chosen; }
     /// How much of the log that was accepted at this ballot is on disk.
     log_index stored_length(ballot accepted) const
     {
@@ -88,7 +90,7 @@ public:
             next_.begins_anew = log.begins_anew();
             next_.trim = log.take_records(size, next_.records, part);
             next_.change = ++change_;
-            saves_.push_back({change_, log.promised(), log.accepted(), log.length()});
+            saves_.push_back({change_, log.promised(), log.accepted(), log.length(), log.chosen()});
         }
         for (; !held_.empty(); held_.pop_front()) {
             auto* const m = held_.front().message(written_);
@@ -105,6 +107,7 @@ private:
         ballot promised{};
         ballot accepted{};
         log_index length = 0;
+        log_index chosen = 0;
     };
 
     member_id self_;

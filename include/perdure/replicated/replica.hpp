@@ -316,6 +316,8 @@ public:
     log_point const& point() const { return point_; }
     /// Who the members are, as far as entries have been given out to be applied.
     configuration const& members() const { return point_.members; }
+    /// This member would know them after a restart, too.
+    bool has_stored_members() const { return out_.stored_chosen() >= point_.members.index; }
     /// This member's part of the log.
     replicated_log const& log() const { return log_; }
     /// Whether and how it leads.
@@ -586,6 +588,7 @@ private:
             auto next = decode_configuration(e.bytes.view(), ec);
             if (!ec)
                 enter(std::move(next));
+            log_.keep_chosen(); // After a restart, the members before may not be there to tell.
         }
     }
 

@@ -49,10 +49,10 @@ struct result_digest {
  */
 class result_comparison {
 public:
-    /// The state is as of this entry: what lies before it is not known here.
-    void begin(log_index at)
+    /// The state is as of this entry: what lies before it is not known here. `state`: its digest, or 0
+    void begin(log_index at, std::uint64_t state = 0)
     {
-        sums_.assign(1, {at, 0, 0});
+        sums_.assign(1, {at, 0, state});
         told_ = at;
     }
 

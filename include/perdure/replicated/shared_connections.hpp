@@ -25,7 +25,7 @@ class link_share;
  *  Each group keeps its log, its leader and its members, and opens and closes when it likes. The port is open while one of them is.
  *
  *  The groups run on one executor and have different names. A process has the same id and address in all of them. The connections have the
- *  `network` options of the group that was constructed first. If a group shares its connections, all its members must.
+ *  `network` options of the group that was constructed first; each open group gets their events. If a group shares its connections, all its members must.
  *
  *  @par Thread safety  Distinct objects: safe. One object: construct and use its groups on their executor.
  */

@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_APPLIED_STATE_HPP
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -99,6 +100,14 @@ public:
 
     /// False while a state is loaded that may hold effects of records that it has not reached.
     bool whole() const noexcept { return complete_ == 0; }
+    /// Of all states; 0 if they have none, or are not whole.
+    std::uint64_t digest() const
+    {
+        auto sum = value_->digest();
+        for (auto const& [name, other] : value_->beside)
+            sum += other->digest();
+        return whole() ? sum : 0;
+    }
     /// What a loaded state took the place of, if there is any: it may be large, and take long to destroy.
     std::shared_ptr<any_state> release_replaced() { return std::exchange(replaced_, nullptr); }
 
@@ -147,11 +156,18 @@ public:
         auto limits = limits_;
         if (record.clients != 0)
             limits.clients = record.clients;
+        // A client numbers its commands for each state.
+        if (record.from && command.state)
+            record.from->client ^=
+                (crc32c(as_bytes(command.state->first)) + std::uint64_t(1)) * 0x9e3779b97f4a7c15;
         bool const known = whole();
-        if (known || !command.state)
+        if (known || !command.state) {
             guarded(command, record.from, record.apply, limits, ec);
-        else
-            thrown_ = nullptr; // States that stand beside are as of the end of the slices.
+        } else { // It is as of the end of the slices. Its clients may push out those of the first state.
+            thrown_ = nullptr;
+            if (record.from && sessions_.judge(*record.from) == client_sessions::verdict::apply)
+                sessions_.applied(*record.from, at, {}, limits);
+        }
         if (!ec && !known)
             ec = errc::result_forgotten; // It may have come of what the command itself did before.
         if (!broken_)
@@ -162,15 +178,19 @@ private:
     any_state& changed_by(any_command const& command)
     {
         any_state& all = coming_ ? *coming_ : *value_;
-        return command.state ? *all.beside.at(command.state->first) : all;
+        any_state& state = command.state ? *all.beside.at(command.state->first) : all;
+        state.used = true;
+        return state;
     }
 
     /// All of them are others from now on.
     void take(any_state& others)
     {
         value_->take(others);
-        for (auto& [name, state] : value_->beside)
+        for (auto& [name, state] : value_->beside) {
             state->take(*others.beside.at(name));
+            state->used = others.beside.at(name)->used;
+        }
     }
 
     void guarded(any_command& command, std::optional<client_command> const& from,

@@ -92,11 +92,10 @@ public:
     /// A question to the state. It may be answered when confirmed() names this number; 0: behind the commands that were given here before.
     virtual std::uint64_t ask() = 0;
 
-    /// A command came to this result; null: to none, because `apply` threw. `known`: it did so everywhere; see applied_state::whole.
-    virtual void applied(position, any_command const* /*result*/, any_state const& /*all*/,
-                         bool /*known*/)
-    {
-    }
+    /// A command came to a result and a state with these digests, as it must have everywhere.
+    virtual void applied(position, std::uint64_t /*result*/, std::uint64_t /*state*/) {}
+    /// The state has come here in another way: by a snapshot, or while it was not whole.
+    virtual void arrived(position, std::uint64_t /*state*/) {}
 
     /// What a snapshot of the state as it is now has to remember; nothing: there should be none now.
     virtual std::optional<std::vector<std::byte>> resume_point() = 0;

@@ -32,7 +32,7 @@ namespace perdure::detail {
  * `form` is 0 for the state as a whole and 1 for slices. The state is consistent once every record
  * before `complete` was applied. The sessions behind it, only with form 1, are as of there.
  *
- * If other states stand beside it, `form` is 2 more, and they follow, as of `complete`:
+ * If other states stand beside it and have had commands, they follow, as of `complete`:
  *
  *     u32 count | of each: u32 size, name | u16 version of its type | u64 size, the state
  *
@@ -60,11 +60,16 @@ inline std::vector<std::byte> encode_beside(any_state const& state, durable_type
                                             archive_limits const& limits)
 {
     std::vector<std::byte> all;
-    if (state.beside.empty())
+    std::uint32_t count = 0;
+    for (auto const& [name, other] : state.beside)
+        count += other->used;
+    if (count == 0)
         return all;
     byte_writer out(all);
-    out.u32(static_cast<std::uint32_t>(state.beside.size()));
+    out.u32(count);
     for (auto const& [name, other] : state.beside) {
+        if (!other->used)
+            continue;
         memory_sink sink;
         portable_oarchive ar(sink, limits);
         other->save(ar);
@@ -94,7 +99,7 @@ void save_front(Archive& ar, std::uint16_t version, durable_image const& image, 
     }
     ar << version << image.history.up_ns << image.history.failures;
     image.sessions.save(ar);
-    ar << static_cast<std::uint8_t>((sliced ? 1 : 0) + (image.saved->beside.empty() ? 0 : 2));
+    ar << static_cast<std::uint8_t>(sliced ? 1 : 0);
 }
 
 struct durable_codec {
@@ -135,16 +140,16 @@ struct durable_codec {
         ar >> version >> image.history.up_ns >> image.history.failures;
         image.sessions.load(ar);
         ar >> form;
-        if (form > 3)
+        if (form > 1)
             throw_archive_error(errc::unsupported_version,
                                 "the state was saved in an unknown form");
-        image.sliced = form % 2 == 1;
+        image.sliced = form == 1;
         image.loaded = new_states(types);
         image.loaded->load(ar, version, image.sliced);
         ar >> image.complete;
         if (image.sliced)
             image.sessions_when_complete.load(ar);
-        if (form > 1)
+        if (of_group && ar.remaining() != 0)
             load_beside(ar, *image.loaded);
         if (ar.remaining() != 0)
             throw_archive_error(errc::malformed, "bytes are left over behind the state");
@@ -156,7 +161,8 @@ private:
         std::vector<std::byte> bytes(ar.remaining());
         ar.load_binary(bytes.data(), bytes.size());
         byte_reader in(bytes);
-        for (auto count = in.u32(); count != 0 && in.ok(); --count) {
+        auto const all = in.u32();
+        for (auto count = all; count != 0 && in.ok(); --count) {
             std::string const name(in.sized_text(255));
             auto const version = in.u16();
             memory_source source(in.bytes(in.u64()));
@@ -172,11 +178,12 @@ private:
             }
             portable_iarchive its(source, limits);
             known->second->load(its, version, false);
+            known->second->used = true;
             if (its.remaining() != 0)
                 throw_archive_error(errc::malformed, "bytes are left over behind a state");
         }
-        if (!in.ok() || in.remaining() != 0)
-            throw_archive_error(errc::malformed, "what stands beside the state is cut off");
+        if (!in.ok() || all == 0 || in.remaining() != 0)
+            throw_archive_error(errc::malformed, "bytes are left over behind the state");
     }
 };
 

@@ -43,6 +43,8 @@ public:
 
     /// Those that stand beside it, by their names.
     std::map<std::string, std::unique_ptr<any_state>> beside;
+    /// Of one of these: it has had a command. Until then it is not saved, so a program without it can still load the snapshot.
+    bool used = false;
 
     virtual void save(portable_oarchive&) const = 0; ///< As a whole. May throw.
     /// Replaces it by what an archive holds of this or an older version. May throw.

@@ -215,6 +215,12 @@ public:
         questions_.push_back(std::move(q));
     }
 
+    void when_answered(std::function<void(error_code)> f) override
+    {
+        after_commands_.push_back({0, last_number_, std::move(f)});
+        close_when_idle();
+    }
+
     void snapshot(arriving<snapshot_info>& who) override
     {
         if (phase_ != phase::open || snapshotting_)
@@ -257,6 +263,8 @@ public:
         waiting_->abort_all();
         snapshotting_for_.cancel_all();
         closing_for_.cancel_all();
+        close_when_idle();
+        this->tell_beside(asio::error::operation_aborted);
     }
 
 private:
@@ -339,6 +347,7 @@ private:
             applied_.load(std::move(*image), next);
             trials_->loaded(snapshot_bytes_ = info.raw_size);
         }
+        log_->arrived(next - 1, applied_.digest());
         auto const outcome = report.log.outcome;
         schedule_.opened(world_.now(), history,
                          outcome != recovery_outcome::created && outcome != recovery_outcome::clean,
@@ -470,6 +479,7 @@ private:
                  : phase_ == phase::open ? why
                                          : refusal();
         error_code refused;
+        bool const was_whole = applied_.whole();
         bool const applies = !ec && (who || !c.record.empty());
         if (applies) {
             std::string reason;
@@ -478,16 +488,18 @@ private:
             if (c.record.empty()) {
                 applied_.apply(command, mine.from, c.at, ec);
             } else {
-                bool const known = applied_.whole();
                 applied_.apply_record(command, c.at, c.record, ec, reason, refused);
-                if (!refused)
-                    log_->applied(c.at, ec ? nullptr : &command, applied_.value(), known);
+                if (!refused && was_whole)
+                    log_->applied(c.at, ec ? ~std::uint64_t(0) : command.plain().digest(),
+                                  applied_.digest());
             }
             if (refused)
                 tell({durable_event_kind::stopped, c.at, refused, "the command " + reason, {}});
         } else if (!ec) {
             applied_.skip(c.at);
         }
+        if (!was_whole && log_)
+            log_->arrived(applied_.reached(), applied_.digest());
         if (who) {
             mine.command->conclude(refused ? refused : ec);
             told.push_back(*who);
@@ -720,6 +732,7 @@ private:
         if (snapshotting_) // Of the state that is replaced.
             snapshots_ = opening_->snapshots(options_);
         applied_.load(std::move(image), at + 1);
+        log_->arrived(at, applied_.digest());
         snapshot_bytes_ = large_bytes; // As far as is known.
         forget_replaced();
         this->tell_change({});
@@ -745,6 +758,9 @@ private:
 
     void close_when_idle()
     {
+        for (; !after_commands_.empty() && may_answer(after_commands_.front());
+             after_commands_.pop_front())
+            after_commands_.front().f({});
         if (closing_for_.empty() || closing_ || phase_ == phase::closed || !pending_.empty() ||
             !questions_.empty() || snapshotting_ || !held_.empty())
             return;
@@ -777,7 +793,8 @@ private:
     std::uint64_t last_number_ = 0;
     bool following_ = false;
     std::deque<question> questions_;
-    std::uint64_t confirmed_ = 0; ///< Up to this number the log allows answers.
+    std::deque<question> after_commands_; ///< See when_answered.
+    std::uint64_t confirmed_ = 0;         ///< Up to this number the log allows answers.
 
     snapshot_schedule schedule_;
     bool snapshotting_ = false;

@@ -48,6 +48,10 @@ public:
     {
         if (auto const f = changed_) // It may be replaced meanwhile.
             f(ec);
+        tell_beside(ec);
+    }
+    void tell_beside(error_code ec)
+    {
         for (std::size_t i = 0; i < beside_.size(); ++i)
             if (auto const other = beside_[i].lock())
                 other->tell_change(ec);
@@ -81,6 +85,8 @@ public:
     virtual any_state const& beside(std::string const& name) const = 0;
     /// Opens the log for another one, if nobody has yet, and completes when it is open.
     virtual void join(arriving<durable_report>&) = 0;
+    /// Calls `f`, which must not use the engine, when all commands that were given so far have their answers.
+    virtual void when_answered(std::function<void(error_code)> f) = 0;
     /// Who runs another one is gone: its operations end. Its commands may take effect all the same.
     virtual void leave(named_types const&) = 0;
 

@@ -199,7 +199,6 @@ public:
         if (ec)
             return started(ec);
         loaded_ = passed_ = replica_->point().index;
-        comparison_.begin(loaded_);
         next_ = log_->first_position();
         if (next_ == log_->next_position())
             return replayed({});
@@ -233,15 +232,11 @@ public:
         return questions_.back().ticket;
     }
 
-    void applied(position at, any_command const* command, any_state const& all, bool known) override
+    void applied(position at, std::uint64_t result, std::uint64_t state) override
     {
-        if (!known)
-            return comparison_.begin(at);
-        auto state = all.digest();
-        for (auto const& [name, other] : all.beside)
-            state += other->digest();
-        comparison_.applied(at, command ? command->plain().digest() : ~std::uint64_t(0), state);
+        comparison_.applied(at, result, state);
     }
+    void arrived(position at, std::uint64_t state) override { comparison_.begin(at, state); }
 
     // -- snapshots
 
@@ -726,7 +721,6 @@ private:
         } else if (replica_->install(point)) {
             newest_snapshot_ = point;
             passed_ = point.index;
-            comparison_.begin(passed_);
             owner_->install(std::move(*image), point.index);
         }
         wake();

@@ -36,7 +36,8 @@ public:
           executor_(world_.get_executor()),
           options_(o.network),
           shared_(o.connections),
-          group_(std::make_shared<linked_group>(linked_group{o.group, &listener}))
+          group_(
+              std::make_shared<linked_group>(linked_group{o.group, &listener, o.network.on_event}))
     {
         auto const require = [&o](bool holds, std::string const& what) {
             if (!holds)
@@ -50,6 +51,7 @@ public:
             first = options_;
             first->cluster = "perdure groups";
             first->peers.clear();
+            first->on_event = nullptr;
             first->message_bytes_max = (std::min)(first->message_bytes_max + link::header_bytes,
                                                   peer_format::message_bytes_limit);
         }

@@ -76,13 +76,17 @@ public:
         auto const uses = decode_command_forms(in.sized_bytes(in.remaining()));
         if (!reads || !uses)
             return;
-        if (!kept_) {
-            auto common = used_;
-            restrict_to(common, *reads);
-            restrict_to(common, *uses);
-            use(std::move(common));
-        }
         connected_[from] = std::move(*reads);
+        if (kept_)
+            return;
+        auto common = used_;
+        for (auto const& state : own_.beside)
+            if (!find_forms(common.beside, state.name))
+                common.beside.push_back(state); // If that one uses it.
+        restrict_to(common, *uses);
+        for (auto const& [id, forms] : connected_)
+            restrict_to(common, forms);
+        use(std::move(common));
     }
     void disconnected(member_id who) { connected_.erase(who); }
 

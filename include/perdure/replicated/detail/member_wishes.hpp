@@ -54,7 +54,7 @@ public:
             bool done = fulfilled(w.asked.wish, now);
             if (done) {
                 done = w.asked.wish.what == member_wish::kind::lead || now >= w.deadline ||
-                       others_know_members(now);
+                       (replica_->has_stored_members() && others_know_members(now));
             } else if (now >= w.deadline) {
                 ec = errc::timed_out;
                 done = true;

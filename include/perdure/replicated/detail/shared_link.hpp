@@ -16,6 +16,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <span>
@@ -29,6 +30,7 @@ namespace perdure::detail {
 struct linked_group {
     std::string name;
     peer_listener* listener = nullptr; ///< Null when it wants to hear nothing more.
+    std::function<void(peer_link_event const&)> on_event{};
     /// Address, and where it may be instead; see peer_engine::put_peer.
     std::map<member_id, std::pair<std::string, std::string>> peers{};
     std::uint32_t number = 0; ///< By which others send to it; 0 while it does not listen.
@@ -52,9 +54,15 @@ public:
     using group_ptr = std::shared_ptr<linked_group>;
     static constexpr std::uint32_t header_bytes = 4;
 
-    shared_link(World const& world, peer_link_options options)
-        : engine_(make_peer_engine(world, std::move(options), *this)), soon_(world)
+    shared_link(World const& world, peer_link_options options) : soon_(world)
     {
+        options.on_event = [this](peer_link_event const& e) {
+            tell_all([&e](linked_group& g) {
+                if (g.on_event)
+                    g.on_event(e);
+            });
+        };
+        engine_ = make_peer_engine(world, std::move(options), *this);
     }
     shared_link(shared_link const&) = delete;
     shared_link& operator=(shared_link const&) = delete;
@@ -89,10 +97,7 @@ public:
             last_ = g;
             return closes ? engine_->close() : engine_->stop();
         }
-        if (closes)
-            closed_.push_back(g);
-        for (auto const& [id, where] : g->peers)
-            find_address(id, *g);
+        left_.push_back(g);
         look_soon();
     }
 
@@ -176,9 +181,13 @@ private:
         looks_soon_ = false;
         for (auto const& [id, p] : peers_) // Only the engine's calls change which there are.
             compare_lists(id);
-        for (auto const& g : std::exchange(closed_, {}))
-            if (g->listener)
+        for (auto const& g : std::exchange(left_, {})) {
+            for (auto const& [id, where] : g->peers)
+                if (!is_over())
+                    find_address(id, *g);
+            if (g->listener) // It has closed, and not stopped.
                 g->listener->peers_closed();
+        }
     }
 
     /// Sends ours if that is due, and tells each group what has changed for it.
@@ -305,9 +314,9 @@ private:
     std::map<std::string, group_ptr> groups_;      ///< That are open.
     std::map<std::uint32_t, group_ptr> listening_; ///< Of them, by their numbers.
     std::uint32_t last_number_ = 0;
-    std::vector<group_ptr> heard_;  ///< Got messages that came together.
-    std::vector<group_ptr> closed_; ///< And were not told yet.
-    group_ptr last_;                ///< Waits for the connections to end.
+    std::vector<group_ptr> heard_; ///< Got messages that came together.
+    std::vector<group_ptr> left_;  ///< Since the last look.
+    group_ptr last_;               ///< Waits for the connections to end.
     std::map<member_id, peer> peers_;
     std::vector<std::byte> buffer_;
 };

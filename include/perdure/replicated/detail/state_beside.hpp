@@ -70,6 +70,10 @@ public:
         });
     }
 
+    void when_answered(std::function<void(error_code)> f) override
+    {
+        group_->when_answered(std::move(f));
+    }
     void snapshot(arriving<snapshot_info>& who) override { group_->snapshot(who); }
 
     /// The group goes on.
@@ -79,8 +83,14 @@ public:
         waits->push_made(who);
         if (has_ended())
             return waits->complete_all(errc::closed);
-        tell_change(errc::closed); // Who hears it may give a last command.
-        when_current([waits](error_code) { waits->complete_all({}); });
+        tell_change(errc::closed);                  // Who hears it may give a last command.
+        auto const both = std::make_shared<int>(2); // Its commands, and its questions.
+        auto const done = [waits, both](error_code) {
+            if (--*both == 0)
+                waits->complete_all({});
+        };
+        when_answered(done);
+        questions_.empty() ? done({}) : when_current(done);
         closed_ = true;
     }
 

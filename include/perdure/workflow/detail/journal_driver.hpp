@@ -102,6 +102,8 @@ public:
         if (!journals_)
             return who->complete_all(errc::closed, {});
         bool const lives = journal_of(id) != nullptr;
+        if (lives && group_ended_)
+            return who->complete_all(group_ended_, {});
         auto const at = results_.emplace(std::move(id), std::move(who));
         if (!lives)
             tell_result(std::string(at->first));
@@ -236,8 +238,19 @@ protected:
     {
         if (ec == errc::too_large || ec == errc::record_too_large)
             too_large();
-        else if (!journals_->alone())
+        else if (journals_ && !journals_->alone())
             stop_running();
+    }
+
+    /// This member takes no part in its group any more: that is being closed, was destroyed, or has failed.
+    void leave_group(error_code ec)
+    {
+        if (ec == errc::closed && runs_here_)
+            execute({.what = kind::rest}, nothing);
+        group_ended_ = ec;
+        stop_running();
+        for (auto const& [id, who] : std::exchange(results_, {}))
+            who->complete_all(ec, {});
     }
 
     /// A workflow has ended.
@@ -257,6 +270,7 @@ protected:
     std::unique_ptr<journal_store> journals_;
     std::multimap<std::string, waiting<workflow_result>> results_; ///< Who waits for them.
     ended_ids ended_ids_;
+    error_code group_ended_; ///< See leave_group.
     bool runs_here_ = false; ///< This process runs the workflows.
 
 private:

@@ -46,7 +46,8 @@ public:
     void open(waiting<workflow_report> who) override
     {
         if (!journals_->alone())
-            journals_->on_change(std::function<void()>(on_loop([this] { changed(); })));
+            journals_->on_change(
+                on_loop([this](error_code ec) { ec ? this->leave_group(ec) : changed(); }));
         journals_->open(
             [this, self = this->shared_from_this(), who](error_code ec, workflow_report r) {
                 if (ec || !journals_)
@@ -164,7 +165,7 @@ private:
     {
         execute({.what = kind::lead, .time = wall_clock()},
                 [this, f](error_code ec, workflow_applied const& a) {
-                    if (!ec && !has_ended())
+                    if (!ec && !has_ended() && !this->group_ended_)
                         run_all(a.taken);
                     f(ec);
                 });
@@ -185,7 +186,7 @@ private:
     /// Looks now and then whether this member leads. It runs the workflows once the journals say so.
     void see_who_leads()
     {
-        if (!journals_)
+        if (!journals_ || this->group_ended_)
             return;
         bool const leads = journals_->leads();
         if (!leads || state().epoch() != home_->epoch) // Another one may have led meanwhile.
@@ -203,7 +204,7 @@ private:
         suspects_ = {};
         turn_.cancel();
         waking_.cancel();
-        if (has_ended())
+        if (has_ended() || this->group_ended_)
             look_.cancel();
     }
 

@@ -33,11 +33,14 @@ public:
 
     workflow_journals journals;
 
-    own_state& own(std::string const& name) const
+    own_state const& own(std::string const& name) const
     {
         if (auto const found = own_.find(name); found != own_.end())
             return *found->second;
-        return *own_.emplace(name, program_->own_state(name).make()).first->second;
+        auto found = unchanged_.find(name);
+        if (found == unchanged_.end())
+            found = unchanged_.emplace(name, program_->own_state(name).make()).first;
+        return *found->second;
     }
     workflow_program const& program() const noexcept { return *program_; }
 
@@ -49,7 +52,7 @@ public:
         bool const by_step = !c.id.empty();
         if (by_step && !journals.takes(c))
             return {};
-        workflow_applied done{1, own(c.change.state).apply(c.change, digest)};
+        workflow_applied done{1, to_change(c.change.state).apply(c.change, digest)};
         if (by_step) {
             auto step = c;
             step.what = workflow_command::kind::add;
@@ -75,7 +78,7 @@ public:
         ar >> journals >> count;
         for (std::string name; count != 0; --count) {
             ar >> name;
-            own(name).load(ar);
+            to_change(name).load(ar);
         }
     }
     void take(any_state& other) override
@@ -113,6 +116,15 @@ public:
     }
 
 private:
+    own_state& to_change(std::string const& name)
+    {
+        if (!own_.contains(name)) {
+            own(name);
+            own_.insert(unchanged_.extract(name));
+        }
+        return *own_.at(name);
+    }
+
     static std::string text_of(workflow_run const& run)
     {
         if (!run.parked().empty())
@@ -126,7 +138,9 @@ private:
     }
 
     std::shared_ptr<workflow_program const> program_;
-    mutable std::map<std::string, std::unique_ptr<own_state>> own_; ///< Made when they are needed.
+    std::map<std::string, std::unique_ptr<own_state>> own_;
+    /// Made when they are read. They are not saved, so a program without them can still load the snapshot.
+    mutable std::map<std::string, std::unique_ptr<own_state>> unchanged_;
 };
 
 /// A command of the journals, which its type alone would apply to journals alone.
