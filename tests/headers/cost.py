@@ -40,7 +40,8 @@ seconds_goals = {"perdure/ring.hpp": 0.5, "perdure/ring/hash_ring.hpp": 0.5}
 pure = ("ring", "placement", "availability", "bytes")
 core_limit = 60_000
 share_limit = 0.20
-share_limits = {"perdure.hpp": 0.30}  # All parts, on headers that they share.
+share_limits = {"perdure.hpp": 0.30,  # All parts, on headers that they share.
+                "perdure/workflow.hpp": 0.22}  # With the engines of logs, snapshots, states and groups.
 # Dearer than a core should be: the limit, and why.
 boost_math = (112_000, "the error function, and the incomplete gamma and beta functions, of Boost.Math are 102 000 lines")
 exceptions = {
@@ -58,12 +59,12 @@ exceptions = {
 }
 # Of the front end's memory, what a header adds to what it includes. The rule's 20 % is met by the header that most users of
 # the ring include. An umbrella is a whole part, all of whose templates are parsed, over headers that mostly declare: the rule
-# is not met there, and the limit is a little more than what was measured on 2026-12-21, so that it does not grow unseen.
+# is not met there, and the limit is a little more than what was measured on 2026-12-25, so that it does not grow unseen.
 work_limits = {
     "perdure/ring/hash_ring.hpp": share_limit,
     "perdure/ring.hpp": 0.40,
     "perdure/wal.hpp": 0.86,
-    "perdure/durable.hpp": 1.48,
+    "perdure/durable.hpp": 1.50,
 }
 
 

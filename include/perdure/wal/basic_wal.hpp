@@ -12,6 +12,7 @@
 #include <perdure/wal/recovery_report.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
+#include <boost/asio/any_completion_handler.hpp> // Released programs may count on it.
 #include <boost/asio/append.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/async_result.hpp>

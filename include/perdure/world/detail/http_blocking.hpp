@@ -12,18 +12,22 @@
 #include <boost/system/system_error.hpp>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
 #include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <utility>
 
 #if !defined(_WIN32)
 #include <fcntl.h>
 #include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
 #endif
 
 namespace perdure::detail {
@@ -57,6 +61,7 @@ public:
         auto const until = (std::min)(world.now() + patience.step, patience.end);
         resolve_operation::result_type found;
         run(find_server(world, host, port, until, found, ec));
+        loop_->may_look_up = loop_->may_look_up || (found.empty() && world.now() >= until);
         for (auto at = found.begin(); at != found.end(); ++at) {
             open(*at, ec);
             // A silent address leaves time for those after it.
@@ -112,15 +117,31 @@ private:
         any_world world = erase_source<system_world>(io).with(streams_of<system_world>(io));
         std::shared_ptr<http_connection> connection;
         decltype(process_id()) process = process_id();
+        int descriptor = -1;      ///< Of the connection; not on Windows.
+        bool may_look_up = false; ///< A name that it has given up.
     };
-    /// A forked child shares the loop's descriptors with its parent, so it leaves them alone and makes another loop.
     struct deleter {
         void operator()(loop* l) const
-        {
-            if (l->process == process_id())
+        try {
+            if (l->process != process_id())
+                leave_to_parent(*l);
+            else if (
+                l->may_look_up) // Its end waits for the system, and this may be the program's event loop.
+                std::thread([l] { delete l; }).detach();
+            else
                 delete l;
+        } catch (std::system_error const&) { // No thread can start.
+            delete l;
         }
     };
+    /// A forked child shares the loop's descriptors with its parent, so it only lets go of the connection.
+    static void leave_to_parent([[maybe_unused]] loop& l)
+    {
+#if !defined(_WIN32)
+        if (l.connection && l.connection->stream().is_open())
+            ::close(l.descriptor);
+#endif
+    }
     bool is_ours() const { return loop_ && loop_->process == process_id(); }
 
     void run(asio::awaitable<void> operation)
@@ -139,12 +160,21 @@ private:
     {
         port_ = to.port();
         asio::ip::tcp::socket socket(loop_->io);
-        if (socket.open(to.protocol(), ec); ec)
-            return;
         std::function<int()> unconfirmed;
+#if defined(SOCK_CLOEXEC) // At once, because another thread may start a program just now.
+        if (int const s = ::socket(to.protocol().family(), SOCK_STREAM | SOCK_CLOEXEC, 0); s < 0)
+            ec.assign(errno, boost::system::system_category());
+        else if (socket.assign(to.protocol(), s, ec); ec)
+            ::close(s);
+#else
+        socket.open(to.protocol(), ec);
+#endif
+        if (ec)
+            return;
 #if !defined(_WIN32)
-        ::fcntl(socket.native_handle(), F_SETFD, FD_CLOEXEC);
-        unconfirmed = [descriptor = socket.native_handle()] {
+        loop_->descriptor = socket.native_handle();
+        ::fcntl(loop_->descriptor, F_SETFD, FD_CLOEXEC);
+        unconfirmed = [descriptor = loop_->descriptor] {
             int n = 0;
 #if defined(SO_NWRITE) // macOS
             socklen_t size = sizeof n;

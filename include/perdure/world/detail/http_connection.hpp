@@ -15,6 +15,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <new>
 #include <optional>
 #include <span>
 #include <string>
@@ -140,8 +141,12 @@ private:
     asio::awaitable<void> parse_more(error_code& ec)
     {
         if (!unread_.empty()) {
-            unread_ = unread_.subspan(
-                parser_->put(asio::const_buffer(unread_.data(), unread_.size()), ec));
+            try {
+                unread_ = unread_.subspan(
+                    parser_->put(asio::const_buffer(unread_.data(), unread_.size()), ec));
+            } catch (std::bad_alloc const&) { // The parser reserves what an answer announces.
+                ec = http::error::body_limit;
+            }
             if (ec != http::error::need_more)
                 co_return;
         }
