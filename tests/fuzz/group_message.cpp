@@ -60,7 +60,7 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         all.erase(all.begin());
         return all;
     };
-    switch (data[0] % 9) {
+    switch (data[0] % 10) {
     case 0:
         check(
             in, [](auto b, error_code& ec) { return decode_message(shared_bytes::copy(b), ec); },
@@ -105,8 +105,12 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         check(in, or_error(group::decode_wish), without_kind);
         break;
     case 8:
-        check(in, or_error(perdure::detail::decode_command_forms),
+        check(in, or_error([](auto b) { return perdure::detail::decode_command_forms(b); }),
               [](perdure::detail::command_forms const& f) { return perdure::detail::encode(f); });
+        break;
+    case 9:
+        check(in, or_error(group::decode_groups),
+              [](group::group_list const& l) { return group::encode(l); });
         break;
     }
     return 0;

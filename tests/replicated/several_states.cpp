@@ -362,6 +362,34 @@ TEST_CASE("replicated: when the first state ends, nobody waits for the others", 
     CHECK(ended == std::vector<error_code>(3, why));
 }
 
+TEST_CASE("replicated: a member that lags knows the workflows of the others", "[replicated][sim]")
+{
+    group<total> g(1);
+    g.machines.isolate("c");
+    g.run_for(1s);
+    g.process_at(1)->orders->async_start("1", order, 1)([](error_code ec, bool) { CHECK(!ec); });
+    g.run_for(3s);
+    std::map<std::string, error_code> ended;
+    for (std::string const id : {"1", "none"})
+        g.process_at(3)->orders->async_result(
+            id, [&, id](error_code ec, workflow_result const&) { ended[id] = ec; });
+    g.machines.heal();
+    g.run_for(4s);
+    CHECK(ended == decltype(ended){{"1", no_error}, {"none", errc::result_forgotten}});
+}
+
+TEST_CASE("replicated: the last member that closes does not wait for a majority",
+          "[replicated][sim]")
+{
+    group<total> g(1);
+    auto const leader = g.process_at(1)->first.status().leader;
+    for (member_id const id : {leader % 3 + 1, (leader + 1) % 3 + 1, leader}) {
+        bool closed = false;
+        g.close(id, [&](error_code ec) { closed = !ec; });
+        REQUIRE(g.run_until([&] { return closed; }, 1500ms));
+    }
+}
+
 TEST_CASE("replicated: workflows may be destroyed while they write", "[replicated][sim]")
 {
     for (int wait = 0; wait != 40; ++wait) {

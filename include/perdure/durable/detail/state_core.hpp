@@ -240,11 +240,11 @@ public:
     {
         if (phase_ != phase::open && phase_ != phase::stopped)
             return refuse(who, errc::closed);
+        if (log_)
+            log_->hurry();
         if (closing_for_.empty())
             this->tell_change(errc::closed); // Who hears it may give a last command.
         closing_for_.push_made(who);
-        if (log_)
-            log_->hurry();
         close_when_idle();
     }
 

@@ -221,7 +221,11 @@ public:
         auto const ticket = ec ? 0 : replica_->execute(record, ec);
         if (ec)
             return;
-        commands_.push_back({ticket, after(world_.now(), options_.patience)});
+        // Farewells only spare others a wait, and must not hold up the last member that closes.
+        auto const patience =
+            leaving_ ? (std::min)(options_.patience, 2 * options_.consensus.election_timeout)
+                     : options_.patience;
+        commands_.push_back({ticket, after(world_.now(), patience)});
         wake();
     }
     bool decides_alone() const override { return false; }

@@ -13,8 +13,11 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
+#include <string>
+#include <utility>
 #include <vector>
 
 /* What drivers of a group say to one another, little-endian, behind one byte that tells what it is:
@@ -80,6 +83,33 @@ struct numbered_wish {
     std::uint64_t number = 0;
     member_wish wish{};
 };
+
+/// On shared connections, a process's groups by the numbers that it has given them: see shared_link.
+using group_list = std::map<std::string, std::uint32_t>;
+
+inline std::vector<std::byte> encode(group_list const& all)
+{
+    std::vector<std::byte> bytes;
+    byte_writer out(bytes);
+    for (auto const& [name, number] : all) {
+        out.u32(number);
+        out.sized_text(name);
+    }
+    return bytes;
+}
+/// Nothing if it is malformed.
+inline std::optional<group_list> decode_groups(std::span<std::byte const> bytes)
+{
+    group_list all;
+    byte_reader in(bytes);
+    while (in.ok() && in.remaining() != 0) {
+        auto const number = in.u32();
+        all.emplace(in.sized_text(255), number);
+        if (number == 0)
+            return std::nullopt;
+    }
+    return in.ok() ? std::optional(std::move(all)) : std::nullopt;
+}
 
 inline std::vector<std::byte> begin(kind k)
 {

@@ -19,6 +19,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -153,10 +154,9 @@ private:
     /// A process that is connected.
     struct peer {
         std::uint64_t boot = 0;
-        bool knows_list = false;      ///< Ours, as it is now.
-        std::uint32_t told_up_to = 0; ///< The newest number that it was sent.
-        bool has_told = false;        ///< Its own list.
-        std::map<std::string, std::uint32_t> groups{};
+        bool knows_list = false;                           ///< Ours, as it is now.
+        std::uint32_t told_up_to = 0;                      ///< The newest number that it was sent.
+        std::optional<group_message::group_list> groups{}; ///< Once it has told them.
     };
 
     bool has(linked_group const& g) const
@@ -195,31 +195,30 @@ private:
     {
         auto& p = peers_.at(id);
         if (!p.knows_list) {
+            group_message::group_list own;
+            for (auto const& [number, g] : listening_)
+                own[g->name] = number;
             buffer_.assign(header_bytes, {});
-            byte_writer out(buffer_);
-            for (auto const& [number, g] : listening_) {
-                out.u32(number);
-                out.sized_text(g->name);
-            }
+            byte_writer(buffer_).bytes(group_message::encode(own));
             p.knows_list = !engine_->send(id, 0, buffer_); // Else again when there is room.
             if (p.knows_list)
                 p.told_up_to = last_number_;
         }
-        if (p.has_told)
+        if (p.groups)
             tell_all([&](linked_group& g) { compare(g, id, p); });
     }
     static void compare(linked_group& g, member_id id, peer const& p)
     {
-        auto const there = p.groups.find(g.name);
+        auto const there = p.groups->find(g.name);
         auto const known = g.connected.find(id);
         if (known != g.connected.end() && known->second.here == g.number &&
-            there != p.groups.end() && known->second.there == there->second)
+            there != p.groups->end() && known->second.there == there->second)
             return;
         if (g.connected.erase(id) != 0)
             g.listener->peer_disconnected(id);
         if (!g.listener || g.number == 0 || g.number > p.told_up_to)
             return;
-        if (there != p.groups.end()) {
+        if (there != p.groups->end()) {
             g.connected[id] = {g.number, there->second};
             g.listener->peer_connected(id, p.boot + there->second);
         } else if (g.peers.contains(id)) {
@@ -272,7 +271,7 @@ private:
         byte_reader in(message);
         auto const number = in.u32();
         if (in.ok() && number == 0)
-            return read_list(from, in);
+            return read_list(from, message.subspan(header_bytes));
         auto const to = listening_.find(number);
         if (to == listening_.end())
             return; // It was sent before the group closed.
@@ -281,17 +280,9 @@ private:
             heard_.push_back(g);
         g->listener->message_received(from, message.subspan(header_bytes));
     }
-    void read_list(member_id from, byte_reader& in)
+    void read_list(member_id from, std::span<std::byte const> bytes)
     {
-        auto& p = peers_.at(from);
-        p.has_told = true;
-        p.groups.clear();
-        while (in.ok() && in.remaining() != 0) {
-            auto const number = in.u32();
-            auto const name = in.sized_text(peer_format::cluster_bytes_max);
-            if (in.ok() && number != 0)
-                p.groups.emplace(name, number);
-        }
+        peers_.at(from).groups = group_message::decode_groups(bytes);
         compare_lists(from);
     }
     void messages_end() override

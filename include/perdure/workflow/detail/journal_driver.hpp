@@ -101,12 +101,15 @@ public:
     {
         if (!journals_)
             return who->complete_all(errc::closed, {});
-        bool const lives = journal_of(id) != nullptr;
-        if (lives && group_ended_)
-            return who->complete_all(group_ended_, {});
-        auto const at = results_.emplace(std::move(id), std::move(who));
-        if (!lives)
-            tell_result(std::string(at->first));
+        if (journals_->alone() || journal_of(id) || state().ended().contains(id))
+            return wait_for_end(std::move(id), std::move(who));
+        // Other members may know it already.
+        journals_->when_current([weak = this->weak_from_this(), id, who](error_code ec) {
+            if (auto const self = weak.lock(); !ec && self && self->journals_)
+                self->wait_for_end(id, who);
+            else
+                who->complete_all(ec ? ec : errc::closed, {});
+        });
     }
 
     void close(waiting<> who) override
@@ -274,6 +277,16 @@ protected:
     bool runs_here_ = false; ///< This process runs the workflows.
 
 private:
+    void wait_for_end(std::string id, waiting<workflow_result> who)
+    {
+        bool const lives = journal_of(id) != nullptr;
+        if (lives && group_ended_)
+            return who->complete_all(group_ended_, {});
+        auto const at = results_.emplace(std::move(id), std::move(who));
+        if (!lives)
+            tell_result(std::string(at->first));
+    }
+
     /// Says whether a command had an effect.
     static auto answer(waiting<bool> const& who)
     {

@@ -42,6 +42,7 @@ public:
     /// Whether who opens them runs the workflows. Else on_change() tells when something is new, and leads() who runs them.
     bool alone() const noexcept { return !group_; }
     void on_change(std::function<void(error_code)> f) { engine_->on_change(std::move(f)); }
+    void when_current(std::function<void(error_code)> f) { engine_->when_current(std::move(f)); }
     bool leads() const { return group_->status().leader == self_; }
 
     state_engine const& engine() const noexcept { return *engine_; }
