@@ -26,7 +26,7 @@ struct shelves {
     void serialize(auto& archive, unsigned) { archive& stock; }
 };
 
-std::string pack(std::string what)
+std::string pack(std::string const& what)
 {
     return "a box of " + what;
 }

@@ -148,7 +148,7 @@ public:
                         e.kind == durable_event_kind::differs)
                         complaints += e.detail + '\n';
                 };
-                auto const m = std::make_shared<process>(w, std::move(o), has_newer.at(id));
+                auto m = std::make_shared<process>(w, std::move(o), has_newer.at(id));
                 processes[id] = m;
                 m->first.async_open([this](error_code ec, replicated_report const& r) {
                     if (ec && ec != asio::error::operation_aborted)
@@ -457,7 +457,7 @@ TEST_CASE("replicated: a state that cannot stand beside another one is refused b
     CHECK_THROWS_WITH(other(first, "late"), Catch::Contains("'late'") && Catch::Contains("before"));
     simulation::cluster machines(1);
     machines.add("a", [](world const& w) {
-        auto const one = std::make_shared<basic_replicated<total, long, world>>(
+        auto one = std::make_shared<basic_replicated<total, long, world>>(
             w, replicated_options{.directory = "x", .self = 1, .members = {{1, "127.0.0.1:7000"}}});
         other const notes(*one, "notes");
         CHECK_THROWS_AS(other(*one, "notes"), std::invalid_argument);

@@ -54,7 +54,7 @@ public:
             listed_.push_back({id, machines.address(name(id)).to_string() + ":7000"});
         for (member_id id = 1; id <= 3; ++id)
             machines.add(name(id), [this, id](simulation::world const& w) {
-                auto const p = std::make_shared<process>(process{w});
+                auto p = std::make_shared<process>(process{w});
                 processes_[id] = p;
                 for (std::size_t s = 0; s != shards; ++s)
                     open(id, s);

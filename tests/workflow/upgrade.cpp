@@ -82,7 +82,7 @@ struct upgraded_shops {
                 group.storage.on_event = [this](durable_event const& e) { events.push_back(e); };
                 workflow_options o;
                 o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
-                auto const p = std::make_shared<process>(w, std::move(group), std::move(o));
+                auto p = std::make_shared<process>(w, std::move(group), std::move(o));
                 if (newer[id]) {
                     p->flows.keep<books, payment, refund>("books");
                     p->flows.add("pay back", 1, pay_back);
@@ -211,8 +211,8 @@ void use(asio::io_context& io, Workflows& flows)
     prepare(flows);
     int ended = 0;
     auto const wait = [&] {
-        for (auto const before = ended; ended == before;)
-            io.run_one();
+        for (auto const before = ended; ended == before && io.run_one() != 0;) {
+        }
     };
     auto const count = [&](error_code ec, auto const&...) {
         CHECK(!ec);
