@@ -161,7 +161,7 @@ private:
         port_ = to.port();
         asio::ip::tcp::socket socket(loop_->io);
         std::function<int()> unconfirmed;
-#if defined(SOCK_CLOEXEC) // At once, because another thread may start a program just now.
+#if defined(__linux__) // At once, because another thread may start a program just now.
         if (int const s = ::socket(to.protocol().family(), SOCK_STREAM | SOCK_CLOEXEC, 0); s < 0)
             ec.assign(errno, boost::system::system_category());
         else if (socket.assign(to.protocol(), s, ec); ec)
