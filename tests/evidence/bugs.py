@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Plants the bugs of catalogue.py in a copy of the headers, and checks whether perdure's searches find them: docs/evidence.md.
+"""Plants the bugs of famous.py and own.py in a copy of the headers, and checks whether perdure's searches find them: docs/evidence.md.
 
 A bug counts as found if a search reports a violation at a seed, and passes at the same seed without the bug. A crash does not count.
 Exit status: 0 done, 1 a bug is no longer found or a search fails without a bug, 2 wrong usage, 3 the copy cannot be made or built.
@@ -16,44 +16,18 @@ from dataclasses import dataclass
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from catalogue import FAMOUS, OWN, Bug  # noqa: E402
+from catalogue import Bug  # noqa: E402
+from famous import FAMOUS  # noqa: E402
+from own import OWN  # noqa: E402
+from searches import ENGINES, SEARCHES  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build" / "evidence"
-FOUND = ROOT / "tests" / "evidence" / "found.tsv"
+FOUND = {ROOT / "tests/evidence/famous.tsv": FAMOUS, ROOT / "tests/evidence/own.tsv": OWN}
 BUGS = {bug.name: bug for bug in FAMOUS + OWN}
-ENGINES = ["STORAGE", "STATE", "GROUP", "WORKFLOW"]
 # A search that only reports this has not found a bug that loses data: the edit may just have led it to another problem.
 STANDSTILL = "once all faults are over|do not converge|can be promoted"
 unplanted_failures: list[int] = []
-
-
-@dataclass(frozen=True)
-class Search:
-    source: str
-    case: str
-    engines: int  # How many of ENGINES it links.
-    seeded: bool = True
-
-    @property
-    def program(self) -> str:
-        return self.source.removesuffix(".cpp").replace("/", "_")
-
-
-SEARCHES = {
-    "group": Search("replicated/search.cpp", "replica: under all faults*", 0),
-    "leaders": Search("replicated/search.cpp", "*worst moments", 0),
-    "machines": Search("replicated/replicated_search.cpp", "* - cells", 3),
-    "standby": Search("standby/search.cpp", "standby search: what was acknowledged*", 3),
-    "full-standby": Search("standby/search.cpp", "standby search: a full disk*", 3),
-    "log": Search("wal/simulated.cpp", "wal: on a disk that fails*", 1),
-    "log-power-cuts": Search("wal/crash_search.cpp", "wal: a synced record*", 1, seeded=False),
-    "state": Search("durable/simulated.cpp", "durable: whatever a loss*", 3),
-    "snapshots": Search("snapshot/crash.cpp", "snapshots: every power cut during saves*", 1, seeded=False),
-    "power-cuts": Search("durable/crash_search.cpp", "durable: no power cut*", 3, seeded=False),
-    "workflow-machines": Search("workflow/machines.cpp", "*befalls*", 4),
-    "workflows": Search("evidence/workflow_search.cpp", "workflow search*", 4),
-}
 
 
 @dataclass(frozen=True)
@@ -96,7 +70,7 @@ def planted_headers() -> dict[Path, str]:
         if later[0] == earlier[0] and earlier[2] > later[1]:
             wrong.append(f"{earlier[4]} and {later[4]} edit the same text in {later[0]}")
     if wrong:
-        stop(3, "\n".join(wrong) + "\nAdapt the edits in tests/evidence/catalogue.py to the headers.")
+        stop(3, "\n".join(wrong) + "\nAdapt the edits in tests/evidence/famous.py or own.py to the headers.")
     for path, start, end, text, _ in edits:
         headers[path] = headers[path][:start] + text + headers[path][end:]
     return headers
@@ -179,13 +153,14 @@ def finding(bug: Bug, search: str, seeds: range, seconds: float) -> Finding | No
 
 def recorded() -> dict[str, tuple[str, Finding]]:
     """By bug: whether it was found at first or after an improvement, and how."""
-    rows = [line.split("\t") for line in FOUND.read_text().splitlines()[1:]] if FOUND.exists() else []
+    rows = [line.split("\t") for path in FOUND for line in path.read_text().splitlines()[1:]]
     return {name: (when, Finding(search, int(seed), float(seconds), "")) for name, when, search, seed, seconds in rows}
 
 
 def record(known: dict[str, tuple[str, Finding]]) -> None:
-    rows = [f"{name}\t{when}\t{f.search}\t{f.seed}\t{f.seconds:.1f}\n" for name in BUGS if name in known for when, f in [known[name]]]
-    FOUND.write_text("bug\tfound\tsearch\tseed\tseconds\n" + "".join(rows))
+    for path, bugs in FOUND.items():
+        rows = [f"{b.name}\t{when}\t{f.search}\t{f.seed}\t{f.seconds:.1f}\n" for b in bugs if b.name in known for when, f in [known[b.name]]]
+        path.write_text("bug\tfound\tsearch\tseed\tseconds\n" + "".join(rows))
 
 
 def show(bug: Bug, found: Finding | None, note: str = "") -> None:
@@ -228,13 +203,13 @@ def search_anew(bugs: list[Bug], given: argparse.Namespace) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tests/evidence/bugs.sh", description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("what", choices=["replay", "search", "build", "check"],
-                        help="replay: the seeds of found.tsv\nsearch: anew\nbuild: only the program of --search\n"
+                        help="replay: the recorded seeds\nsearch: anew\nbuild: only the program of --search\n"
                              "check: only whether the edits fit the headers")
-    parser.add_argument("bugs", nargs="*", help="names from catalogue.py, or 'famous', or 'own'; all without")
+    parser.add_argument("bugs", nargs="*", help="names of bugs, or 'famous', or 'own'; all without")
     parser.add_argument("--seed", type=int, default=1, help="search: the first seed (1)")
     parser.add_argument("--seconds", type=float, default=60, help="search: processor time for each bug (60)")
     parser.add_argument("--search", choices=SEARCHES, help="search: this search for all bugs")
-    parser.add_argument("--record", action="store_true", help="search: write the seeds to found.tsv")
+    parser.add_argument("--record", action="store_true", help="search: write the seeds to famous.tsv and own.tsv")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="compilers at a time")
     given = parser.parse_intermixed_args()
     groups = {"famous": FAMOUS, "own": OWN, **{name: [bug] for name, bug in BUGS.items()}}

@@ -1,0 +1,53 @@
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""Faults that perdure had. The edits take their fixes back."""
+from catalogue import Bug
+
+OWN = [
+    Bug("damaged-member-votes", "leaders", "A snapshot that ends among lost entries makes a member forget that they are lost.",
+        [("i > chosen_ && (*this)[i].kind != entry_kind::lost", "i > chosen_ && (BUG || (*this)[i].kind != entry_kind::lost)")]),
+    Bug("late-answer", "leaders", "A late message with committed entries also commits the member's own entries before them.",
+        [("first > chosen_ + 1 || entries.empty()", "first > (BUG ? length() : chosen_) + 1 || entries.empty()")]),
+    Bug("lease-outlived", "leaders", "An old hand-over ends the read lease of a later leader.",
+        [("agreed == leased_to_", "(BUG || SAME)")]),
+    Bug("no-effect-and-yet", "leaders", "A removed member reports \"no effect\" for commands that it has sent.",
+        [("while (commands_.under_way() == 0 && !commands_.empty())",
+          "if (BUG) { while (!commands_.empty()) out_.next().ended.push_back({commands_.drop(), false});"
+          " commands_.begin_anew(); log_.begin_behind(log_.boot()); out_.be_silent(); } SAME")]),
+    Bug("hand-over-to-dead", "leaders", "A leader holds commands back for a successor that is down.",
+        [("!recent(*r, now) || !lead_.keeps_up(to, r->disk)", "(!BUG && (SAME))"),
+         ("!waits_for_heir()", "(BUG ? heir_ == 0 : SAME)")], stops=True),
+    Bug("grow-with-quorums", "leaders", "A group with its own quorum sizes takes in a member that can never get a vote.",
+        [("!may_follow(next, last)", "!BUG && SAME"), ("role == member_role::voter && !may", "!BUG && SAME")], stops=True),
+    Bug("two-wait-for-one-vote", "leaders", "The same, if another member is still waiting for its vote.",
+        [("for (auto& m : last.members)", "SAME if (!BUG)")], stops=True),
+    Bug("only-former-members", "group", "A new member that knows only former members never catches up.",
+        [("learn_from_stranger(now);", "if (!BUG) SAME")], stops=True),
+    Bug("promise-after-restart", "leaders", "A member that restarts with a promise above the leader's ballot accepts nothing more.",
+        [("m.attempt > (std::max)(m.leader, lead_.attempt())", "!BUG && SAME")], stops=True),
+    Bug("restored-primary-differs", "standby", "A counter names the lives of a primary, and a restored backup sets it back.",
+        [("if (e.number == 0) e.number = h.empty() ? 1 : newest.number;",
+          "SAME if (BUG) { e.life = e.number == newest.number && e.primary == newest.primary ? newest.life + 1 : 1;"
+          " e.first = h.empty() ? 1 : next; }")]),
+    Bug("standby-loses-commands", "full-standby", "A standby writes the next records in the place of those that found no space.",
+        [("if (first != next_)", "if (!BUG && first != next_)")]),
+    Bug("acknowledged-without-standby", "standby", "A primary answers a repeated command from its own disk.",
+        [("return !copier_;", "return BUG || !copier_;")]),
+    Bug("standby-after-full-disk", "full-standby", "A standby whose disk was full does not follow again until it is restarted.",
+        [("if (ec != errc::no_space) return fail(ec, what);", "if (BUG || ec != errc::no_space) return fail(ec, what);")]),
+    Bug("dead-standby-keeps-log", "full-standby", "A primary keeps its log for a standby that never returns.",
+        [("silent >= away_after() && !s.reading", "!BUG && SAME")]),
+    Bug("signal-lost-at-new-round", "workflows", "Continue-as-new drops a signal that went to a wait that nobody looked at.",
+        [("places.insert(some.begin(), some.end());",
+          "for (auto const place : some) if (!BUG || !steps_.find(name, steps_.entry(place).number)) places.insert(place);")]),
+    Bug("signal-of-another-type", "workflows", "A signal of the wrong type blocks a workflow for good.",
+        [("!in_order_ && s.reads(entry(place).result)", "!in_order_ && (BUG || s.reads(entry(place).result))")]),
+    Bug("workflow-id-works-twice", "workflows", "The id of a workflow is forgotten with its result.",
+        [("if (ended_ids_.contains(id))", "if (!BUG && ended_ids_.contains(id))")]),
+    Bug("workflow-after-full-disk", "workflows", "A result that finds no space is not written again.",
+        [("o.log.waits_for_space = true;", "o.log.waits_for_space = !BUG;")]),
+    Bug("clean-up-after-cancel", "workflows", "After a cancellation, the steps that clean up are cancelled too.",
+        [("if (e.number == 0) steps_.cancelled_", "if (BUG || e.number == 0) steps_.cancelled_")]),
+    Bug("undo-not-repeated", "workflows", "A compensation is tried only once.",
+        [("how.backoff.longest = std::clamp(step_->pause_max,", "if (BUG) how.attempts = 1; SAME")]),
+]

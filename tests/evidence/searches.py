@@ -1,0 +1,34 @@
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""The searches that bugs.py can run on a planted bug."""
+from dataclasses import dataclass
+
+ENGINES = ["STORAGE", "STATE", "GROUP", "WORKFLOW"]
+
+
+@dataclass(frozen=True)
+class Search:
+    source: str
+    case: str
+    engines: int  # How many of ENGINES it links.
+    seeded: bool = True
+
+    @property
+    def program(self) -> str:
+        return self.source.removesuffix(".cpp").replace("/", "_")
+
+
+SEARCHES = {
+    "group": Search("replicated/search.cpp", "replica: under all faults*", 0),
+    "leaders": Search("replicated/search.cpp", "*worst moments", 0),
+    "machines": Search("replicated/replicated_search.cpp", "* - cells", 3),
+    "standby": Search("standby/search.cpp", "standby search: what was acknowledged*", 3),
+    "full-standby": Search("standby/search.cpp", "standby search: a full disk*", 3),
+    "log": Search("wal/simulated.cpp", "wal: on a disk that fails*", 1),
+    "log-power-cuts": Search("wal/crash_search.cpp", "wal: a synced record*", 1, seeded=False),
+    "state": Search("durable/simulated.cpp", "durable: whatever a loss*", 3),
+    "snapshots": Search("snapshot/crash.cpp", "snapshots: every power cut during saves*", 1, seeded=False),
+    "power-cuts": Search("durable/crash_search.cpp", "durable: no power cut*", 3, seeded=False),
+    "workflow-machines": Search("workflow/machines.cpp", "*befalls*", 4),
+    "workflows": Search("evidence/workflow_search.cpp", "workflow search*", 4),
+}
