@@ -288,6 +288,19 @@ TEST_CASE("disk: a rename between directories is durable with the sync of either
     CHECK(b.after_crash() == states{"y/other=o"});
 }
 
+TEST_CASE("disk: a synced change of names is not undone by an earlier one that ends later",
+          "[simulation][core]")
+{
+    bench b;
+    b.d.put("f", bytes("1"));
+    error_code ec;
+    b.d.rename("f", "g", rename_mode::replace, {b.now, b.now + 1s}, ec);
+    REQUIRE(!ec);
+    b.rename("g", "h");
+    b.sync_directory();
+    CHECK(b.after_crash() == states{"h=1"});
+}
+
 TEST_CASE("disk: a failed sync gives up pages: readers see them, later syncs do not write them",
           "[simulation][core]")
 {

@@ -1,0 +1,89 @@
+#!/usr/bin/env python3
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""Runs benchmarks of this checkout and of another one in turns, and compares perdure's own figures.
+
+Build them in both first: benchmarks/run.sh --print NAME. A cost above 1 means that this checkout is slower, or needs more memory. The
+cost is the median of the turns' ratios, and its range is their least and their greatest.
+"""
+import argparse
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+from collections import defaultdict
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[1]
+OWN_COLUMNS = re.compile(r"perdure|callbacks|coroutines|save|open|log|replay")
+SCALE = {"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "k/s": 1e3, "M/s": 1e6, "MB/s": 1e6, "GB/s": 1e9}
+
+
+def figures(output: str) -> dict[str, float]:
+    """What each measure of the tables costs: a time, bytes, or the inverse of a rate."""
+    found: dict[str, float] = {}
+    header: list[str] = []
+    for line in output.splitlines():
+        cells = [cell.strip() for cell in line.split("|")[1:-1]]
+        if not cells or not header:
+            header = cells
+            continue
+        for column, cell in zip(header[1:], cells[1:]):
+            figure = re.match(r"([\d.]+(?:e[+-]?\d+)?) ?([\w/]*)", cell)
+            if not (OWN_COLUMNS.match(column) and figure and float(figure[1]) > 0):
+                continue
+            name = cells[0].partition("; ")[0] + ("" if column == "perdure" else f": {column}")
+            while name in found:  # Several tables of a program may have rows of one name.
+                name += "'"
+            value = float(figure[1]) * SCALE.get(figure[2], 1)
+            found[name] = 1 / value if figure[2].endswith("/s") or "a second" in name else value
+    return found
+
+
+def program_of(checkout: Path, name: str) -> Path:
+    return checkout / "build/benchmarks/benchmarks" / f"benchmark_{name}"
+
+
+def run(checkout: Path, words: list[str]) -> dict[str, float]:
+    with tempfile.TemporaryDirectory(dir=ROOT / "build") as directory:  # Both use the same disk.
+        ran = subprocess.run([program_of(checkout, words[0]), *words[1:]], cwd=directory, stdout=subprocess.PIPE, text=True)
+    if ran.returncode != 0:
+        sys.exit(f"{program_of(checkout, words[0])} failed with status {ran.returncode}")
+    return figures(ran.stdout)
+
+
+def compare(other: Path, benchmark: str, turns: int) -> None:
+    ratios: dict[str, list[float]] = defaultdict(list)
+    for turn in range(turns):
+        order = [other, ROOT] if turn % 2 == 0 else [ROOT, other]  # Whoever runs second finds a busier disk.
+        costs = [run(checkout, benchmark.split()) for checkout in order]
+        theirs, ours = costs if turn % 2 == 0 else reversed(costs)
+        for name in ours:
+            if name in theirs:
+                ratios[name].append(ours[name] / theirs[name])
+    for name, some in ratios.items():
+        slower = sum(ratio > 1.05 for ratio in some)
+        print(f"| {benchmark} | {name} | {statistics.median(some):.2f} | {min(some):.2f} to {max(some):.2f} | {slower} of {len(some)} |",
+              flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("other", type=Path, help="the other checkout, such as one from git worktree add")
+    parser.add_argument("benchmarks", nargs="+", help="such as workflow, or with arguments: 'wal --only group'")
+    parser.add_argument("--turns", type=int, default=7, help="how often each program runs (7)")
+    given = parser.parse_args()
+    if given.turns < 1:
+        parser.error(f"--turns is {given.turns}; at least 1")
+    for checkout in (given.other.resolve(), ROOT):
+        for name in (benchmark.split()[0] for benchmark in given.benchmarks):
+            if not program_of(checkout, name).exists():
+                parser.error(f"{program_of(checkout, name)} does not exist; build it with benchmarks/run.sh --print {name}")
+    print("| benchmark | measure | cost | range | turns above 1.05 |\n|---|---|---|---|---|")
+    for benchmark in given.benchmarks:
+        compare(given.other.resolve(), benchmark, given.turns)
+
+
+if __name__ == "__main__":
+    main()

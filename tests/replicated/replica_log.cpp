@@ -1,0 +1,359 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "replicated/running.hpp"
+
+#include <algorithm>
+#include <cstdint>
+#include <vector>
+
+using namespace test;
+using namespace test::known_cases;
+
+// -- the log
+
+TEST_CASE("replica: an entry is chosen when a quorum has it on disk, the leader's among them (B11, "
+          "B12, B13, B14)",
+          "[replicated][core]")
+{
+    running g(5);
+    auto const leader = g.leader();
+    auto const before = g.chosen();
+    unsigned acceptances = 0;
+    g.on_message = [&](member_id to, message const& m) {
+        return m.kind != message_kind::accepted || to != leader || m.length <= before ||
+               acceptances++ < 1;
+    };
+    g.execute(leader);
+    g.run_for(timeout / 2);
+    CHECK(g.chosen() == before); // Two of five.
+    g.on_message = nullptr;
+    CHECK(g.run(2 * timeout, [&] { return g.settled() && g.chosen() == before + 1; }));
+}
+
+TEST_CASE("replica: what an earlier ballot left behind counts only when the present one has "
+          "brought it to a quorum (B20, B21)",
+          "[replicated][core]")
+{
+    running g(5);
+    auto const old = g.leader();
+    auto const before = g.chosen();
+    // Its next entry reaches one other member, and no acceptance comes back.
+    auto const witness = g.follower();
+    g.on_message = [&](member_id to, message const& m) {
+        return !(m.from == old && m.kind == message_kind::accept && to != witness) &&
+               m.kind != message_kind::accepted;
+    };
+    g.execute(old);
+    g.run_for(5ms);
+    CHECK(g.core(witness).log().length() == before + 1);
+    g.crash(old);
+    g.crash(g.follower(1) == witness ? g.follower(2) : g.follower(1));
+
+    // The witness is one of the three that are needed, so whoever leads finds the entry and chooses it anew, at its own ballot.
+    g.on_message = nullptr;
+    CHECK(g.works(witness));
+    CHECK(g.chosen() == before + 2);
+    CHECK(g.core(witness).log()[before + 1].proposed.member == old);
+    CHECK(g.core(witness).log().accepted().member != old);
+}
+
+TEST_CASE("replica: entries that nobody else got are replaced (B21, B24)", "[replicated][core]")
+{
+    running g(3);
+    auto const old = g.leader();
+    g.isolate(old);
+    g.execute(old);
+    g.run_for(5ms);
+    auto const other = g.follower();
+    CHECK(g.works(other));
+    g.heal();
+    CHECK(g.run(10 * timeout,
+                [&] { return g.settled() && g.value() == 5; })); // The command was given again.
+    CHECK(g.core(old).log()[g.core(old).log().length()].proposed.member != old);
+}
+
+TEST_CASE("replica: storage that is slow does not mix up ballots (B32, B33)", "[replicated][core]")
+{
+    // A write of one ballot's entries is under way while the next ballot replaces them.
+    auto o = of(3);
+    running g(o);
+    auto const old = g.leader(), slow = g.follower(0), next = g.follower(1);
+    g.options().disk_min = 40ms;
+    g.on_message = [&](member_id to, message const& m) { return !(m.from == old && to == next); };
+    g.execute(old);
+    g.run_for(5ms);
+    CHECK(g.core(slow).log().length() > g.chosen());
+    g.isolate(old);
+    g.on_message = nullptr;
+    CHECK(g.works(next));
+    g.heal();
+    CHECK(g.run(2s, [&] { return g.settled(); }));
+}
+
+TEST_CASE("replica: messages to a follower that does not answer are bounded (B30)",
+          "[replicated][core]")
+{
+    auto o = of(3);
+    o.core.messages_under_way = 4;
+    o.core.message_bytes = 1;
+    running g(o);
+    auto const leader = g.leader(), deaf = g.follower();
+    g.cut(deaf, leader);
+    unsigned sent = 0;
+    g.on_message = [&](member_id to, message const& m) {
+        sent += to == deaf && m.kind == message_kind::accept && !m.entries.empty();
+        return true;
+    };
+    for (int i = 0; i != 50; ++i)
+        g.execute(leader);
+    g.run_for(3 * timeout / 4);
+    CHECK(g.value() == 53);
+    CHECK(sent <= 4);
+    CHECK(sent >= 3);
+    g.heal();
+    CHECK(g.run(20 * timeout, [&] { return g.settled(); }));
+}
+
+TEST_CASE("replica: commands that cannot be taken are refused, and those that were not sent can be "
+          "taken back (B31)",
+          "[replicated][core]")
+{
+    auto o = of(3);
+    o.core.command_bytes_max = 100;
+    o.core.bytes_waiting_max = 150;
+    o.core.bytes_under_way = 10;
+    running g(o);
+    auto const id = g.follower();
+    g.isolate(id);
+    g.run_for(2 * timeout);
+    error_code ec;
+    std::vector<std::byte> const large(101), fits(100), small(10);
+    CHECK(g.core(id).execute(large, ec) == 0);
+    CHECK(ec == errc::too_large);
+    auto const first = g.core(id).execute(fits, ec);
+    CHECK(!ec);
+    CHECK(g.core(id).execute(fits, ec) == 0);
+    CHECK(ec == errc::overloaded);
+    CHECK(g.core(id).withdraw(first)); // Nobody leads here, so it never left.
+    CHECK_FALSE(g.core(id).withdraw(first));
+
+    // One larger than what may be under way goes alone.
+    std::vector<std::byte> const one(20);
+    auto const sent = g.core(g.leader()).execute(one, ec);
+    auto const waits = g.core(g.leader()).execute(one, ec);
+    g.core(g.leader()).step(g.clock(g.at(g.leader())));
+    CHECK_FALSE(g.core(g.leader()).withdraw(sent));
+    CHECK(g.core(g.leader()).withdraw(waits));
+}
+
+TEST_CASE("replica: leadership is handed over (B29)", "[replicated][core]")
+{
+    running g(3);
+    auto const old = g.leader(), heir = g.follower();
+    auto const hand = [&](member_id to) { return g.core(old).hand_over(to, g.clock(g.at(old))); };
+    CHECK_FALSE(hand(old));
+    CHECK_FALSE(hand(77));
+    SECTION("to one that has everything: without an election timeout")
+    {
+        CHECK(hand(heir));
+        g.wake(g.at(old));
+        g.run(timeout / 2, [&] { return g.leader() == heir; });
+        CHECK(g.leader() == heir);
+        CHECK(g.works(old));
+    }
+    SECTION("to one that lags: it gets the rest first, and commands wait")
+    {
+        g.isolate(heir);
+        for (int i = 0; i != 5; ++i)
+            CHECK(g.works(old));
+        g.heal();
+        CHECK(hand(heir));
+        g.execute(old);
+        g.run(timeout, [&] { return g.leader() == heir; });
+        CHECK(g.leader() == heir);
+        CHECK(g.run(timeout, [&] { return g.value() == 9; }));
+    }
+    SECTION("to one that does not answer: the leader goes on after an election timeout")
+    {
+        g.crash(heir);
+        CHECK(g.works(old));
+        CHECK(hand(heir));
+        CHECK(g.gap(old) >= timeout / 2);
+        CHECK(g.leader() == old);
+        CHECK_FALSE(hand(heir)); // Now it is known to be away, and nobody waits for it.
+        CHECK(g.gap(old) < timeout / 5);
+    }
+    SECTION("to one whose disk stands still: asking again and again holds nobody up")
+    {
+        g.on_message = [&](member_id, message const& m) {
+            return m.kind != message_kind::accepted || m.from != heir;
+        };
+        REQUIRE(g.works(old));
+        nanoseconds longest{0};
+        for (int i = 0; i != 100; ++i) {
+            hand(heir);
+            longest = std::max(longest, g.gap(old));
+            g.run_for(timeout / 20);
+        }
+        CHECK(longest < 3 * timeout / 2);
+        CHECK(g.leader() == old);
+    }
+}
+
+TEST_CASE("replica: after a restart commands are given out in parts (B35)", "[replicated][core]")
+{
+    auto o = of(1);
+    o.snapshot_every = 1'000'000;
+    running g(o);
+    error_code ec;
+    auto& core = g.core(1);
+    for (int i = 0; i != 70'000; ++i)
+        core.execute(as_bytes("12345678"), ec);
+    std::size_t applied = 0;
+    for (std::uint64_t change = 2; applied != 70'000; ++change) {
+        auto const& todo = core.step(g.clock(g.at(1)));
+        CHECK(todo.commands.size() <= 65536);
+        applied += todo.commands.size();
+        core.stored(on_disk(1000));
+        REQUIRE(change < 100);
+    }
+}
+
+// -- catching up
+
+TEST_CASE("replica: who lags behind what the others hold gets a snapshot, and the rest as entries "
+          "(E1, E3, E4, E5, E6, E9, E11)",
+          "[replicated][core]")
+{
+    auto o = of(3);
+    o.snapshot_every = 20;
+    o.core.bytes_kept = 0;
+    o.core.message_bytes = 200;
+    running g(o);
+    auto const late = g.follower();
+    auto const promised = g.core(late).log().promised();
+    SECTION("it was cut off")
+    {
+        g.isolate(late);
+    }
+    SECTION("it was down")
+    {
+        g.crash(late);
+    }
+    for (int i = 0; i != 100; ++i)
+        CHECK(g.works(g.leader()));
+    g.run_for(20ms);
+    CHECK(g.core(g.leader()).log().base() > 60);
+    g.heal();
+    g.start(late);
+    auto const fetched = g.fetched;
+    // While it catches up, commands go on.
+    for (int i = 0; i != 30; ++i)
+        CHECK(g.works(g.leader()));
+    CHECK(g.run(30 * timeout, [&] { return g.settled(); }));
+    CHECK(g.fetched > fetched);
+    CHECK(g.core(late).log().promised() >= promised);
+    CHECK(g.works(late));
+}
+
+TEST_CASE("replica: who lags leads only if nobody else can (F10, J2)", "[replicated][core]")
+{
+    for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+        running g(5, seed);
+        auto const old = g.leader(), late = g.follower();
+        g.isolate(late);
+        for (int i = 0; i != 20; ++i)
+            CHECK(g.works(old));
+        g.heal();
+        SECTION("others are up to date" + std::to_string(seed))
+        {
+            g.on_message = [&](member_id to, message const& m) {
+                return to != late || m.entries.empty();
+            };
+            g.run_for(timeout);
+            g.crash(old);
+            CHECK(g.wait_for_leader() != late);
+        }
+        SECTION("all others have lost one another" + std::to_string(seed))
+        {
+            for (auto const& [a, x] : g.nodes())
+                for (auto const& [b, y] : g.nodes())
+                    if (a < b && a != late && b != late)
+                        g.cut_both(a, b);
+            CHECK(g.gap(late) < 4 * timeout);
+            CHECK(g.leader() == late);
+        }
+    }
+}
+
+// -- disks that lose entries
+
+TEST_CASE("replica: entries that a disk lost come back from the others (F1, F3, F4, F16)",
+          "[replicated][core]")
+{
+    running g(3);
+    for (int i = 0; i != 20; ++i)
+        CHECK(g.works(1 + static_cast<member_id>(i) % 3));
+    REQUIRE(g.run(1s, [&] { return g.settled(); }));
+    for (auto const& [id, n] : g.nodes())
+        g.crash(id);
+    // Each loses others.
+    for (auto& [id, n] : g.nodes())
+        n.records[3 + 2 * id].clear();
+    for (auto const& [id, n] : g.nodes())
+        g.start(id);
+    CHECK(g.run(20 * timeout, [&] { return g.settled() && g.leader() != 0; }));
+    for (auto const& [id, n] : g.nodes())
+        CHECK(n.core->log().whole());
+    CHECK(g.value() == 23);
+    CHECK(g.works(1));
+}
+
+TEST_CASE("replica: with one disk that lost its end and one member down, nothing is decided until "
+          "a third helps (F1, F7, F9)",
+          "[replicated][core]")
+{
+    running g(3);
+    auto const whole = g.leader(), absent = g.follower(0), faulty = g.follower(1);
+    g.crash(absent);
+    CHECK(g.works(whole));
+    g.crash(faulty);
+    g.at(faulty).records.back().clear();
+    g.start(faulty);
+    CHECK_FALSE(g.works(whole, 10 * timeout));
+    CHECK_FALSE(g.works(faulty, 10 * timeout));
+    g.start(absent);
+    CHECK(g.works(faulty));
+}
+
+TEST_CASE("replica: commands of a member whose disk is an older copy of itself count once",
+          "[replicated][core]")
+{
+    for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+        INFO("seed " << seed);
+        running g(3, seed);
+        auto const id = seed % 2 == 0 ? g.leader() : g.follower();
+        g.crash(id);
+        auto const copy = g.at(id).records;
+        g.start(id);
+        for (int i = 0; i != 5; ++i)
+            CHECK(g.works(id));
+        REQUIRE(g.run(1s, [&g] { return g.settled(); }));
+        g.crash(id);
+        g.at(id).records = copy;
+        // Some begin before there is a leader again.
+        auto const absent = seed % 4 < 2 ? g.wait_for_leader() : 0;
+        if (absent != 0)
+            g.crash(absent);
+        g.on_message = [&g, id](member_id to, message const& m) {
+            return to != id || m.kind != message_kind::learned || g.leader() != 0;
+        };
+        g.start(id);
+        auto const before = g.value();
+        for (std::uint64_t i = 1; i <= 7; ++i) {
+            CHECK(g.works(id));
+            CHECK(g.value() == before + i);
+        }
+    }
+}
