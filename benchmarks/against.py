@@ -45,19 +45,19 @@ def program_of(checkout: Path, name: str) -> Path:
     return checkout / "build/benchmarks/benchmarks" / f"benchmark_{name}"
 
 
-def run(checkout: Path, words: list[str]) -> dict[str, float]:
-    with tempfile.TemporaryDirectory(dir=ROOT / "build") as directory:  # Both use the same disk.
+def run(checkout: Path, words: list[str], under: Path) -> dict[str, float]:
+    with tempfile.TemporaryDirectory(dir=under) as directory:
         ran = subprocess.run([program_of(checkout, words[0]), *words[1:]], cwd=directory, stdout=subprocess.PIPE, text=True)
     if ran.returncode != 0:
         sys.exit(f"{program_of(checkout, words[0])} failed with status {ran.returncode}")
     return figures(ran.stdout)
 
 
-def compare(other: Path, benchmark: str, turns: int) -> None:
+def compare(other: Path, benchmark: str, turns: int, under: Path) -> None:
     ratios: dict[str, list[float]] = defaultdict(list)
     for turn in range(turns):
         order = [other, ROOT] if turn % 2 == 0 else [ROOT, other]  # Whoever runs second finds a busier disk.
-        costs = [run(checkout, benchmark.split()) for checkout in order]
+        costs = [run(checkout, benchmark.split(), under) for checkout in order]
         theirs, ours = costs if turn % 2 == 0 else reversed(costs)
         for name in ours:
             if name in theirs:
@@ -73,16 +73,19 @@ def main() -> None:
     parser.add_argument("other", type=Path, help="the other checkout, such as one from git worktree add")
     parser.add_argument("benchmarks", nargs="+", help="such as workflow, or with arguments: 'wal --only group'")
     parser.add_argument("--turns", type=int, default=7, help="how often each program runs (7)")
+    parser.add_argument("--directory", type=Path, default=ROOT / "build", help="where both write; /dev/shm leaves out the noise of the disk")
     given = parser.parse_args()
     if given.turns < 1:
         parser.error(f"--turns is {given.turns}; at least 1")
+    if not given.directory.is_dir():
+        parser.error(f"--directory is {given.directory}, which is no directory")
     for checkout in (given.other.resolve(), ROOT):
         for name in (benchmark.split()[0] for benchmark in given.benchmarks):
             if not program_of(checkout, name).exists():
                 parser.error(f"{program_of(checkout, name)} does not exist; build it with benchmarks/run.sh --print {name}")
     print("| benchmark | measure | cost | range | turns above 1.05 |\n|---|---|---|---|---|")
     for benchmark in given.benchmarks:
-        compare(given.other.resolve(), benchmark, given.turns)
+        compare(given.other.resolve(), benchmark, given.turns, given.directory)
 
 
 if __name__ == "__main__":

@@ -153,9 +153,10 @@ public:
         durable_record record;
         char const* text = "";
         decode_command(types_, command, bytes, record, text, refused);
-        reason = text;
-        if (refused)
+        if (refused) {
+            reason = text;
             return;
+        }
         reached_ = at;
         // A client numbers its commands for each state.
         if (record.from && command.state)

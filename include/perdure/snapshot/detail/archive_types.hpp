@@ -11,15 +11,18 @@
 #include <boost/serialization/version.hpp>
 #include <boost/system/system_error.hpp>
 
+#include <array>
 #include <bit>
 #include <climits>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <limits>
+#include <span>
 #include <string>
 #include <type_traits>
 #include <typeinfo>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -208,6 +211,10 @@ concept only_bytes = std::is_class_v<T> && std::is_trivially_copyable_v<T> &&
  */
 class class_table {
 public:
+    class_table() = default;
+    class_table(class_table const&) = delete;
+    class_table& operator=(class_table const&) = delete;
+
     template <class T>
     static void const* key() noexcept
     {
@@ -218,10 +225,9 @@ public:
     // The version of a class met before, or nullptr.
     std::uint32_t const* find(void const* key, std::type_info const& type)
     {
-        if (size_ != 0)
-            if (slot const& first = slots_[first_slot(key)]; first.key == key)
-                return &first.version;
-        return find_on(key, type);
+        if (slot const& first = slots_[first_slot(key)]; first.key == key)
+            return &first.version;
+        return size_ == 0 ? nullptr : find_on(key, type);
     }
 
     std::uint32_t const* insert(void const* key, std::type_info const& type, std::uint32_t version);
@@ -242,15 +248,16 @@ private:
     std::uint32_t const* find_on(void const* key, std::type_info const& type);
     std::uint32_t const* place(slot const& s);
 
-    std::vector<slot> slots_;
+    // Each command has an archive of its own, and most have one or two classes. Those allocate nothing.
+    std::array<slot, 4> few_{};
+    std::vector<slot> many_;
+    std::span<slot> slots_ = few_;
     std::size_t size_ = 0;
 };
 
 #if PERDURE_BODIES
 PERDURE_DECL std::uint32_t const* class_table::find_on(void const* key, std::type_info const& type)
 {
-    if (slots_.empty())
-        return nullptr;
     for (std::size_t i = first_slot(key);; i = (i + 1) & (slots_.size() - 1)) {
         if (slots_[i].key == key)
             return &slots_[i].version;
@@ -267,8 +274,9 @@ PERDURE_DECL std::uint32_t const* class_table::insert(void const* key, std::type
                                                       std::uint32_t version)
 {
     if (2 * (size_ + 1) > slots_.size()) {
-        std::vector<slot> old(slots_.empty() ? 16 : 2 * slots_.size());
-        old.swap(slots_);
+        auto const old = slots_;
+        auto const kept = std::exchange(many_, std::vector<slot>(4 * old.size()));
+        slots_ = many_;
         for (auto const& s : old)
             if (s.key != nullptr)
                 place(s);
