@@ -9,7 +9,7 @@ source tests/released/history.sh
 usage() {
     cat <<'USAGE'
 tests/tidy/clang.sh: clang-format and clang-tidy, version 16, on the C++ files that are newer than the first released commit.
-Older files keep the style of the hand that wrote them.
+Older files keep the style of the hand that wrote them. ~/.cache/perdure/tidy remembers which sources have passed.
 
   tests/tidy/clang.sh              all new files
   tests/tidy/clang.sh FILE...      only these, new or not
@@ -45,6 +45,22 @@ need clang-tidy-16 clang-tidy-16
 if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
 install_needed
 
+# clang-tidy needs half a minute for a source. So it skips one that has passed with the same headers, checks and flags.
+check() {
+    set -o pipefail
+    local flags=(-std=c++20 -Iinclude -Itests -I. -isystem /usr/include/postgresql '-DPERDURE_TEST_DATA=""' -DBOOST_ASIO_NO_DEPRECATED)
+    local inputs key=
+    if [[ $1 != */new_headers.cpp ]]; then flags+=(-DPERDURE_SEPARATE_COMPILATION); fi
+    if inputs=$(g++ -M -MT '' "${flags[@]}" "$1" 2>/dev/null | tr -s ' :\\' '\n'); then
+        key=$({ clang-tidy-16 --version; echo "${flags[*]}"; grep -E "$new_headers" <<<"$inputs"; xargs cat .clang-tidy <<<"$inputs"; } |
+              sha256sum | cut -c 1-64) || key=
+    fi
+    if [[ -n $key && -e $passed/$key ]]; then return; fi
+    clang-tidy-16 --quiet --config-file=.clang-tidy --warnings-as-errors="*" --header-filter="$new_headers" "$1" -- "${flags[@]}" 2>&1 |
+        { grep -vE "^[0-9]+ warnings? (generated|treated as)" || true; } || return 1
+    if [[ -n $key ]]; then touch "$passed/$key" || true; fi
+}
+
 status=0
 if [[ -n $fix ]]; then exec clang-format-16 -i "${files[@]}"; fi
 clang-format-16 --dry-run -Werror "${files[@]}" || { status=1; echo "tests/tidy/clang.sh --fix formats them"; }
@@ -65,12 +81,10 @@ if [[ -e $work/new_headers.cpp ]]; then sources=(cmake/perdure.cpp "$work/new_he
 if (( ${#sources[@]} )); then
     # Only new headers are spoken of. How many warnings were suppressed in others, nobody needs to know.
     new_headers="($(IFS='|'; echo "${files[*]//./\\.}"))\$"
-    export new_headers
-    printf '%s\0' "${sources[@]}" | xargs -0 -P 2 -I{} bash -c '
-        set -o pipefail
-        if [[ $1 != */new_headers.cpp ]]; then set -- "$1" -DPERDURE_SEPARATE_COMPILATION; fi
-        clang-tidy-16 --quiet --config-file=.clang-tidy --warnings-as-errors="*" --header-filter="$new_headers" "$1" -- \
-            -std=c++20 -Iinclude -Itests -I. -isystem /usr/include/postgresql -DPERDURE_TEST_DATA=\"\" -DBOOST_ASIO_NO_DEPRECATED "${@:2}" 2>&1 |
-            { grep -vE "^[0-9]+ warnings? (generated|treated as)" || true; }' - {} || status=1
+    passed=${XDG_CACHE_HOME:-$HOME/.cache}/perdure/tidy
+    mkdir -p "$passed" || true
+    export new_headers passed
+    export -f check
+    printf '%s\0' "${sources[@]}" | xargs -0 -P 2 -I{} bash -c 'check "$1"' - {} || status=1
 fi
 exit $status
