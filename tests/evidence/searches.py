@@ -3,7 +3,7 @@
 """The searches that bugs.py can run on a planted bug."""
 from dataclasses import dataclass
 
-ENGINES = ["STORAGE", "STATE", "GROUP", "WORKFLOW"]
+ENGINES = ["STORAGE", "STATE", "GROUP", "WORKFLOW", "CALLS"]
 
 
 @dataclass(frozen=True)
@@ -31,4 +31,17 @@ SEARCHES = {
     "power-cuts": Search("durable/crash_search.cpp", "durable: no power cut*", 3, seeded=False),
     "workflow-machines": Search("workflow/machines.cpp", "*befalls*", 4),
     "workflows": Search("evidence/workflow_search.cpp", "workflow search*", 4),
+    "deployments": Search("evidence/workflow_search.cpp", "deployment search*", 4),
+    "pool": Search("evidence/workflow_search.cpp", "pool search*", 4),
+    "refused-writes": Search("standby/search.cpp", "standby search: refused writes*", 3),
+    "upgrades": Search("replicated/upgrade.cpp", "upgrade: no member stops*", 3),
+    "operations": Search("evidence/operation_search.cpp", "operation search*", 3),
+    "locks": Search("evidence/operation_search.cpp", "lock search*", 3),
+    "cut-writes": Search("evidence/cut_write_search.cpp", "cut write search*", 1),
+    "calls": Search("evidence/call_search.cpp", "call search*", 5),
+    "breaker": Search("evidence/call_search.cpp", "breaker search*", 5),
+    "checks": Search("evidence/call_search.cpp", "check search*", 5),
+    "names": Search("evidence/call_search.cpp", "name search*", 5),
+    # An ordinary test, for a fault that no seed can vary.
+    "test-of-opening": Search("durable/first_calls.cpp", "first calls: the exception*", 3, seeded=False),
 }

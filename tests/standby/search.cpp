@@ -664,6 +664,49 @@ TEST_CASE("standby search: a full disk only delays a standby, and a lost one doe
         CHECK(refusals > seeds.size());
 }
 
+TEST_CASE("standby search: refused writes never put a command in the place of another",
+          "[standby][sim]")
+{
+    auto const seeds = searched_seeds(40);
+    std::size_t compared = 0;
+    for (auto const seed : seeds) {
+        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 test_standby_search *refused*");
+        simulation::random_stream draw(seed, "test");
+        simulation::options o;
+        o.disk.no_space =
+            0.01 * static_cast<double>(draw.between(1, 10)); // Others share the disks.
+        o.disk.write_tail = draw.between(10us, 3ms);
+        o.disk.stall = draw.chance(0.5) ? 0.02 : 0;
+        o.disk.stall_mean = 20ms;
+        machines<journal> m(seed, 2, o);
+        m.leading.wait_for = standbys::none;
+        m.leading.beat = 50ms;
+        m.following.silence_max = draw.between(200ms, 500ms);
+        m.storage.snapshot_every_bytes = 100 + draw.below(3000);
+        m.start();
+        auto const pause = draw.between(200us, 5ms);
+        for (std::uint64_t value = 1; value != 1000; ++value) {
+            m.cluster.run_for(draw.exponential(pause));
+            for (unsigned i = 0; i != 2; ++i)
+                if (m.at(i)->failed)
+                    m.cluster.restart(m.name(i));
+            if (!m.at(0)->leads)
+                continue;
+            m.execute(0, value, [](error_code) {});
+            if (!m.at(1)->opened || !m.at(1)->copy->status().following)
+                continue;
+            auto const& theirs = m.at(0)->state()->state().values;
+            auto const& own = m.at(1)->state()->state().values;
+            auto const [a, b] = std::ranges::mismatch(own, theirs);
+            if (a != own.end() && b != theirs.end())
+                FAIL("the standby has command " << *a << " where the primary has " << *b);
+            ++compared;
+        }
+    }
+    if (seeds.size() >= 30)
+        CHECK(compared > 100 * seeds.size());
+}
+
 namespace {
 
 std::string search(mistake planted)
