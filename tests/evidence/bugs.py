@@ -130,7 +130,7 @@ def violation(name: str, seed: int, bug: str) -> str:
     if "seeds.size()" in failure[1].partition(" for: ")[0]:
         return ""
     text = re.sub(r"'(replay|again): [^\n]*?'(?= and |$)|\n(Failed \d|test cases:).*", "", failure[1], flags=re.S | re.M)
-    text = re.sub(r'^.*? for: (false)?| (==|equals:) ""|with \d messages?:\s*(and )?', "", " ".join(text.split()))
+    text = re.sub(r'^explicitly|^.*? for: (false)?| (==|equals:) ""|with \d messages?:\s*(and )?', "", " ".join(text.split()))
     return text.strip(" '\"")[:200]
 
 

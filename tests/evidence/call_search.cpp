@@ -143,12 +143,15 @@ TEST_CASE("call search: a call ends once and in time, and repeats only what it m
                 c.took = machines.now() - c.begun;
             });
             machines.run_for(draw.exponential(50ms));
+            if (o.running_max != 0 && calling.status().running > o.running_max)
+                FAIL("more than " << o.running_max << " attempts run concurrently");
         }
         machines.run_for(1h);
 
         auto const limit = [](duration d) { return d == 0ns ? longest : d; };
         for (auto const& c : calls) {
-            REQUIRE(c.ends == 1);
+            if (c.ends != 1)
+                FAIL("a call ends " << c.ends << " times");
             REQUIRE(c.attempts <= o.attempts);
             REQUIRE((c.ec || c.effects != 0));
             if (!o.idempotent && c.effects > 1)
@@ -317,7 +320,7 @@ TEST_CASE("name search: a lookup ends when its name is answered, whatever happen
         dns.set({});
         io.restart();
         io.run();
-        if (!in_time)
-            FAIL("a name that the server answers waits for another name");
+        INFO("a name that the server answers must not wait for another name");
+        REQUIRE(in_time);
     }
 }

@@ -95,6 +95,12 @@ OWN = [
          ("std::map<name, lookup> under_way_;", "SAME std::shared_ptr<lane> only_;")]),
     Bug("log-of-odd-length", "cut-writes", "A log is refused as damaged if a cut write leaves the length that marks a closed file.",
         [("(is_short || had_footer(s, file.size))", "(BUG || SAME)")]),
+    Bug("retry-waits-for-ever", "calls", "With a limit of attempts a second, a retry that waits for it never begins.",
+        [("std::exchange(c.waits_for_rate, false) && has_place()", "SAME && (!BUG || c.made == 0)")], stops=True),
+    Bug("more-than-running-max", "calls", "A call that has waited for that limit ignores the limit of concurrent attempts.",
+        [("void resume(retry_call& c) {", "SAME if (BUG && c.made == 0) { c.waits_for_rate = false; return make(c, true); }")]),
+    Bug("outdated-list", "operations", "A member with an empty disk never joins if all others on its list have left.",
+        [("|| point_.members.index == 0) && m.chosen", "|| (!BUG && point_.members.index == 0)) && m.chosen")], stops=True),
     Bug("open-says-which", "test-of-opening", "The exception of a failed opening names neither the directory nor its owner.",
         [("std::string text = '\\'' + directory + '\\'';", "if (BUG) return ec; SAME")]),
 ]

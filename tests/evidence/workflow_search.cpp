@@ -561,7 +561,8 @@ TEST_CASE("pool search: every task ends once and leaves nothing behind, whenever
         pool.reset();
         machines.run_for(1s);
         for (auto const& t : tasks) {
-            REQUIRE(t->ends == 1);
+            if (t->ends != 1)
+                FAIL("a task ends " << t->ends << " times");
             CHECK(t.use_count() == 1);
             if (t->ec)
                 CHECK(t->ec == asio::error::operation_aborted);

@@ -386,6 +386,22 @@ TEST_CASE("replicated: who has lost its disk founds no second group", "[replicat
     CHECK(g.ask(3) == 101);
 }
 
+TEST_CASE("replicated: a member with an empty disk joins although all others on its list have left",
+          "[replicated][sim]")
+{
+    group g(12, 2);
+    auto const first = g.listed;
+    CHECK(g.add_at(1, 100) == 100);
+    g.grow(3);
+    g.grow(4);
+    CHECK(!g.wish([&](auto h) { g.at(3).async_remove_member(1, h); }));
+    g.machines.crash("a");
+    g.listed = first;
+    g.lose(2);
+    auto const& replaced = g.at(2);
+    CHECK(g.machines.run_until([&] { return replaced.state().value == 100; }, 20s));
+}
+
 TEST_CASE("replicated: a change of members that has completed counts, whoever is lost next",
           "[replicated][sim]")
 {

@@ -372,6 +372,31 @@ TEST_CASE("retry: only so many a second", "[retry][sim]")
     CHECK(std::ranges::count_if(all, [](auto const& r) { return r->ec == errc::overloaded; }) == 4);
 }
 
+TEST_CASE("retry: an attempt that has waited for the rate begins, if it has a place",
+          "[retry][sim]")
+{
+    service s;
+    SECTION("a second attempt")
+    {
+        s.replies = {{1ms, asio::error::connection_refused}, {1ms}};
+        sim_retry bank(*s.here, s.options({.per_second = 2}));
+        auto const r = call(s, bank);
+        s.machines.run_for(10s);
+        CHECK(r->ec == error_code());
+        CHECK(r->at == 501ms);
+    }
+    SECTION("while another one has taken the place")
+    {
+        s.replies = {{1ms}, {1s}};
+        sim_retry bank(*s.here, s.options({.running_max = 1, .waiting_max = 2, .per_second = 10}));
+        for (int i = 0; i != 3; ++i)
+            call(s, bank);
+        s.machines.run_for(10s);
+        REQUIRE(s.calls() == 3);
+        CHECK(s.begun[2] >= s.ended[1]);
+    }
+}
+
 namespace {
 
 asio::awaitable<std::unique_ptr<int>> pay(attempt a, service* s, std::string const& what)

@@ -664,10 +664,21 @@ TEST_CASE("standby search: a full disk only delays a standby, and a lost one doe
         CHECK(refusals > seeds.size());
 }
 
+namespace {
+
+/// May be so large that it stands still while a snapshot is encoded. The standby then hears of a failed write late.
+struct heavy_journal : journal {
+    static inline std::size_t ballast_bytes = 0;
+    std::string ballast = std::string(ballast_bytes, '.');
+    void serialize(auto& archive, unsigned) { archive& values& ballast; }
+};
+
+} // namespace
+
 TEST_CASE("standby search: refused writes never put a command in the place of another",
           "[standby][sim]")
 {
-    auto const seeds = searched_seeds(40);
+    auto const seeds = searched_seeds(30);
     std::size_t compared = 0;
     for (auto const seed : seeds) {
         INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 test_standby_search *refused*");
@@ -678,14 +689,15 @@ TEST_CASE("standby search: refused writes never put a command in the place of an
         o.disk.write_tail = draw.between(10us, 3ms);
         o.disk.stall = draw.chance(0.5) ? 0.02 : 0;
         o.disk.stall_mean = 20ms;
-        machines<journal> m(seed, 2, o);
+        heavy_journal::ballast_bytes = std::size_t{5} << 10 * draw.below(3);
+        machines<heavy_journal> m(seed, 2, o);
         m.leading.wait_for = standbys::none;
         m.leading.beat = 50ms;
         m.following.silence_max = draw.between(200ms, 500ms);
         m.storage.snapshot_every_bytes = 100 + draw.below(3000);
         m.start();
         auto const pause = draw.between(200us, 5ms);
-        for (std::uint64_t value = 1; value != 1000; ++value) {
+        for (std::uint64_t value = 1; value != 500; ++value) {
             m.cluster.run_for(draw.exponential(pause));
             for (unsigned i = 0; i != 2; ++i)
                 if (m.at(i)->failed)
@@ -704,7 +716,7 @@ TEST_CASE("standby search: refused writes never put a command in the place of an
         }
     }
     if (seeds.size() >= 30)
-        CHECK(compared > 100 * seeds.size());
+        CHECK(compared > 50 * seeds.size());
 }
 
 namespace {

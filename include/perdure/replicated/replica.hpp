@@ -380,7 +380,9 @@ private:
         if (m.lease > 0 && m.attempt >= log_.promised())
             election_.lease(m.attempt, now + std::chrono::nanoseconds(m.lease));
         pulse_.misses(m.from, m.accepted);
-        if (m.group == point_.members.group && m.chosen > point_.index && !pulse_.find(m.from))
+        // A member with an empty disk knows no group yet, and all on its list may have left.
+        if ((m.group == point_.members.group || point_.members.index == 0) &&
+            m.chosen > point_.index && !pulse_.find(m.from))
             stranger_ = m.from;
         count_missing(now);
         auto a = out_.make(message_kind::answer, log_);

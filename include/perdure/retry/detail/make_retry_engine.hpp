@@ -124,10 +124,12 @@ private:
 
     // -- attempts
 
+    bool has_place() const { return options_.running_max == 0 || running_ < options_.running_max; }
+
     /// `again`: the call had an attempt before.
     void queue(retry_call& c, bool again)
     {
-        if (options_.running_max == 0 || running_ < options_.running_max)
+        if (has_place())
             return start(c, again);
         if (!again && waiting_.size() >= options_.waiting_max)
             return refuse(c, kind::too_much_under_way, errc::overloaded, again);
@@ -152,7 +154,8 @@ private:
             if (wait > options_.wait_longest || after(now_, wait) >= c.options.deadline)
                 return refuse(c, kind::too_much_under_way, errc::overloaded, posted);
             rate_.take(now_);
-            if (wait.count() != 0)
+            c.waits_for_rate = wait.count() != 0;
+            if (c.waits_for_rate)
                 return pause(c, wait);
         }
         make(c, posted);
@@ -284,8 +287,7 @@ private:
     void hedge(retry_call& c)
     {
         c.hedges = false;
-        if ((options_.running_max != 0 && running_ >= options_.running_max) ||
-            breaker_.now_is() != circuit_breaker::state::closed ||
+        if (!has_place() || breaker_.now_is() != circuit_breaker::state::closed ||
             !budget_.take(verdict::unknown, now_))
             return plan(c);
         tell({kind::hedged, c.made, {}, {}});
@@ -441,8 +443,13 @@ private:
         plan(c);
     }
 
-    /// Its pause is over. It waited for its rate before the first attempt, and takes a place for another one.
-    void resume(retry_call& c) { c.made == 0 ? make(c, true) : queue(c, true); }
+    /// Its pause is over. A call that has waited for the rate must not ask it again, or it would wait for ever.
+    void resume(retry_call& c)
+    {
+        if (std::exchange(c.waits_for_rate, false) && has_place())
+            return make(c, true);
+        queue(c, true);
+    }
 
     void expire(retry_call& c)
     {

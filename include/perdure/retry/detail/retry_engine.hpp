@@ -92,6 +92,7 @@ public:
     bool pauses = false;    ///< Until `next`.
     bool hedges = false;    ///< A second attempt may begin at `next`.
     bool cancelled = false;
+    bool waits_for_rate = false; ///< That is why it pauses.
     bool succeeded = false;
     bool ends = false; ///< As soon as its attempts have.
 
