@@ -684,17 +684,16 @@ TEST_CASE("standby search: refused writes never put a command in the place of an
         INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 test_standby_search *refused*");
         simulation::random_stream draw(seed, "test");
         simulation::options o;
-        o.disk.no_space =
-            0.01 * static_cast<double>(draw.between(1, 10)); // Others share the disks.
+        o.disk.no_space = 0.01 * static_cast<double>(draw.between(1, 15));
         o.disk.write_tail = draw.between(10us, 3ms);
-        o.disk.stall = draw.chance(0.5) ? 0.02 : 0;
+        o.disk.stall = 0.05 * static_cast<double>(draw.below(4));
         o.disk.stall_mean = 20ms;
-        heavy_journal::ballast_bytes = std::size_t{5} << 10 * draw.below(3);
+        heavy_journal::ballast_bytes = draw.chance(0.5) ? 5 << 20 : 0;
         machines<heavy_journal> m(seed, 2, o);
         m.leading.wait_for = standbys::none;
         m.leading.beat = 50ms;
         m.following.silence_max = draw.between(200ms, 500ms);
-        m.storage.snapshot_every_bytes = 100 + draw.below(3000);
+        m.storage.snapshot_every_bytes = 1000 + draw.below(10'000);
         m.start();
         auto const pause = draw.between(200us, 5ms);
         for (std::uint64_t value = 1; value != 500; ++value) {
@@ -707,6 +706,8 @@ TEST_CASE("standby search: refused writes never put a command in the place of an
             m.execute(0, value, [](error_code) {});
             if (!m.at(1)->opened || !m.at(1)->copy->status().following)
                 continue;
+            if (draw.chance(0.1))
+                m.at(1)->state()->async_snapshot([](error_code, snapshot_info const&) {});
             auto const& theirs = m.at(0)->state()->state().values;
             auto const& own = m.at(1)->state()->state().values;
             auto const [a, b] = std::ranges::mismatch(own, theirs);
