@@ -666,6 +666,62 @@ TEST_CASE("standby search: a full disk only delays a standby, and a lost one doe
 
 namespace {
 
+/// May be so large that it stands still while a snapshot is encoded. The standby then hears of a failed write late.
+struct heavy_journal : journal {
+    static inline std::size_t ballast_bytes = 0;
+    std::string ballast = std::string(ballast_bytes, '.');
+    void serialize(auto& archive, unsigned) { archive& values& ballast; }
+};
+
+} // namespace
+
+TEST_CASE("standby search: refused writes never put a command in the place of another",
+          "[standby][sim]")
+{
+    auto const seeds = searched_seeds(30);
+    std::size_t compared = 0;
+    for (auto const seed : seeds) {
+        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 test_standby_search *refused*");
+        simulation::random_stream draw(seed, "test");
+        simulation::options o;
+        o.disk.no_space = 0.01 * static_cast<double>(draw.between(1, 15));
+        o.disk.write_tail = draw.between(10us, 3ms);
+        o.disk.stall = 0.05 * static_cast<double>(draw.below(4));
+        o.disk.stall_mean = 20ms;
+        heavy_journal::ballast_bytes = draw.chance(0.5) ? 5 << 20 : 0;
+        machines<heavy_journal> m(seed, 2, o);
+        m.leading.wait_for = standbys::none;
+        m.leading.beat = 50ms;
+        m.following.silence_max = draw.between(200ms, 500ms);
+        m.storage.snapshot_every_bytes = 1000 + draw.below(10'000);
+        m.start();
+        auto const pause = draw.between(200us, 5ms);
+        for (std::uint64_t value = 1; value != 500; ++value) {
+            m.cluster.run_for(draw.exponential(pause));
+            for (unsigned i = 0; i != 2; ++i)
+                if (m.at(i)->failed)
+                    m.cluster.restart(m.name(i));
+            if (!m.at(0)->leads)
+                continue;
+            m.execute(0, value, [](error_code) {});
+            if (!m.at(1)->opened || !m.at(1)->copy->status().following)
+                continue;
+            if (draw.chance(0.1))
+                m.at(1)->state()->async_snapshot([](error_code, snapshot_info const&) {});
+            auto const& theirs = m.at(0)->state()->state().values;
+            auto const& own = m.at(1)->state()->state().values;
+            auto const [a, b] = std::ranges::mismatch(own, theirs);
+            if (a != own.end() && b != theirs.end())
+                FAIL("the standby has command " << *a << " where the primary has " << *b);
+            ++compared;
+        }
+    }
+    if (seeds.size() >= 30)
+        CHECK(compared > 50 * seeds.size());
+}
+
+namespace {
+
 std::string search(mistake planted)
 {
     std::string found;
