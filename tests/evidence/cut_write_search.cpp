@@ -9,7 +9,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <cstdlib>
 #include <map>
 #include <memory>
 #include <optional>
@@ -59,13 +58,11 @@ TEST_CASE("cut write search: a log opens with all that was acknowledged, whereve
             return made;
         });
 
-        bool cut = false; // The log still ends with a write that was cut.
         for (int life = 0; life != 20; ++life) {
             auto ec = wait();
             if (ec == condition::corruption)
                 FAIL("the log does not open: " << report);
             if (!ec) {
-                cut = false;
                 auto missing = acknowledged;
                 log.lock()->replay(1, [&](position at, std::span<std::byte const> bytes) {
                     if (missing.contains(at) && missing[at] == as_text(bytes))
@@ -83,11 +80,9 @@ TEST_CASE("cut write search: a log opens with all that was acknowledged, whereve
                         acknowledged[at] = text;
                 });
                 ec = wait();
-                cut = ec.failed();
-                cuts += cut;
+                cuts += ec.failed();
             }
-            // A power cut after a cut write can still get the log refused: docs/own_faults.md#what-is-not-fixed.
-            if (draw.chance(0.3) && (!cut || std::getenv("PERDURE_CUT_AND_CRASH")))
+            if (draw.chance(0.3))
                 machines.crash("a");
             machines.restart("a");
         }

@@ -111,7 +111,7 @@ public:
     bool rotate(std::uint64_t used, std::span<std::byte const> footer, error_code& ec)
     {
         std::lock_guard lock(next_mutex_);
-        active_.write_at(used, footer, ec);
+        write_footer(used, footer, ec);
         if (ec == errc::no_space)
             return false;
         seal_off(used + footer.size(), sync_mode::none, ec);
@@ -192,10 +192,12 @@ public:
         written_ = at;
         for (auto const& p : parts)
             written_ += p.size();
+        grow_to(written_, ec);
+        if (ec)
+            return;
         if (written_ - at <= 2 * write_back_bytes)
             return active_.write_at(at, parts, ec);
         // The device begins with what is there of much while the rest is copied.
-        ec = {};
         for (auto p : parts)
             while (!p.empty() && !ec) {
                 auto const part = p.first((std::min)(p.size(), write_back_bytes));
@@ -237,7 +239,7 @@ public:
     /// Ends the log: the next opening finds nothing to recover.
     void close(std::uint64_t used, std::span<std::byte const> footer, error_code& ec)
     {
-        active_.write_at(used, footer, ec);
+        write_footer(used, footer, ec);
         seal_off(used + footer.size(), sync_mode::all, ec);
         error_code close_ec;
         active_.close(close_ec);
@@ -277,6 +279,21 @@ private:
         active_ = std::move(f);
         in_use_ = header;
         write_back_ = {};
+    }
+
+    // A write that lengthens the file and stops halfway could leave the length of an ended segment.
+    void grow_to(std::uint64_t end, error_code& ec)
+    {
+        ec = {};
+        if (end > in_use_.allocated_bytes)
+            active_.truncate(end, ec);
+    }
+
+    void write_footer(std::uint64_t at, std::span<std::byte const> footer, error_code& ec)
+    {
+        grow_to(at + footer.size(), ec);
+        if (!ec)
+            active_.write_at(at, footer, ec);
     }
 
     // Unless writing the footer, which ends at `size`, has failed.
