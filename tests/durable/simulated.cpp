@@ -5,6 +5,7 @@
 #include "support/sanitized.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
+#include <perdure/simulation/disk_files.hpp>
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>
@@ -16,6 +17,7 @@
 #include <cstdint>
 #include <cstdlib>
 #include <memory>
+#include <string>
 #include <vector>
 
 namespace {
@@ -42,6 +44,8 @@ struct promises {
     std::uint64_t acknowledged = 0; ///< Commands 1 to this one are on disk.
     std::uint64_t started = 0;
     std::uint64_t openings = 0, from_snapshot = 0, torn = 0, lives_without_ack = 0;
+    bool harmed = false; ///< Files have suffered, so it may refuse to open.
+    std::uint64_t refusals = 0;
     std::string violation;
 };
 
@@ -81,6 +85,22 @@ asio::awaitable<void> live(std::shared_ptr<store> state, promises& p)
             asio::detached);
 }
 
+/// Each snapshot may vanish, become empty, or have a bit flipped.
+void harm_snapshots(perdure::simulation::disk& disk, perdure::simulation::random_stream& random)
+{
+    for (auto const& path : disk.paths()) {
+        if (path.find("snapshots/") == path.npos || disk.size(path) == 0 || random.chance(0.3))
+            continue;
+        perdure::error_code ec;
+        if (auto const how = random.below(3); how == 0)
+            perdure::simulation::disk_files(disk).remove(path, ec);
+        else if (how == 1)
+            disk.put(path, std::string());
+        else
+            disk.flip(path, random.below(disk.size(path)));
+    }
+}
+
 void run_seed(std::uint64_t seed, promises& p)
 {
     perdure::simulation::cluster cluster(seed);
@@ -96,7 +116,9 @@ void run_seed(std::uint64_t seed, promises& p)
                 if (e)
                     std::rethrow_exception(e);
             } catch (boost::system::system_error const& error) {
-                if (error.code() != asio::error::operation_aborted)
+                if (p.harmed && error.code() == perdure::condition::corruption)
+                    ++p.refusals;
+                else if (error.code() != asio::error::operation_aborted)
                     p.violation = std::string("it did not open: ") + error.what();
             }
         });
@@ -108,6 +130,14 @@ void run_seed(std::uint64_t seed, promises& p)
         cluster.restart("counter");
     }
     cluster.run_for(1s);
+    if (!p.violation.empty())
+        return;
+    // It has everything, or does not open.
+    cluster.crash("counter");
+    harm_snapshots(cluster.disk("counter"), random);
+    p.harmed = true;
+    cluster.restart("counter");
+    cluster.run_until([&p, before = p.openings] { return p.openings + p.refusals > before; }, 1s);
 }
 
 } // namespace
@@ -120,7 +150,7 @@ TEST_CASE("durable: whatever a loss of power leaves, what was acknowledged is th
     auto const* const count = std::getenv("PERDURE_SEEDS");
     std::uint64_t const seeds = count ? std::strtoull(count, nullptr, 10) : sanitized ? 20 : 100;
     std::uint64_t const last = only ? first : seeds;
-    std::uint64_t openings = 0, from_snapshot = 0, torn = 0, acknowledged = 0;
+    std::uint64_t openings = 0, from_snapshot = 0, torn = 0, acknowledged = 0, refusals = 0;
     for (std::uint64_t seed = first; seed <= last; ++seed) {
         promises p;
         INFO("replay: PERDURE_SEED=" << seed << " tests/durable/test_durable_simulated");
@@ -130,12 +160,15 @@ TEST_CASE("durable: whatever a loss of power leaves, what was acknowledged is th
         openings += p.openings;
         from_snapshot += p.from_snapshot;
         torn += p.torn;
+        refusals += p.refusals;
         acknowledged += p.acknowledged;
     }
     if (!only) { // The search has been where it should go.
         CHECK(openings > 5 * seeds);
         CHECK(from_snapshot > seeds);
         CHECK(torn > seeds / 10);
+        CHECK(refusals > seeds / 10);
+        CHECK(refusals < seeds);
         CHECK(acknowledged > 200 * seeds);
     }
 }
