@@ -1,19 +1,24 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Transactions that a group decides, while machines, links and processes fail.
+// Transactions that a group decides, while machines, links and processes fail. At odd seeds single calls fail, too, and snapshots are
+// frequent.
 
 #include "support/catch.hpp"
 #include "transaction/branches.hpp"
 #include <perdure/transaction/replicated_transactions.hpp>
 
+#include <boost/asio/post.hpp>
+
 #include <algorithm>
+#include <any>
 #include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <random>
@@ -31,10 +36,58 @@ enum class mistake : std::uint8_t {
     no_fence, ///< Who settles presumes abort, and asks nobody.
 };
 
+/// Lets calls time out, some before they have had their effect and some after.
+struct losses {
+    std::mt19937_64 chance;
+    std::uint64_t percent = 0;
+
+    /// `call(f)` is the real call.
+    template <class Result, class Call>
+    void pass(asio::any_io_executor const& executor, std::function<void(error_code, Result)> f,
+              Call call)
+    {
+        if (chance() % 100 >= percent)
+            return call(std::move(f));
+        if (chance() % 2 == 0)
+            call([](error_code, Result const&) {});
+        asio::post(executor, [f = std::move(f)] { f(errc::timed_out, {}); });
+    }
+};
+
+class distant_participant final : public transaction_participant {
+public:
+    distant_participant(transaction_participant& inside, asio::any_io_executor executor, losses& l)
+        : inside_(inside), executor_(std::move(executor)), losses_(l)
+    {
+    }
+    void prepare(std::string const& key, std::vector<std::any> changes,
+                 std::function<void(error_code, vote)> voted) override
+    {
+        losses_.pass(executor_, std::move(voted),
+                     [&](auto f) { inside_.prepare(key, std::move(changes), std::move(f)); });
+    }
+    void decide(std::string const& key, bool commit,
+                std::function<void(error_code, bool)> done) override
+    {
+        losses_.pass(executor_, std::move(done),
+                     [&](auto f) { inside_.decide(key, commit, std::move(f)); });
+    }
+    void in_doubt(std::function<void(error_code, std::vector<std::string>)> told) override
+    {
+        losses_.pass(executor_, std::move(told), [&](auto f) { inside_.in_doubt(std::move(f)); });
+    }
+
+private:
+    transaction_participant& inside_;
+    asio::any_io_executor executor_;
+    losses& losses_;
+};
+
 class careless_store final : public detail::decision_store {
 public:
-    careless_store(std::unique_ptr<decision_store> inside, mistake m)
-        : inside_(std::move(inside)), planted_(m)
+    careless_store(std::unique_ptr<decision_store> inside, mistake m,
+                   asio::any_io_executor executor, losses& l)
+        : inside_(std::move(inside)), planted_(m), executor_(std::move(executor)), losses_(l)
     {
     }
     bool shared() const noexcept override { return true; }
@@ -49,35 +102,58 @@ public:
         using kind = commit_command::kind;
         if (c.what == kind::fence && planted_ == mistake::no_fence)
             return f({}, {.committed = state().decided_to_commit(c.key)});
-        inside_->execute(std::move(c), std::move(f));
+        losses_.pass(executor_, std::move(f),
+                     [&](auto g) { inside_->execute(std::move(c), std::move(g)); });
     }
     void close(std::function<void(error_code)> f) override { inside_->close(std::move(f)); }
 
 private:
     std::unique_ptr<decision_store> inside_;
     mistake planted_;
+    asio::any_io_executor executor_;
+    losses& losses_;
 };
 
 class decided_together : public basic_transactions<world> {
 public:
     decided_together(world const& w, replicated_options group, transaction_options options,
-                     mistake planted)
+                     mistake planted, losses* l)
         : basic_transactions(make(detail::erase(w).with(detail::erase_streams(w)), std::move(group),
-                                  std::move(options), planted))
+                                  std::move(options), planted, *l)),
+          executor_(w.get_executor()),
+          losses_(*l)
     {
     }
 
+    void add(std::string const& name, transaction_participant& p)
+    {
+        basic_transactions::add(name,
+                                distant_.try_emplace(&p, p, executor_, losses_).first->second);
+    }
+    /// The same part, by way of the losses.
+    transaction_part distant(transaction_part const& part)
+    {
+        return {distant_.at(&part.by()), part.change()};
+    }
+
 private:
-    static std::shared_ptr<detail::transaction_engine>
-    make(any_world const& w, replicated_options group, transaction_options options, mistake m)
+    static std::shared_ptr<detail::transaction_engine> make(any_world const& w,
+                                                            replicated_options group,
+                                                            transaction_options options, mistake m,
+                                                            losses& l)
     {
         using store = detail::decisions_in<basic_replicated_transactions<world>::group_type, true>;
         auto name = std::to_string(group.self);
         return std::make_shared<detail::transaction_engine>(
             w, std::move(options),
-            std::make_unique<careless_store>(std::make_unique<store>(w, std::move(group)), m),
+            std::make_unique<careless_store>(std::make_unique<store>(w, std::move(group)), m,
+                                             w.get_executor(), l),
             std::move(name));
     }
+
+    asio::any_io_executor executor_;
+    losses& losses_;
+    std::map<transaction_participant const*, distant_participant> distant_;
 };
 
 /// One call of async_commit.
@@ -102,10 +178,18 @@ std::string search(std::uint64_t seed, mistake planted)
     auto const one_of = [&](std::uint64_t n) { return chance() % n; };
     std::vector<call> calls;
     calls.reserve(ids * 3);
+    bool const harsh = seed % 2 != 0;
+    losses lossy{std::mt19937_64(~seed), harsh ? 10U : 0U};
     city all(seed, [&](city& c, world const& w, member_id id) {
+        auto const group = [&](std::string const& directory, int port) {
+            auto o = c.group(id, directory, port);
+            if (harsh)
+                o.storage.snapshot_every_bytes = 300;
+            return o;
+        };
         return std::make_shared<branch<decided_together>>(
-            w, c.group(id, "a", 7000), c.group(id, "b", 7001), c.group(id, "money", 7002),
-            transaction_options{.silence_max = 2s}, planted);
+            w, group("a", 7000), group("b", 7001), group("money", 7002),
+            transaction_options{.silence_max = 2s}, planted, &lossy);
     });
     auto& machines = all.machines;
     all.until_open();
@@ -151,8 +235,8 @@ std::string search(std::uint64_t seed, mistake planted)
                 calls.push_back({id, machines.now()});
                 // In the end b's digits, to the base of 4, tell how often each of them happened.
                 long const cents = 1L << 2 * id;
-                b->money.async_commit(std::to_string(id), b->a.change(-cents),
-                                      b->b.change(4 * cents))(
+                b->money.async_commit(std::to_string(id), b->money.distant(b->a.change(-cents)),
+                                      b->money.distant(b->b.change(4 * cents)))(
                     [&, n](error_code ec, transaction_result const& r) {
                         if (!ec)
                             calls[n].committed = r.committed;
@@ -164,6 +248,7 @@ std::string search(std::uint64_t seed, mistake planted)
 
     // Two machines are enough, and nobody calls async_settle.
     machines.heal();
+    lossy.percent = 0;
     auto const lost = one_of(2) == 0 ? 0 : 1 + one_of(3);
     if (lost != 0 && !gone[lost])
         machines.crash(city::name(static_cast<member_id>(lost)));
