@@ -73,6 +73,7 @@ struct group_options {
     double crash_on_send = 0; ///< Of a member that has just sent a message of Paxos, for a moment.
     /// Members call a process that has ended, and hear from its system that nobody is there.
     bool calls = false;
+    nanoseconds fetch_tail{0}; ///< Mean of the time that a snapshot is under way.
     planted mistake = planted::nothing;
 };
 
@@ -809,20 +810,29 @@ private:
             if (!source.core || !source.saved || cuts_.contains({from, id}) || random_.chance(0.1))
                 return done.core->fetch_failed();
             ++fetched;
-            auto const s = *source.saved;
-            if (done.saved && done.saved->point.index >= s.point.index)
-                return done.core->fetch_failed();
-            // First it is safe, then it counts.
-            if (s.point.index > done.core->point().index)
-                done.saved = s;
-            if (done.core->install(s.point)) {
-                log(id, "installs a snapshot at " + std::to_string(s.point.index));
-                done.counter = s.counter;
-                done.checked =
-                    0; // What it keeps of its log before the snapshot, it may teach others.
-            }
-            wake(done);
+            if (o_.fetch_tail == 0ns)
+                return install(done, *source.saved);
+            at(now_ + random_.exponential(o_.fetch_tail), [this, id, life, s = *source.saved] {
+                if (at(id).life == life)
+                    install(at(id), s);
+            });
         });
+    }
+
+    void install(node& n, snapshot const& s)
+    {
+        if (n.saved && n.saved->point.index >= s.point.index)
+            return n.core->fetch_failed();
+        // First it is safe, then it counts.
+        if (s.point.index > n.core->point().index)
+            n.saved = s;
+        if (n.core->install(s.point)) {
+            log(n.id, "installs a snapshot at " + std::to_string(s.point.index));
+            require(s.counter.value >= n.counter.value, n.id, "a snapshot sets the state back");
+            n.counter = s.counter;
+            n.checked = 0; // What it keeps of its log before the snapshot, it may teach others.
+        }
+        wake(n);
     }
 
     // -- what must hold

@@ -7,6 +7,7 @@
 #include "replicated/search.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -22,6 +23,8 @@
  * A run is a series of terms. In each, a minority is cut off, usually with the last leader. The others elect a leader, which some of
  * them cannot hear. Clients send a few commands. The term ends at a drawn event, such as a commit, a snapshot or a kind of message.
  * At that moment members crash, lose records, and get old messages again.
+ *
+ * Each term may hide what the one before left broken. So in the end single faults follow, and the group must recover fully from each.
  */
 namespace test {
 
@@ -49,6 +52,8 @@ public:
         over_ = true;
         require_progress(g);
         require_progress_with_absent_heir();
+        for (int i = 0; i != 3; ++i)
+            single_fault();
         sum.add(g);
         sum.changes += changes_;
     }
@@ -293,8 +298,47 @@ private:
         g.execute(id);
     }
 
+    // The leader changes. One member crashes as it sends a drawn kind of message, and nobody gets that.
+    void single_fault()
+    {
+        require_full_recovery();
+        auto const leader = g.leader();
+        struck_ = 0;
+        last_words_ = std::array{message_kind::prepare, message_kind::promise, message_kind::sync,
+                                 message_kind::accepted}[random_.below(4)];
+        if (random_.chance(0.3))
+            g.isolate(leader);
+        else if (g.core(leader).hand_over(any(), g.clock(g.at(leader))))
+            g.wake(g.at(leader));
+        if (g.run(200ms, [this] { return struck_ != 0; })) {
+            g.crash(struck_);
+            g.run_for(5ms);
+        }
+        last_words_.reset();
+        require_full_recovery();
+    }
+
+    // A voter that only learns what others have committed serves its clients, but adds nothing to a quorum.
+    void require_full_recovery()
+    {
+        require_progress(g);
+        auto const voters = g.members().voters();
+        auto const all_accept = [&] {
+            auto const leader = g.leader();
+            return leader != 0 && std::ranges::all_of(voters, [&](member_id id) {
+                       return g.core(id).log().accepted() == g.core(leader).lead().attempt();
+                   });
+        };
+        if (!g.run(5s, all_accept))
+            throw violation("a voter accepts nothing from the leader once all faults are over");
+    }
+
     bool passes(member_id to, message const& m)
     {
+        if (m.kind == last_words_ && (struck_ == 0 || struck_ == m.from)) {
+            struck_ = m.from;
+            return false;
+        }
         if (over_ || m.kind == message_kind::ask || m.kind == message_kind::answer)
             return true;
         if (m.kind == message_kind::prepare && candidate_ != 0 && m.from != candidate_)
@@ -339,12 +383,13 @@ private:
     random_stream random_;
     bool majorities_ = true, changes_members_ = false, loses_disks_ = false, over_ = false;
     bool restarts_ = true;
-    event favourite_ = event::time;     ///< It ends half of the terms.
-    std::optional<message_kind> fatal_; ///< Members often crash soon after such a message.
-    std::set<member_id> apart_;         ///< They reach only each other.
-    std::set<member_id> deaf_;          ///< They get no entries.
-    member_id candidate_ = 0;           ///< Only this one gets promises; 0: anybody.
-    member_id target_ = 0;              ///< Likely to be cut off next.
+    event favourite_ = event::time;          ///< It ends half of the terms.
+    std::optional<message_kind> fatal_;      ///< Members often crash soon after such a message.
+    std::optional<message_kind> last_words_; ///< The first member that sends it crashes.
+    std::set<member_id> apart_;              ///< They reach only each other.
+    std::set<member_id> deaf_;               ///< They get no entries.
+    member_id candidate_ = 0;                ///< Only this one gets promises; 0: anybody.
+    member_id target_ = 0;                   ///< Likely to be cut off next.
     message_kind awaited_ = message_kind::sync;
     std::uint64_t countdown_ = 0; ///< So many more messages of that kind end the term.
     member_id struck_ = 0;        ///< Who got the last of them.

@@ -64,6 +64,8 @@ inline group_options draw_options(std::uint64_t seed, planted mistake)
     o.core.messages_under_way = r.chance(0.5) ? 2 : 32;
     o.core.commands_under_way = r.chance(0.5) ? 3 : 1000;
     o.calls = r.chance(0.5);
+    if (r.chance(0.2))
+        o.fetch_tail = 30ms;
     return o;
 }
 
