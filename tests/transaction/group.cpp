@@ -328,6 +328,12 @@ TEST_CASE("transaction group: whatever is lost, both or neither, once, and nothi
     }
 }
 
+TEST_CASE("transaction group: a member that catches up by a snapshot opens", "[transaction][sim]")
+{
+    // At this seed the snapshot covers the command with which the member begins.
+    CHECK(search(897, mistake::none).empty());
+}
+
 TEST_CASE(
     "transaction group: G1 to G8 any machine is lost at any moment, and the others end what it "
     "has left",

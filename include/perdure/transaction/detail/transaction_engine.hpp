@@ -240,6 +240,9 @@ private:
                               ec = asio::error::operation_aborted;
                           if (ec == errc::unavailable || ec == errc::timed_out)
                               return self->begin(who); // Until there is a majority.
+                          // This member has caught up by a snapshot, and does not know the number of its life.
+                          if (ec == errc::result_forgotten)
+                              return self->begin(who);
                           if (ec)
                               return who->complete_all(ec, {.storage = self->opened_});
                           self->life_ = a.life;
