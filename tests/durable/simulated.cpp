@@ -137,7 +137,9 @@ void run_seed(std::uint64_t seed, promises& p)
     harm_snapshots(cluster.disk("counter"), random);
     p.harmed = true;
     cluster.restart("counter");
-    cluster.run_until([&p, before = p.openings] { return p.openings + p.refusals > before; }, 1s);
+    auto const decided = [&p, before = p.openings] { return p.openings + p.refusals > before; };
+    if (!cluster.run_until(decided, 1s) && p.violation.empty())
+        p.violation = "without its snapshots it neither opens nor refuses";
 }
 
 } // namespace
