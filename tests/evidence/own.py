@@ -103,6 +103,8 @@ OWN = [
         [("void resume(retry_call& c) {", "SAME if (BUG && c.made == 0) { c.waits_for_rate = false; return make(c, true); }")]),
     Bug("outdated-list", "operations", "A member with an empty disk never joins if all others on its list have left.",
         [("|| point_.members.index == 0) && m.chosen", "|| (!BUG && point_.members.index == 0)) && m.chosen")], stops=True),
+    Bug("coordinator-does-not-open", "transactions", "A coordinator fails to open if its member catches up by a snapshot meanwhile.",
+        [("if (ec == errc::result_forgotten) return self->begin(who);", "if (!BUG) SAME")], stops=True),
     Bug("open-says-which", "test-of-opening", "The exception of a failed opening names neither the directory nor its owner.",
         [("std::string text = '\\'' + directory + '\\'';", "if (BUG) return ec; SAME")]),
 ]

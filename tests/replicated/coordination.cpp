@@ -33,14 +33,18 @@ using member = basic_coordination<simulation::world>;
 using command = coordination_command;
 
 struct group final : machines_of_clients {
-    explicit group(std::uint64_t seed) : machines_of_clients(seed)
+    explicit group(std::uint64_t seed, bool short_log = false) : machines_of_clients(seed)
     {
         for (member_id id = 1; id <= 3; ++id)
             listed.push_back({id, machines.address(name(id)).to_string() + ":7000"});
         for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id](simulation::world const& w) {
+            machines.add(name(id), [this, id, short_log](simulation::world const& w) {
                 replicated_options o{.directory = "shared", .self = id, .members = listed};
                 o.patience = 5s;
+                if (short_log) {
+                    o.storage.snapshot_every_bytes = 1000;
+                    o.consensus.bytes_kept = 0;
+                }
                 auto m = std::make_shared<member>(w, std::move(o));
                 members[id] = m;
                 m->async_open(
@@ -272,6 +276,26 @@ TEST_CASE("coordination: all who watch are told, and who has left is not", "[rep
     }
     CHECK(!others->ec);
     CHECK(cancelled == asio::error::operation_aborted);
+}
+
+TEST_CASE("coordination: a watcher hears of a change that arrives in a snapshot",
+          "[replicated][sim]")
+{
+    group g(7, true);
+    auto const watching = g.watch(3, "settings/", g.set(3, "settings/a", "1"));
+    g.run_for(1s);
+    g.machines.isolate("c");
+    g.run_for(3s);
+    g.set(1, "settings/a", "2");
+    for (int i = 0; i != 50; ++i) {
+        g.set(1, "other", std::string(200, 'x'));
+        g.run_for(100ms);
+    }
+    CHECK(!watching->ec);
+    g.machines.heal();
+    REQUIRE(g.ends(watching));
+    REQUIRE(watching->value.values.size() == 1);
+    CHECK(watching->value.values[0].value == "2");
 }
 
 TEST_CASE("coordination: many leases are renewed, and those of a dead process expire",

@@ -63,7 +63,9 @@ workflow<std::string> signals(steps& run)
     co_await run.sleep(6s);
     auto const winner = co_await run.first(sent, late);
     auto const b = co_await run.signal<int>("b");
-    auto const a = co_await run.signal<int>("a") + 10 * co_await run.signal<int>("a");
+    int a = 0;
+    for (int i = 0; i != 3; ++i)
+        a = 10 * a + co_await run.signal<int>("a");
     co_return std::to_string(winner) + " " + std::to_string(a) + " " + std::to_string(b);
 }
 
@@ -260,7 +262,7 @@ TEST_CASE("workflow: D29 D30 D31 D32 signals", "[workflow][sim]")
     s.now()->async_signal("1", "b", 4, ignore);
     s.machines.run_for(5s);
     s.now()->async_signal("1", "in time", 5, ignore); // It was 3 s too late.
-    CHECK(s.result("1").get<std::string>() == "1 21 4");
+    CHECK(s.result("1").get<std::string>() == "1 123 4");
 }
 
 TEST_CASE("workflow: D13 D14 D15 D16 D17 results are taken as they came the first time",
