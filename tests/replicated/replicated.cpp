@@ -530,6 +530,72 @@ TEST_CASE("replicated: a command that no message can hold is refused, and stops 
     CHECK(!g.execute(1));
 }
 
+TEST_CASE("replicated: members store a command that is longer than they would accept",
+          "[replicated][sim]")
+{
+    letter_group g(17, [](replicated_options& o) {
+        o.storage.log.record_bytes_max = 16384;
+        if (o.self != 1)
+            o.consensus.command_bytes_max = 1024;
+    });
+    CHECK(g.execute(1 << 20, 2) == errc::too_large);
+    CHECK(!g.execute(1 << 20));
+    CHECK(!g.execute(1, 2));
+}
+
+TEST_CASE("replicated: a member that lags catches up, however short messages are to be",
+          "[replicated][sim]")
+{
+    letter_group g(18, [](replicated_options& o) {
+        o.network.message_bytes_max = 65536;
+        o.consensus.command_bytes_max = o.consensus.bytes_under_way = 16384;
+    });
+    g.machines.crash("c");
+    for (int i = 0; i != 40; ++i)
+        REQUIRE(!g.execute(10'000));
+    g.machines.restart("c");
+    g.machines.run_for(5s);
+    CHECK(g.members[3].lock()->state().count == 400'000);
+}
+
+TEST_CASE("replicated: members who join a founder take the long commands that it accepts",
+          "[replicated][sim]")
+{
+    simulation::cluster machines(16);
+    std::vector<member_address> all;
+    std::map<member_id, std::weak_ptr<letter_member>> members;
+    auto const install = [&](member_id id) {
+        all.push_back({id, machines.address(group::name(id)).to_string() + ":7000"});
+        machines.add(group::name(id), [&, id, listed = all](simulation::world const& w) {
+            replicated_options o{.directory = "state", .self = id, .members = listed};
+            o.network.message_bytes_max = o.storage.log.record_bytes_max = 16384;
+            o.consensus.bytes_under_way = o.consensus.message_bytes = 1024;
+            auto made = std::make_shared<letter_member>(w, std::move(o));
+            members[id] = made;
+            made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+            return made;
+        });
+        machines.run_for(3s);
+    };
+    auto const succeeds = [&](auto begin) {
+        std::optional<error_code> ended;
+        begin(*members[1].lock(), [&](error_code ec, auto...) { ended = ec; });
+        return machines.run_until([&] { return ended.has_value(); }, 1min) && !*ended;
+    };
+    auto const long_command = [](letter_member& m, auto done) {
+        m.async_execute(std::string(1 << 20, 'x'), done);
+    };
+    install(1);
+    REQUIRE(succeeds(long_command)); // The new member has to fetch this one.
+    install(2);
+    REQUIRE(succeeds([&](letter_member& m, auto done) {
+        m.async_add_member(all[1], member_role::voter, done);
+    }));
+    REQUIRE(succeeds(long_command));
+    machines.run_for(1s);
+    CHECK(members[2].lock()->state().count == 2 << 20);
+}
+
 TEST_CASE("replicated: long commands of several members find their way at once",
           "[replicated][sim]")
 {
@@ -851,6 +917,24 @@ TEST_CASE("replicated: a durable state becomes the first member of a group", "[r
     CHECK(g.once(*g.members[2].lock(), {.client = 7, .sequence = 6}, 1) ==
           std::pair(error_code(), 51L));
     CHECK(g.members[3].lock()->state().value == 51);
+}
+
+TEST_CASE("replicated: a founded group knows its keys from its first command on",
+          "[replicated][sim]")
+{
+    grown_group g(32);
+    std::vector<std::pair<error_code, long>> results;
+    auto const add = [&](auto& state) {
+        state.async_execute_once(std::string("key"), 10,
+                                 [&](error_code ec, long v) { results.emplace_back(ec, v); });
+    };
+    add(*g.alone.lock());
+    g.machines.run_for(1s);
+    REQUIRE(!g.found());
+    member first(*g.world, g.options(1));
+    first.async_open([&](error_code, replicated_report const&) { add(first); });
+    g.machines.run_for(3s);
+    CHECK(results == std::vector(2, std::pair(error_code(), 10L)));
 }
 
 namespace {

@@ -106,7 +106,7 @@ struct two_machines {
             index = part->index;
             size = part->size;
             all.insert(all.end(), part->bytes.begin(), part->bytes.end());
-            if (size - all.size() <= group::part_bytes && all.size() != size)
+            if (size - all.size() <= perdure::detail::snapshot_part_bytes && all.size() != size)
                 before_last();
         }
         detail::durable_image image;

@@ -380,6 +380,32 @@ private:
 
 } // namespace
 
+TEST_CASE("upgrade: a member that is started again and again with too old a program skips nothing",
+          "[replicated][sim]")
+{
+    upgraded_group g(2);
+    for (member_id id = 1; id <= 3; ++id) {
+        g.install(id, program::new_one);
+        g.pass(2s);
+    }
+    g.machines().crash("c");
+    g.pass(2s);
+    for (int i = 0; i != 10; ++i) {
+        g.add(1);
+        g.pass(100ms);
+    }
+    // Each start adds a segment to its log, until a snapshot is due.
+    for (int i = 0; i != 12; ++i) {
+        g.install(3, program::old_one);
+        g.pass(2s);
+    }
+    CHECK(g.stopped.starts_with("c: "));
+    g.install(3, program::new_one);
+    g.pass(2s);
+    CHECK(g.at(1).state().value == 20);
+    CHECK(g.at(3).state().value == 20);
+}
+
 TEST_CASE("upgrade: no member stops or differs, whatever else happens to the machines",
           "[replicated][sim]")
 {

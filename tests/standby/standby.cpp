@@ -6,6 +6,8 @@
 #include <perdure/wal/basic_wal.hpp>
 
 #include <algorithm>
+#include <array>
+#include <cstddef>
 #include <cstdint>
 #include <numeric>
 #include <optional>
@@ -365,6 +367,78 @@ TEST_CASE("standby: it waits for space on its disk, and follows again", "[standb
         CHECK(m.wait([&] { return acknowledged == given; }));
         CHECK(values(m, 1) == up_to(given));
     }
+}
+
+TEST_CASE("standby: it also waits for space if its primary begins a new life", "[standby][sim]")
+{
+    bool const restored = GENERATE(false, true); // Then it has commands to put aside.
+    simulation::options small;
+    small.disk.capacity = 300'000;
+    for (std::size_t free = 0; free < 40'000; free += 4000) {
+        CAPTURE(restored, free);
+        journals m(16, 2, small);
+        m.storage.log.segment_bytes = 8192;
+        m.start();
+        REQUIRE(m.opened(0));
+        REQUIRE(m.opened(1));
+        REQUIRE(!m.execute(0, 1));
+        m.cluster.kill("a");
+        if (restored) {
+            auto const evening = m.cluster.disk("a");
+            m.cluster.restart("a");
+            REQUIRE(m.opened(0));
+            REQUIRE(!m.execute(0, 99));
+            m.cluster.kill("a");
+            m.cluster.disk("a") = evening;
+        }
+        auto& disk = m.cluster.disk("b");
+        disk.put("others", std::vector<std::byte>(small.disk.capacity - disk.taken() - free));
+        m.cluster.restart("a");
+        m.cluster.run_for(5s);
+        if (free == 0)
+            CHECK(m.wait([&] { return m.at(1)->copy->status().cause == errc::no_space; }));
+        error_code ec;
+        simulation::disk_files(disk).remove("others", ec);
+        REQUIRE(!m.execute(0, 2));
+        CHECK(values(m, 1) == up_to(2));
+        CHECK(m.at(1)->copy->status().aside.size() == (restored ? 1U : 0U));
+    }
+}
+
+TEST_CASE("standby: a new one gets a whole copy, whatever the primary's snapshot is like",
+          "[standby][sim]")
+{
+    journals m(19, 2);
+    m.leading.wait_for = standbys::none;
+    m.storage.snapshots.incremental.enabled = GENERATE(false, true);
+    m.storage.snapshots.incremental.full_every = 2;
+    m.start();
+    m.cluster.kill("b");
+    REQUIRE(m.opened(0));
+    for (std::uint64_t i = 1; i != 5000; ++i)
+        m.execute(0, i, [](error_code) {});
+    REQUIRE(!m.execute(0, 5000));
+    m.at(0)->own->async_snapshot([](error_code ec, snapshot_info const&) { CHECK(!ec); });
+    m.cluster.run_for(1s);
+    SECTION("damaged")
+    {
+        simulation::disk_files files(m.cluster.disk("a"));
+        error_code ec;
+        auto const all = files.list("state/snapshots", ec);
+        auto const largest = std::ranges::max(all, {}, [](auto const& f) { return f.size; });
+        std::array const wrong{std::byte{0xA5}, std::byte{0xA5}};
+        files.open("state/snapshots/" + largest.name, open_mode::create, ec)
+            .write_at(largest.size / 2, wrong, ec);
+        REQUIRE(!ec);
+    }
+    SECTION("longer than a message")
+    {
+        m.leading.network.message_bytes_max = m.following.network.message_bytes_max = 4096;
+        m.cluster.restart("a");
+    }
+    m.cluster.restart("b");
+    REQUIRE(m.opened(1));
+    CHECK(values(m, 1) == up_to(5000));
 }
 
 TEST_CASE("standby: a new one waits for space, wherever that ends", "[standby][sim]")

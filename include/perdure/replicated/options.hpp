@@ -82,10 +82,14 @@ inline std::string listen_address(std::string const& address)
 
 /// What a message of the replicas has around its only command; see group_message.hpp.
 inline constexpr std::size_t bytes_around_command = 171;
+/// A snapshot goes to another member in parts of this size.
+inline constexpr std::size_t snapshot_part_bytes = std::size_t{256} << 10;
 
 /** Has no command be accepted that cannot be sent, stored or wait: it would hold up all that come after it, for ever.
  *
  *  What several members have proposed and nobody has chosen goes in one message when the leader changes, so that one must be allowed.
+ *  A member that lists only itself sends nothing yet, and accepts longer commands. So what a member receives must not depend on its list:
+ *  it may join such a founder.
  */
 inline void compare_limits(replicated_options& o)
 {
@@ -93,18 +97,22 @@ inline void compare_limits(replicated_options& o)
     std::size_t const message = o.network.message_bytes_max;
     c.command_bytes_max = (std::min<std::size_t>)({c.command_bytes_max, c.bytes_waiting_max,
                                                    wal_format::record_bytes_limit / 2});
-    if (o.members.size() > 1)
-        c.command_bytes_max =
-            (std::min)(c.command_bytes_max, message - (std::min)(message, bytes_around_command));
     auto const proposers = 2 * (std::max<std::size_t>)(o.members.size(), 5); // With room to spare.
     auto const of_each = (std::min)((std::max)(c.bytes_under_way, c.command_bytes_max),
                                     peer_format::message_bytes_limit / proposers);
+    // A member that lags gets `message_bytes` of entries and one more, or parts of a snapshot.
+    auto const catching_up = std::min<std::size_t>(
+        (std::max)(c.message_bytes + c.command_bytes_max, snapshot_part_bytes) + 4096,
+        peer_format::message_bytes_limit);
     o.network.message_bytes_max =
-        static_cast<std::uint32_t>((std::max)(message, proposers * of_each));
+        static_cast<std::uint32_t>((std::max)({message, proposers * of_each, catching_up}));
     // The longest one finds room behind others, or it would be lost for as long as anything waits.
     o.network.waiting_bytes_max +=
         (std::min)(o.network.message_bytes_max,
                    (std::numeric_limits<std::uint32_t>::max)() - o.network.waiting_bytes_max);
+    if (o.members.size() > 1)
+        c.command_bytes_max =
+            (std::min)(c.command_bytes_max, message - (std::min)(message, bytes_around_command));
 }
 
 /// Fills in what follows from the rest. @throws std::invalid_argument that names field, value and rule.

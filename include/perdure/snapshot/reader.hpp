@@ -111,7 +111,6 @@ public:
     // Fills `raw`, which has the chunk's raw size.
     void read(std::uint32_t number, std::span<std::byte> raw, error_code& ec)
     {
-        namespace format = snapshot_format;
         snapshot_chunk const& c = frame_->chunks[number];
         compressor const* how = nullptr;
         if (c.compression != chunk_compression::none) {
@@ -124,6 +123,23 @@ public:
             }
             how = &*found;
         }
+        if (how != nullptr)
+            stored_.resize(c.stored_size);
+        std::span<std::byte> const stored = how != nullptr ? std::span<std::byte>(stored_) : raw;
+        read_stored(number, stored, ec);
+        if (ec)
+            return;
+        if (how != nullptr && !how->decompress(stored, raw))
+            ec = errc::malformed;
+        else if (xxh3_128(raw.data(), raw.size()) != c.raw_hash)
+            ec = errc::checksum_mismatch;
+    }
+
+    // Fills `stored`, which has the chunk's stored size. That needs no compressor.
+    void read_stored(std::uint32_t number, std::span<std::byte> stored, error_code& ec)
+    {
+        namespace format = snapshot_format;
+        snapshot_chunk const& c = frame_->chunks[number];
         auto* const pack = c.pack != 0 ? (*find_)(c.pack, ec) : nullptr;
         if (ec)
             return;
@@ -139,19 +155,9 @@ public:
             format::check_frame(front, c, number, frame_->header.id, ec);
         else if (!ec)
             format::check_shared_frame(front, c, ec);
-        if (ec)
-            return;
-        if (how != nullptr)
-            stored_.resize(c.stored_size);
-        std::span<std::byte> const stored = how != nullptr ? std::span<std::byte>(stored_) : raw;
-        read(c.offset + format::frame_size, stored);
-        if (ec)
-            return;
-        if (crc32c(stored) != c.stored_crc)
-            ec = errc::checksum_mismatch;
-        else if (how != nullptr && !how->decompress(stored, raw))
-            ec = errc::malformed;
-        else if (xxh3_128(raw.data(), raw.size()) != c.raw_hash)
+        if (!ec)
+            read(c.offset + format::frame_size, stored);
+        if (!ec && crc32c(stored) != c.stored_crc)
             ec = errc::checksum_mismatch;
     }
 

@@ -10,6 +10,7 @@
 #include <perdure/replicated/peer_link_options.hpp>
 #include <perdure/standby/copy_count.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -94,6 +95,15 @@ inline void check_time(char const* field, std::chrono::nanoseconds value)
         throw_bad_value(field, value, "from 1 ms to a day");
 }
 
+/// A record that fits no message would block all later ones. So a message holds the longest record behind a group of others, and a part
+/// of a copy.
+inline void fit_messages(peer_link_options& network, wal_options const& log)
+{
+    network.message_bytes_max = static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
+        std::uint64_t{log.record_bytes_max} + log.waiting_bytes_max + (2 << 20),
+        network.message_bytes_max, peer_format::message_bytes_limit));
+}
+
 /// Fills in what follows from the rest. @throws std::invalid_argument that names field, value and rule.
 inline primary_options checked(primary_options o)
 {
@@ -138,6 +148,7 @@ inline standby_options checked(standby_options o)
     o.network.cluster = o.cluster;
     o.network.peers = {{o.primary_id, o.primary}};
     validate(o.network);
+    fit_messages(o.network, o.storage.log);
     return o;
 }
 

@@ -471,7 +471,8 @@ private:
         if (moved && phase_ == phase::open)
             this->tell_change({});
         forget_replaced();
-        if (may_take_snapshot() &&
+        // After a refused command, a snapshot would claim entries that the state lacks.
+        if (!why && may_take_snapshot() &&
             (schedule_.due(world_.now()) || (moved && schedule_.log_is_long())))
             take_snapshot(true);
         close_when_idle();
@@ -659,7 +660,7 @@ private:
     bool may_take_snapshot() const
     {
         return phase_ == phase::open && !snapshotting_ && closing_for_.empty() &&
-               applied_.whole() && held_.empty();
+               applied_.whole() && held_.empty() && !refused_late_;
     }
 
     void save(bool may_be_ahead) override

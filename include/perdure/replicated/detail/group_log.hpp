@@ -323,10 +323,20 @@ private:
 
     // -- the beginning
 
+    /// Its snapshot names no other member and nothing follows it, as after async_found_group.
+    bool is_surely_alone() const
+    {
+        auto const& all = replica_->members().members;
+        return all.size() == 1 && all.front().id == options_.self && !replay_.incomplete() &&
+               replica_->log().length() == replica_->point().index;
+    }
+
     void take_part(error_code& ec)
     {
         if (replica_->members().index == 0 && replica_->log().length() == 0)
             forms_.begin_new();
+        else if (is_surely_alone() && forms_.look(replica_->members().members))
+            forms_file_->write();
         auto const now = world_.now();
         open_snapshots();
         beginning_.open(now, replay_.incomplete());

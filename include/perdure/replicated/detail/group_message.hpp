@@ -56,7 +56,6 @@ enum class kind : std::uint8_t {
 /// Neither snapshots nor the log hold up the rest: who waits for long entries still hears that the leader lives.
 inline constexpr std::uint8_t bulk_channel = 1;
 inline constexpr std::uint8_t log_channel = 2;
-inline constexpr std::size_t part_bytes = std::size_t(256) * 1024;
 
 /// Where a message of the replicas belongs. What may carry entries, and what must not overtake them, goes over one channel.
 constexpr std::uint8_t channel_of(message_kind k) noexcept

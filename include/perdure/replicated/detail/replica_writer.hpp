@@ -10,7 +10,6 @@
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/replica.hpp>
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -29,9 +28,8 @@ inline wal_options member_log_options(replicated_options const& o)
     result.verify_everything = true;
     // After a snapshot the log may be written anew in one group.
     result.waiting_bytes_max = wal_format::record_bytes_limit;
-    auto const record = o.consensus.message_bytes + o.consensus.command_bytes_max + 4096;
-    result.record_bytes_max = static_cast<std::uint32_t>(
-        std::clamp<std::size_t>(record, result.record_bytes_max, wal_format::record_bytes_limit));
+    // Other members may accept longer commands than this one.
+    result.record_bytes_max = wal_format::record_bytes_limit;
     return result;
 }
 

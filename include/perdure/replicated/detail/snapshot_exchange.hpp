@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/group_message.hpp>
+#include <perdure/replicated/options.hpp>
 #include <perdure/snapshot/detail/exchanged_snapshots.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/time.hpp>
@@ -125,7 +126,7 @@ private:
         if (!held_ || !will_do(*held_, a))
             return open(to, a, may_wait);
         auto const offset = a.offset < held_->info().raw_size ? a.offset : 0;
-        auto const bytes = std::make_shared<std::vector<std::byte>>(group_message::part_bytes);
+        auto const bytes = std::make_shared<std::vector<std::byte>>(snapshot_part_bytes);
         world_.async_file_job(
             [store = store_, held = held_, bytes, offset](auto&, error_code& ec) {
                 bytes->resize(store->read_at(*held, offset, *bytes, ec));

@@ -56,7 +56,6 @@ public:
             }
     }
     void end_partition() { partition_.clear(); }
-    bool is_partitioned() const noexcept { return !partition_.empty(); }
     void mend_all()
     {
         cut_.clear();

@@ -198,7 +198,6 @@ public:
         for (auto& [ticket, entry] : pending_)
             enlist(entry);
     }
-    bool is_paused() const noexcept { return paused_; }
 
     /// Destroys what is pending and all that is added later.
     void close()

@@ -262,6 +262,7 @@ private:
 
     void listen(error_code& ec)
     {
+        fit_messages(options_.network, state_->options().log);
         link_.emplace(world_, options_.network);
         link_->open(ec);
         if (ec)
@@ -453,7 +454,7 @@ private:
         s.heard = world_.now();
         if (s.giving > parts_max)
             return; // It asks again while parts are on their way to it.
-        if (!s.giver || (m.file == 0 && m.offset == 0))
+        if (!s.giver || (m.file == 0 && m.offset == 0 && !s.giver->prepares()))
             s.giver = std::make_shared<snapshot_giver<World>>(
                 world_.apart(), state_, *wal_, "copy for standby " + std::to_string(id));
         s.giver->read(m, [self = this->shared_from_this(), id,

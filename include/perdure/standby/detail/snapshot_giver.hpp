@@ -5,6 +5,7 @@
 #define PERDURE_STANDBY_DETAIL_SNAPSHOT_GIVER_HPP
 
 #include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/snapshot/reader.hpp>
 #include <perdure/standby/detail/message.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -25,6 +26,7 @@ namespace perdure::detail {
 
 /* Reads the newest snapshot of a durable state for a standby, and keeps the log from there as long as it lives.
  *
+ * It verifies the files first, because the standby replaces its own state with them. If they are damaged, it takes a new snapshot.
  * The files stay open, so that newer snapshots do not disturb it. It must not outlive the log.
  */
 template <class World>
@@ -44,8 +46,12 @@ public:
     /// Calls `give` with the part, unless it cannot be read: then the standby asks anew.
     void read(standby_format::copy_ask const& what, give_function give)
     {
-        if (!files_)
-            return prepare(what, std::move(give), true);
+        if (!files_) {
+            asked_ = what;
+            if (!std::exchange(give_, std::move(give)))
+                prepare(true);
+            return;
+        }
         if (what.file >= files_->size())
             return;
         auto const bytes = std::make_shared<std::vector<std::byte>>();
@@ -73,6 +79,9 @@ public:
             });
     }
 
+    /// It still looks for a snapshot. That may take longer than the standby waits before it asks again.
+    bool prepares() const noexcept { return give_ != nullptr; }
+
 private:
     struct open_file {
         standby_disk::snapshot_file of;
@@ -82,7 +91,25 @@ private:
 
     static constexpr std::size_t part_bytes = 1 << 20;
 
-    void prepare(standby_format::copy_ask const& what, give_function give, bool may_take)
+    static void verify(open_file& snapshot, open_files& all, error_code& ec)
+    {
+        auto const frame = read_frame(snapshot.file, snapshot.of.size, ec);
+        auto find = [&all](std::uint64_t id, error_code& missing) -> any_files::file* {
+            for (auto& f : all)
+                if (f.of.pack && f.of.id == id)
+                    return &f.file;
+            missing = errc::truncated;
+            return nullptr;
+        };
+        chunk_reader chunks(snapshot.file, frame, {}, find);
+        std::vector<std::byte> stored;
+        for (std::uint32_t i = 0; !ec && i != frame.chunks.size(); ++i) {
+            stored.resize(frame.chunks[i].stored_size);
+            chunks.read_stored(i, stored, ec);
+        }
+    }
+
+    void prepare(bool may_take, bool is_new = false)
     {
         struct result {
             open_files files;
@@ -90,8 +117,8 @@ private:
         };
         auto const found = std::make_shared<result>();
         file_job(
-            [found, directory = state_->directory() + "/snapshots"](any_files& files,
-                                                                    error_code& ec) {
+            [found, is_new, directory = state_->directory() + "/snapshots"](any_files& files,
+                                                                            error_code& ec) {
                 for (auto const& f : standby_disk::snapshots_in(files, directory)) {
                     // Packs belong to whoever needs them; of the snapshots the newest.
                     if (!f.pack)
@@ -102,34 +129,43 @@ private:
                     if (ec)
                         return;
                 }
-                for (auto& f : found->files)
-                    if (!f.of.pack)
-                        found->from = standby_disk::header_of(f.file, ec).position;
+                for (auto& f : found->files) {
+                    if (f.of.pack)
+                        continue;
+                    found->from = standby_disk::header_of(f.file, ec).position;
+                    // One that was just taken has had no time to rot, but its packs may be old.
+                    if (!ec && (!is_new || found->files.size() != 1))
+                        verify(f, found->files, ec);
+                }
             },
-            [this, found, what, give = std::move(give), may_take](error_code ec) mutable {
+            [this, found, may_take](error_code ec) {
                 if (!ec && found->from != 0)
                     hold_ = log_.hold(found->from, who_, ec);
-                if (ec || found->from == 0)
-                    return may_take ? take(what, std::move(give)) : void();
+                if (ec || found->from == 0) {
+                    if (may_take)
+                        return take();
+                    give_ = nullptr;
+                    return;
+                }
                 from_ = found->from;
                 files_ = std::make_shared<open_files>(std::move(found->files));
-                read(what, std::move(give));
+                read(asked_, std::exchange(give_, nullptr));
             });
     }
 
-    /// There is none yet, or it went while we looked.
-    void take(standby_format::copy_ask const& what, give_function give)
+    /// There is none yet, it is damaged, or it went while we looked.
+    void take()
     {
         state_->snapshot(make_arriving<snapshot_info>(
-            on_loop([this, what, give = std::move(give)](error_code, snapshot_info const&) mutable {
-                prepare(what, std::move(give), false);
-            }),
+            on_loop([this](error_code ec, snapshot_info const&) { prepare(false, !ec); }),
             executor_));
     }
 
     std::shared_ptr<state_engine> state_;
     basic_wal<World>& log_;
     std::string who_;
+    standby_format::copy_ask asked_{};
+    give_function give_; ///< For `asked_`, while it prepares.
     position from_ = 0;
     std::shared_ptr<open_files> files_; ///< Null until they were found.
     basic_log_hold<World> hold_;

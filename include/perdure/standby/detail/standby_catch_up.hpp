@@ -160,9 +160,10 @@ private:
         bool const parts = log->last() > welcome_.common;
         if (!ec && !whole && !parts)
             return ask_for_copy(); // All that was here is in the primary's snapshot.
-        core_.callers.report.mended = log->found();
+        if (ec != errc::no_space)  // Then it is mended again.
+            core_.callers.report.mended = log->found();
         if (ec)
-            core_.fail(ec, directory() + "/log");
+            core_.not_opened(ec, directory() + "/log");
         else if (parts)
             part(log->last(), whole);
         else
@@ -186,8 +187,8 @@ private:
             [this, aside, whole,
              positions = position_range{common + 1, last}](error_code ec, standby_disk::parted p) {
                 if (ec)
-                    return core_.fail(ec,
-                                      "putting aside what the primary does not have, in " + aside);
+                    return core_.not_opened(
+                        ec, "putting aside what the primary does not have, in " + aside);
                 put_aside const what{positions, p.kept, aside};
                 if (std::ranges::find(aside_, what) == aside_.end())
                     aside_.push_back(what);

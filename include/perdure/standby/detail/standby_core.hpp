@@ -143,7 +143,7 @@ public:
             if (ec == condition::corruption && callers.report.mended == 0)
                 catch_up.examine(ec);
             else if (ec)
-                fail(ec, report.detail);
+                not_opened(ec, report.detail);
             else
                 greet();
         });
@@ -189,6 +189,15 @@ public:
         leave();
         link.stage = standby_stage::greeting;
         link.restart_silence();
+        note(ec, what + " waits for space");
+    }
+
+    /// The same while the state is closed. It must be opened again first: a copy would replace commands that are not put aside yet.
+    void not_opened(error_code ec, std::string const& what)
+    {
+        if (ec != errc::no_space || callers.is_opening())
+            return fail(ec, what);
+        opens_again_ = true;
         note(ec, what + " waits for space");
     }
 
@@ -251,6 +260,9 @@ private:
             auto const silence = options.silence_max;
             if (state.is_open() && world().now() >= patience_ends_)
                 opened(false);
+            if (std::exchange(opens_again_, false))
+                state.change_files([](any_files&, error_code&) {},
+                                   [this](error_code) { open_state(); });
             if (link.stage == standby_stage::copying)
                 catch_up.copy()->ask_again(silence);
             if (link.stage != standby_stage::busy && !failed_ &&
@@ -261,7 +273,8 @@ private:
     }
 
     phase phase_ = phase::initial;
-    bool failed_ = false; ///< It does not try again.
+    bool failed_ = false;      ///< It does not try again.
+    bool opens_again_ = false; ///< See not_opened().
     std::string detail_;
     alarm<World> timer_;
     time_point patience_ends_{};

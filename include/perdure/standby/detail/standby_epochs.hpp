@@ -31,7 +31,7 @@ public:
         store(theirs, [this](error_code ec) {
             adopting_ = false;
             if (ec)
-                core_.fail(ec, core_.options.directory + "/epochs");
+                core_.not_written(ec, core_.options.directory + "/epochs");
             if (core_.is_promoting())
                 begin_own_when_idle();
             else if (!ec && core_.follows())
