@@ -3,8 +3,8 @@
 #   perdure_test(<source> PARTS <parts> [LABELS core|asio|sim|format|threads ...] [LINK <targets>] [ALONE] [LONG])
 #
 # What such files include takes longer to compile than what they say, so several of a folder make one program, test_<part>_<number>, of which
-# each test runs its own file's cases.
-# ALONE: a program test_<part>_<header>, for what people run with settings, and for files that add to namespaces of others, or replace operator new.
+# each test runs its own file's cases. The script test_<part>_<header> beside the program does the same, and passes its arguments on.
+# ALONE: test_<part>_<header> is a program, for files that add to namespaces of others, replace functions, or need flags of their own.
 # LONG: the same for searches that run for minutes: they are optimised, and get more time.
 # Labels choose what the sanitizer and the second compiler run: core (no Asio), asio, sim, threads (also under TSan).
 find_package(Catch2 3 CONFIG QUIET)
@@ -14,6 +14,7 @@ endif()
 
 add_library(perdure_test_main STATIC support/main.cpp)
 target_link_libraries(perdure_test_main PUBLIC Catch2::Catch2 PRIVATE perdure_develop)
+target_compile_definitions(perdure_test_main PRIVATE PERDURE_TEST_DATA="${CMAKE_CURRENT_SOURCE_DIR}/data")
 # Some of what benchmarks and tools are made of is tested, or tests with it.
 target_include_directories(perdure_test_main PUBLIC
   ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/benchmarks)
@@ -41,15 +42,12 @@ function(perdure_test source)
     perdure_program(${target} ${optimised} SOURCES ${source} PARTS ${arg_PARTS} LINK perdure_test_main ${arg_LINK})
     add_test(NAME ${name} COMMAND ${target})
   else()
-    perdure_shared_test_program(target ${source})
-    perdure_link(${target} PARTS ${arg_PARTS} LINK ${arg_LINK})
+    perdure_shared_test_program(shared ${source})
+    perdure_link(${shared} PARTS ${arg_PARTS} LINK ${arg_LINK})
     get_filename_component(file ${source} NAME_WE)
-    add_test(NAME ${name} COMMAND ${target} --filenames-as-tags "[#${file}]")
-  endif()
-  # Only where it is used: an absolute path in every command would keep a compiler cache from serving another checkout.
-  file(STRINGS ${source} uses_data REGEX "PERDURE_TEST_DATA")
-  if(uses_data OR name MATCHES "^ring/")
-    target_compile_definitions(${target} PRIVATE PERDURE_TEST_DATA="${PROJECT_SOURCE_DIR}/tests/data")
+    add_test(NAME ${name} COMMAND ${shared} --filenames-as-tags "[#${file}]")
+    file(GENERATE OUTPUT ${target} CONTENT "#!/bin/sh\nexec '$<TARGET_FILE:${shared}>' --filenames-as-tags '[#${file}]' \"$@\"\n"
+      FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
   endif()
   set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT 300)
   if(arg_LONG)
@@ -65,7 +63,7 @@ function(perdure_shared_test_program result source)
   get_property(bytes GLOBAL PROPERTY PERDURE_SHARED_BYTES_${folder})
   file(SIZE ${CMAKE_CURRENT_SOURCE_DIR}/${source} size)
   math(EXPR bytes "0${bytes} + ${size}")
-  if(NOT number OR bytes GREATER 128000)
+  if(NOT number OR bytes GREATER 240000)
     set(bytes ${size})
     math(EXPR number "0${number} + 1")
     set(target test_${folder}_${number})

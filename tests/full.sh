@@ -108,9 +108,9 @@ if [[ $what != --compilers ]]; then
     try "log: 2 000 kills" env PERDURE_CYCLES=2000 build/dev/tests/wal/test_wal_kill_soak
     PERDURE_THOROUGH=1 try "log: damage and truncation, thorough" programs build/dev/tests/wal/test_wal_{every_damage,truncation}
     PERDURE_THOROUGH=1 try "power cuts, thorough" programs build/dev/tests/{wal/test_wal_{crash_search,packing},durable/test_durable_crash_search,snapshot/test_snapshot_crash}
-    PERDURE_SEEDS=2000 try "durable state, 2 000 seeds" programs build/dev/tests/durable/test_durable_*
+    PERDURE_SEEDS=2000 try "durable state, 2 000 seeds" programs build/dev/tests/durable/test_durable_{simulated,simulated_faults,exactly_once_simulated,keys}
     PERDURE_SEEDS=10000 try "rolling upgrades, 10 000 seeds" programs build/dev/tests/replicated/test_replicated_upgrade
-    PERDURE_SEEDS=20000 try "placement, 20 000 random clusters" programs build/dev/tests/placement/test_placement_*
+    PERDURE_SEEDS=20000 try "placement, 20 000 random clusters" programs build/dev/tests/placement/test_placement_?
     try "planted bugs, searched anew" tests/evidence/bugs.sh search
     try "Porcupine, 2 000 histories" tests/evidence/porcupine.sh 1000
     PERDURE_BOUNDS="2 1 1 1 0 0" try "the replica, explored" programs build/dev/tests/evidence/test_evidence_explored

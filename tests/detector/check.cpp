@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/named_streams.hpp"
 #include <perdure/detector/check.hpp>
 #include <perdure/detector/detector.hpp>
 #include <perdure/detector/heartbeats.hpp>
@@ -240,32 +241,6 @@ struct taker { ///< Of connections.
         });
     }
     sim::acceptor a;
-};
-
-/// Streams of a simulated process, where every name has the same addresses.
-struct named_streams final : detail::streams_inside {
-    using endpoints = std::vector<asio::ip::tcp::endpoint>;
-    named_streams(std::shared_ptr<streams_inside const> s, endpoints e)
-        : below(std::move(s)), found(std::move(e))
-    {
-    }
-    void resolve(std::string const&, std::string const&,
-                 std::unique_ptr<detail::resolve_operation> o) const override
-    {
-        o->result = found;
-        auto const executor = o->executor;
-        detail::run_on(executor, [o = std::move(o)]() mutable { o.release()->complete({}); });
-    }
-    std::unique_ptr<detail::stream_inside> make_stream() const override
-    {
-        return below->make_stream();
-    }
-    std::unique_ptr<detail::acceptor_inside> make_acceptor() const override
-    {
-        return below->make_acceptor();
-    }
-    std::shared_ptr<streams_inside const> below;
-    endpoints found;
 };
 
 } // namespace

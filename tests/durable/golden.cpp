@@ -6,6 +6,7 @@
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
+#include "support/test_data.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/snapshot/slices.hpp>
 
@@ -104,7 +105,7 @@ template <class State>
 void check_golden(std::string const& name)
 {
     namespace fs = std::filesystem;
-    fs::path const golden = fs::path(PERDURE_TEST_DATA) / "durable" / name;
+    fs::path const golden = fs::path(test_data) / "durable" / name;
     if (std::getenv("PERDURE_WRITE_GOLDEN") != nullptr && !fs::exists(golden)) {
         program<State> p(golden.string());
         p.open();

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/named_streams.hpp"
 #include "support/seeds.hpp"
 #include <perdure/detector/check.hpp>
 #include <perdure/retry/retry.hpp>
@@ -201,27 +202,6 @@ TEST_CASE("breaker search: it opens for a dead service, and not for one that sti
 
 namespace {
 
-/// Streams of a simulated process, where every name has the same addresses.
-struct named_streams final : detail::streams_inside {
-    void resolve(std::string const&, std::string const&,
-                 std::unique_ptr<detail::resolve_operation> o) const override
-    {
-        o->result = found;
-        auto const executor = o->executor;
-        detail::run_on(executor, [o = std::move(o)]() mutable { o.release()->complete({}); });
-    }
-    std::unique_ptr<detail::stream_inside> make_stream() const override
-    {
-        return below->make_stream();
-    }
-    std::unique_ptr<detail::acceptor_inside> make_acceptor() const override
-    {
-        return below->make_acceptor();
-    }
-    std::shared_ptr<streams_inside const> below;
-    std::vector<asio::ip::tcp::endpoint> found;
-};
-
 } // namespace
 
 TEST_CASE("check search: a name is alive if any of its addresses is", "[detector][sim]")
@@ -232,8 +212,8 @@ TEST_CASE("check search: a name is alive if any of its addresses is", "[detector
         auto& draw = machines.random();
         machines.add("client", [](world const&) {});
         auto const here = detail::world_for_checks(machines.world_of("client"));
-        auto const names = std::make_shared<named_streams>();
-        names->below = here.streams();
+        auto const names =
+            std::make_shared<named_streams>(here.streams(), named_streams::endpoints{});
         bool alive = false;
         for (auto n = draw.below(5); n != 0; --n) {
             auto const name = std::to_string(n);

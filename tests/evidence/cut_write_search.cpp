@@ -28,7 +28,7 @@ TEST_CASE("cut write search: a log opens with all that was acknowledged, whereve
           "[wal][sim]")
 {
     using log_type = basic_wal<simulation::world>;
-    auto const seeds = searched_seeds(100);
+    auto const seeds = searched_seeds(100, {723});
     std::size_t cuts = 0;
     for (auto const seed : seeds) {
         INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 test_evidence_cut_write_search");

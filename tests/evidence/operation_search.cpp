@@ -251,7 +251,7 @@ private:
 TEST_CASE("operation search: a group stays one counter, whatever its operator changes",
           "[replicated][sim]")
 {
-    for (auto const seed : searched_seeds(30)) {
+    for (auto const seed : searched_seeds(30, {72, 127, 965888553})) {
         INFO("again: PERDURE_SEED=" << seed
                                     << " PERDURE_SEEDS=1 test_evidence_operation_search oper*");
         operated_group(seed).play();

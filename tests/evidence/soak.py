@@ -71,7 +71,7 @@ ROWS = [
 
 
 def build(rows: list[Row], jobs: int) -> dict[str, Path]:
-    """The program of each test."""
+    """The program or script that runs the cases of each test."""
     if subprocess.run(["cmake", "--preset", "dev"], cwd=ROOT, stdout=subprocess.DEVNULL).returncode != 0:
         sys.exit(3)
     programs = {"evidence/killed": BUILD / "tests/evidence/test_evidence_killed"}
@@ -81,7 +81,7 @@ def build(rows: list[Row], jobs: int) -> dict[str, Path]:
     targets = sorted({programs[row.test].name for row in rows})
     if subprocess.run(["cmake", "--build", BUILD, "-j", str(jobs), "--target", *targets], stdout=sys.stderr).returncode != 0:
         sys.exit(3)
-    return programs
+    return {name: program.with_name("test_" + name.replace("/", "_")) for name, program in programs.items()}
 
 
 def run(row: Row, program: Path, seed: int, directory: Path) -> Counter[str]:
@@ -92,7 +92,8 @@ def run(row: Row, program: Path, seed: int, directory: Path) -> Counter[str]:
         said, passed = ran.stdout + ran.stderr, ran.returncode == 0 and "passed" in ran.stdout
     except subprocess.TimeoutExpired:
         said, passed = "no end after 30 minutes", False
-    counts = Counter({"seeds": row.batch, "failed": int(not passed)})
+    # A search ends at its first failure.
+    counts = Counter({"seeds": row.batch if passed else 1, "failed": int(not passed)})
     for column, count in re.findall(r"^tally (\w+) (\d+)$", said, re.MULTILINE):
         counts.update({column: int(count)})
     if own := re.search(r"^(\d+) kills, (\d+) records acknowledged", said, re.MULTILINE):

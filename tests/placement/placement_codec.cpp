@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "support/test_data.hpp"
 #include "placement/seal.hpp"
 #include "placement/support.hpp"
 #include <perdure/placement/epoch_fence.hpp>
@@ -19,7 +20,7 @@ using bytes = std::vector<std::byte>;
 
 namespace {
 
-std::string const data = PERDURE_TEST_DATA;
+std::string const data = test_data;
 
 std::string read(std::string const& path)
 {

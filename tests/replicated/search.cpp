@@ -63,7 +63,7 @@ TEST_CASE("replica: under all faults together members agree, every command count
 TEST_CASE("replica: the same holds if leaders are cut off at the worst moments",
           "[replicated][core]")
 {
-    auto const seeds = searched_seeds(150);
+    auto const seeds = searched_seeds(150, {208, 220, 781});
     auto const sum = search_seeds(
         seeds, "*worst*", [](std::uint64_t seed, coverage& to) { leader_search(seed).run(to); });
     if (auto const n = seeds.size(); n >= 100) {

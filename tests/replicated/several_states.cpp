@@ -473,9 +473,10 @@ TEMPLATE_TEST_CASE("replicated: several states lose nothing and repeat nothing, 
 {
     auto const seeds = searched_seeds(20);
     for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 <this program> 'replicated: several "
-                                       "states lose nothing*'");
+        INFO("again: PERDURE_SEED="
+             << seed
+             << " PERDURE_SEEDS=1 test_replicated_several_states 'replicated: several "
+                "states lose nothing*'");
         group<TestType> g(seed);
         simulation::random_stream draw(seed, "faults");
         long sure = 0, unsure = 0;

@@ -5,6 +5,7 @@
 
 #include "ring/support.hpp"
 #include "support/catch.hpp"
+#include "support/test_data.hpp"
 #include <perdure/ring/envoy.hpp>
 #include <perdure/ring/ketama.hpp>
 
@@ -88,7 +89,7 @@ std::string hex_md5(std::string const& text)
 /// The lines of a file of published answers.
 std::vector<std::string> answers(std::string const& name)
 {
-    std::ifstream file(std::string(PERDURE_TEST_DATA) + "/ring/published/" + name + ".txt");
+    std::ifstream file(std::string(test_data) + "/ring/published/" + name + ".txt");
     REQUIRE(file);
     std::vector<std::string> lines;
     for (std::string line; std::getline(file, line);)

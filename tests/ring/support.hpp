@@ -5,6 +5,7 @@
 #define PERDURE_TESTS_RING_SUPPORT_HPP
 
 #include "support/catch.hpp"
+#include "support/test_data.hpp"
 #include <perdure/ring/node_index.hpp>
 
 #include <algorithm>
@@ -54,7 +55,7 @@ template <class OwnerOf>
 void check_golden(std::string const& name, OwnerOf owner_of)
 {
     constexpr int keys = 10000, per_line = 50;
-    auto const path = std::string(PERDURE_TEST_DATA) + "/ring/" + name + ".txt";
+    auto const path = std::string(test_data) + "/ring/" + name + ".txt";
     std::string actual;
     for (int k = 0; k != keys; ++k)
         actual +=

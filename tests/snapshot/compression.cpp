@@ -3,6 +3,7 @@
 
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
+#include "support/test_data.hpp"
 #include <perdure/snapshot/file.hpp>
 #include <perdure/snapshot/lz4.hpp>
 #include <perdure/snapshot/zstd.hpp>
@@ -68,7 +69,7 @@ TEST_CASE("snapshot compression: compressed snapshots as released are read, what
         .decompressors = {perdure::zstd_compression(), perdure::lz4_compression()}};
     for (auto const& [name, how] : {std::pair("lz4-1.0.snap", perdure::lz4_compression()),
                                     std::pair("zstd-1.0.snap", perdure::zstd_compression())}) {
-        auto const path = std::string(PERDURE_TEST_DATA) + "/snapshot/" + name;
+        auto const path = std::string(test_data) + "/snapshot/" + name;
         // Makes missing files; never change one.
         if (std::getenv("PERDURE_WRITE_GOLDEN") != nullptr && !std::filesystem::exists(path))
             perdure::save(path, words(), {.compression = how});

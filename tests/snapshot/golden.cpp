@@ -6,6 +6,7 @@
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
+#include "support/test_data.hpp"
 #include <perdure/snapshot/file.hpp>
 
 #include <array>
@@ -18,7 +19,7 @@ namespace {
 
 std::string golden(std::string const& name)
 {
-    return std::string(PERDURE_TEST_DATA) + "/snapshot/" + name;
+    return std::string(test_data) + "/snapshot/" + name;
 }
 
 // The value's snapshot has the bytes that every release has written, and they give the value.

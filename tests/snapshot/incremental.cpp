@@ -3,6 +3,7 @@
 
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
+#include "support/test_data.hpp"
 #include <perdure/simulation/disk.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/catalogue.hpp>
@@ -344,7 +345,7 @@ TEST_CASE("incremental snapshots: those of every release are read, and packs hav
     }
     auto const released = std::make_shared<perdure::memory_objects>();
     for (auto const& [name, object] : objects->objects) {
-        auto const path = std::string(PERDURE_TEST_DATA) + "/snapshot/shared-1.0/" + name;
+        auto const path = std::string(test_data) + "/snapshot/shared-1.0/" + name;
         if (std::getenv("PERDURE_WRITE_GOLDEN") != nullptr && !std::filesystem::exists(path))
             test::write_file(path, *object.bytes);
         auto const golden = test::read_file(path);

@@ -678,7 +678,7 @@ struct heavy_journal : journal {
 TEST_CASE("standby search: refused writes never put a command in the place of another",
           "[standby][sim]")
 {
-    auto const seeds = searched_seeds(30);
+    auto const seeds = searched_seeds(30, {134});
     std::size_t compared = 0;
     for (auto const seed : seeds) {
         INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 test_standby_search *refused*");

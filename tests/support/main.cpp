@@ -19,6 +19,10 @@ int main(int argc, char* argv[])
 #include <catch2/catch.hpp>
 #endif
 
+#ifdef PERDURE_TEST_DATA
+extern char const* const test_data = PERDURE_TEST_DATA;
+#endif
+
 #ifdef __SANITIZE_THREAD__
 // Asio counts the owners of a large executor with an acquire fence, which ThreadSanitizer does not know.
 extern "C" char const* __tsan_default_suppressions()

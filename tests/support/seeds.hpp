@@ -6,11 +6,14 @@
 
 #include <cstdint>
 #include <cstdlib>
+#include <initializer_list>
 #include <numeric>
 #include <vector>
 
 /// The seeds of a search: PERDURE_SEEDS of them, or `usual`, from PERDURE_SEED or 1 on.
-inline std::vector<std::uint64_t> searched_seeds(std::uint64_t usual)
+/// Without these variables, the later seeds that have `once_failed` follow.
+inline std::vector<std::uint64_t>
+searched_seeds(std::uint64_t usual, std::initializer_list<std::uint64_t> once_failed = {})
 {
     auto const number = [](char const* variable, std::uint64_t otherwise) -> std::uint64_t {
         auto const* const text = std::getenv(variable);
@@ -18,6 +21,8 @@ inline std::vector<std::uint64_t> searched_seeds(std::uint64_t usual)
     };
     std::vector<std::uint64_t> all(number("PERDURE_SEEDS", usual));
     std::iota(all.begin(), all.end(), number("PERDURE_SEED", 1));
+    if (!std::getenv("PERDURE_SEED") && !std::getenv("PERDURE_SEEDS"))
+        all.insert(all.end(), once_failed);
     return all;
 }
 

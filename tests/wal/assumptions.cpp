@@ -5,6 +5,7 @@
 // several segments, which is then opened in the four modes. A row that differs from the page fails.
 
 #include "support/catch.hpp"
+#include "support/test_data.hpp"
 #include "wal/scripted_log.hpp"
 
 #include <fstream>
@@ -64,7 +65,7 @@ std::string row(std::string const& fault, script& s)
 
 TEST_CASE("the table of faults and results is that of the page", "[wal][core]")
 {
-    std::ifstream in(PERDURE_TEST_DATA "/../../docs/assumptions.md");
+    std::ifstream in(std::string(test_data) + "/../../docs/assumptions.md");
     std::string const page((std::istreambuf_iterator<char>(in)), {});
     REQUIRE(!page.empty());
     auto const second = script::segment(2);

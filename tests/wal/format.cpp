@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/test_data.hpp"
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/group_builder.hpp>
 #include <perdure/wal/segment_scanner.hpp>
@@ -65,7 +66,7 @@ struct worked_example {
 
 TEST_CASE("wal format: the worked example of the document is what is written", "[wal][core]")
 {
-    std::ifstream in(PERDURE_TEST_DATA "/../../docs/formats/wal.md");
+    std::ifstream in(std::string(test_data) + "/../../docs/formats/wal.md");
     std::string const document((std::istreambuf_iterator<char>(in)), {});
     REQUIRE(!document.empty());
     worked_example const e;

@@ -6,6 +6,7 @@
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
+#include "support/test_data.hpp"
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/lz4.hpp>
@@ -68,7 +69,7 @@ void check_golden(std::string const& name, wal_options how, position first, reco
                   std::function<void(wal_options const&)> const& write)
 {
     namespace fs = std::filesystem;
-    fs::path const golden = fs::path(PERDURE_TEST_DATA) / "wal" / name;
+    fs::path const golden = fs::path(test_data) / "wal" / name;
     if (std::getenv("PERDURE_WRITE_GOLDEN") != nullptr && !fs::exists(golden)) {
         how.directory = golden.string();
         write(how);

@@ -5,6 +5,7 @@
 // program. Never change them: add new ones, written by PERDURE_WRITE_GOLDEN=1 with the headers of the release.
 
 #include "support/catch.hpp"
+#include "support/test_data.hpp"
 #include "workflow/shop.hpp"
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/simulation/disk_files.hpp>
@@ -172,7 +173,7 @@ std::string state_after_commands()
 
 namespace fs = std::filesystem;
 
-fs::path const golden = fs::path(PERDURE_TEST_DATA) / "workflow" / "waiting-1.0";
+fs::path const golden = fs::path(test_data) / "workflow" / "waiting-1.0";
 
 std::string read(fs::path const& file)
 {

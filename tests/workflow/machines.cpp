@@ -199,7 +199,8 @@ TEST_CASE("workflow: all come to their end whatever befalls the machines", "[wor
     std::size_t repeated = 0;
     // A few more where none of them died with a step that nobody had heard of.
     for (auto seed = first; seed <= last || (!only && repeated == 0 && seed <= 5 * last); ++seed) {
-        INFO("replay: PERDURE_SEED=" << seed << " tests/workflow/test_workflow_1 '*befalls*'");
+        INFO("replay: PERDURE_SEED=" << seed
+                                     << " tests/workflow/test_workflow_machines '*befalls*'");
         shops s(seed);
         s.machines.run_for(2s);
         std::vector<std::uint64_t> all;

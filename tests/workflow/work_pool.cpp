@@ -242,7 +242,8 @@ TEST_CASE("work pool: each result counts once, whoever dies, hangs or is cut off
     std::uint64_t const last = only ? first : count ? std::strtoull(count, nullptr, 10) : 50;
     int repeated = 0;
     for (auto seed = first; seed <= last; ++seed) {
-        INFO("replay: PERDURE_SEED=" << seed << " tests/workflow/test_workflow_1 '*cut off*'");
+        INFO("replay: PERDURE_SEED=" << seed
+                                     << " tests/workflow/test_workflow_work_pool '*cut off*'");
         farm f(seed, 5);
         f.machines.run_for(100ms);
         auto numbers = up_to(60);
