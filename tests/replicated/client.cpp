@@ -262,6 +262,23 @@ TEST_CASE("client: large answers that come together all arrive", "[replicated][s
     CHECK(sizes == std::vector<std::size_t>(20, 1'000'000));
 }
 
+TEST_CASE("client: it asks again for answers that found no room", "[replicated][sim]")
+{
+    served s(1, [](replicated_options& o) {
+        o.network.message_bytes_max = 65'536;
+        o.network.waiting_bytes_max = 4096;
+        o.consensus.command_bytes_max = o.consensus.bytes_under_way = 16'384;
+        o.consensus.message_bytes = 16'384;
+    });
+    client c(s.outside(), s.options());
+    std::vector<std::size_t> sizes;
+    for (int i = 0; i != 40; ++i)
+        c.async_query(&ledger::text, 50'000)(
+            [&](error_code, std::string const& text) { sizes.push_back(text.size()); });
+    REQUIRE(s.machines.run_until([&] { return sizes.size() == 40; }, 1min));
+    CHECK(sizes == std::vector<std::size_t>(40, 50'000));
+}
+
 TEST_CASE("client: a member with a new disk sends no key to members that cannot read it",
           "[replicated][sim]")
 {

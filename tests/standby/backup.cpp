@@ -11,6 +11,8 @@
 
 #include <boost/asio/io_context.hpp>
 
+#include <algorithm>
+#include <array>
 #include <cstdlib>
 
 using namespace standby_machines;
@@ -259,4 +261,39 @@ TEST_CASE("backup: the storage of another state is refused", "[standby][sim]")
     REQUIRE(second.opened_);
     CHECK(*second.opened_ == errc::wrong_log);
     CHECK(first.objects_->objects.size() == theirs.objects.size());
+}
+
+TEST_CASE("backup: a damaged snapshot does not take the place of what is sound", "[standby][sim]")
+{
+    simulation::cluster cluster(1);
+    cluster.add("a", [](simulation::world const&) {});
+    auto const w = cluster.world_of("a");
+    durable_options options{.directory = "state"};
+    options.snapshots.incremental.enabled = GENERATE(false, true);
+    basic_durable<journal, std::uint64_t, simulation::world> state(w, options);
+    state.async_open([](error_code ec, durable_report const&) { CHECK(!ec); });
+    cluster.run_for(1s);
+    for (std::uint64_t i = 1; i <= 1000; ++i)
+        state.async_execute(i, [](error_code, std::uint64_t) {});
+    cluster.run_for(1s);
+    state.async_snapshot([](error_code ec, snapshot_info const&) { CHECK(!ec); });
+    cluster.run_for(1s);
+
+    simulation::disk_files files(cluster.disk("a"));
+    error_code ec;
+    auto const all = files.list("state/snapshots", ec);
+    auto const largest = std::ranges::max(all, {}, [](auto const& f) { return f.size; });
+    std::array const wrong{std::byte{0xA5}, std::byte{0xA5}};
+    files.open("state/snapshots/" + largest.name, open_mode::create, ec)
+        .write_at(largest.size / 2, wrong, ec);
+    REQUIRE(!ec);
+
+    auto const stored = std::make_shared<memory_objects>();
+    basic_backup<simulation::world> copy(w, state, memory_backend(stored));
+    copy.async_open([](error_code failed) { CHECK(!failed); });
+    cluster.run_for(5s);
+    CHECK(copy.status().cause == errc::checksum_mismatch);
+    auto const r = restore(stored);
+    CHECK_FALSE(r.error);
+    CHECK(r.values.size() == 1000);
 }

@@ -411,7 +411,6 @@ TEST_CASE("standby: a new one gets a whole copy, whatever the primary's snapshot
     journals m(19, 2);
     m.leading.wait_for = standbys::none;
     m.storage.snapshots.incremental.enabled = GENERATE(false, true);
-    m.storage.snapshots.incremental.full_every = 2;
     m.start();
     m.cluster.kill("b");
     REQUIRE(m.opened(0));
@@ -439,6 +438,42 @@ TEST_CASE("standby: a new one gets a whole copy, whatever the primary's snapshot
     m.cluster.restart("b");
     REQUIRE(m.opened(1));
     CHECK(values(m, 1) == up_to(5000));
+}
+
+TEST_CASE("standby: asking for a copy does not cost the primary its last sound snapshot",
+          "[standby][sim]")
+{
+    journals m(19, 2);
+    m.leading.wait_for = standbys::none;
+    m.storage.snapshots.incremental.enabled = true;
+    m.storage.log.segment_bytes = 8192;
+    m.start();
+    m.cluster.kill("b");
+    REQUIRE(m.opened(0));
+    for (std::uint64_t i = 1; i <= 10'000; ++i) {
+        m.execute(0, i, [](error_code) {});
+        if (i % 5000 != 0)
+            continue;
+        m.cluster.run_for(1s);
+        m.at(0)->own->async_snapshot([](error_code ec, snapshot_info const&) { CHECK(!ec); });
+        m.cluster.run_for(1s);
+    }
+    simulation::disk_files files(m.cluster.disk("a"));
+    error_code ec;
+    auto all = files.list("state/snapshots", ec);
+    std::erase_if(all, [](auto const& f) { return !f.name.ends_with(".pack"); });
+    auto const newest = std::ranges::max(all, {}, [](auto const& f) { return f.name; });
+    std::array const wrong{std::byte{0xA5}, std::byte{0xA5}};
+    files.open("state/snapshots/" + newest.name, open_mode::create, ec)
+        .write_at(newest.size / 2, wrong, ec);
+    REQUIRE(!ec);
+    m.cluster.restart("b");
+    m.cluster.run_for(10s);
+    CHECK(values(m, 1) == up_to(10'000));
+    m.cluster.kill("a");
+    m.cluster.restart("a");
+    REQUIRE(m.opened(0));
+    CHECK(values(m, 0) == up_to(10'000));
 }
 
 TEST_CASE("standby: a new one waits for space, wherever that ends", "[standby][sim]")

@@ -379,3 +379,26 @@ TEST_CASE("transaction group: who ends a transaction without a fence does harm",
 {
     CHECK(finds(mistake::no_fence, 2392)); // Others are explored: see shared_log.cpp.
 }
+
+TEST_CASE("transaction group: an id that is too large for the group leaves nothing in doubt",
+          "[transaction][sim]")
+{
+    using money = basic_replicated_transactions<world>;
+    branches<money> all(1, [](auto& c, world const& w, member_id id) {
+        auto small = c.group(id, "money", 7002);
+        small.consensus.command_bytes_max = 4096;
+        return std::make_shared<branch<money>>(w, c.group(id, "a", 7000), c.group(id, "b", 7001),
+                                               small, transaction_options{.silence_max = 2s});
+    });
+    all.until_open();
+    all.fill(10, 10);
+    auto const first = all.at(1);
+    error_code why;
+    first->money.async_commit(std::string(5000, 'i'), first->a.change(-5), first->b.change(5))(
+        [&](error_code ec, transaction_result const&) { why = ec; });
+    all.machines.run_for(15s);
+    CHECK(why == errc::too_large);
+    CHECK(first->a.in_doubt().empty());
+    CHECK(first->a.state().held == 0);
+    CHECK(first->a.state().cents == 10);
+}

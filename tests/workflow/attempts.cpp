@@ -457,3 +457,63 @@ TEST_CASE("workflow: a step is tried again though its error is too large", "[wor
     s.machines.run_for(1ms);
     CHECK(s.result("1").get<int>() == 1);
 }
+
+namespace {
+
+workflow<std::string> signal_or_sleep(steps& run)
+{
+    auto const go = run.signal<int>("go");
+    auto const late = run.sleep(1s);
+    co_await run.first(go, late);
+    co_return co_await run("talk", long_text, 1U);
+}
+workflow<std::size_t> second_wait(steps& run)
+{
+    auto const text = run.signal<std::string>("text");
+    auto const late = run.sleep(10ms);
+    co_await run.first(text, late);
+    std::string const got = co_await run.signal<std::string>("text");
+    co_return got.size();
+}
+workflow<std::string> long_step_name(steps& run)
+{
+    std::string const name(5000, 'n');
+    co_return co_await run(name, long_text, 1U);
+}
+
+} // namespace
+
+TEST_CASE("workflow: it goes on if a sleep ends just when a signal is applied", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("either", 1, signal_or_sleep); }, false);
+    s.now()->async_start("1", signal_or_sleep)(ignore);
+    s.machines.run_for(800ms);
+    s.now()->async_signal("1", "go", 0, ignore);
+    s.machines.run_for(50us);
+    s.machines.freeze("a"); // So the write and the timer end in one turn of the loop.
+    s.machines.run_for(500ms);
+    s.machines.thaw("a");
+    CHECK(s.result("1").get<std::string>() == "x");
+}
+
+TEST_CASE("workflow: the largest signal arrives after a wait has timed out", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("wait", 1, second_wait); }, false, 10, 10, {}, 4096);
+    s.now()->async_start("1", second_wait)(ignore);
+    s.machines.run_for(100ms);
+    std::size_t size = 4096;
+    for (bool taken = false; !taken; s.machines.run_for(100ms)) {
+        std::string const text(--size, 'x');
+        s.now()->async_signal("1", "text", text, [&](error_code ec, bool) { taken = !ec; });
+    }
+    CHECK(s.result("1").get<std::size_t>() == size);
+}
+
+TEST_CASE("workflow: it is parked if the name of a step is too large", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("name", 1, long_step_name); }, false, 10, 10, {}, 4096);
+    s.now()->async_start("1", long_step_name)(ignore);
+    s.machines.run_for(1s);
+    REQUIRE(s.now()->list().size() == 1);
+    CHECK(s.now()->list()[0].parked.ends_with("too large for the journal"));
+}

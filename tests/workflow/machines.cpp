@@ -25,21 +25,24 @@ namespace {
 struct shops {
     using member = basic_replicated_workflows<world>;
 
-    explicit shops(std::uint64_t seed = 1) : machines(seed)
+    explicit shops(std::uint64_t seed = 1, std::size_t bytes_waiting_max = 0) : machines(seed)
     {
         out = &outside_;
         for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id](world const& w) {
+            machines.add(name(id), [this, id, bytes_waiting_max](world const& w) {
                 out->here.emplace(
                     w); // Steps run where the last one began, which makes no difference here.
                 replicated_options group{.directory = "orders", .self = id};
                 for (member_id i = 1; i <= 3; ++i)
                     group.members.push_back({i, machines.address(name(i)).to_string() + ":7000"});
+                if (bytes_waiting_max != 0)
+                    group.consensus.bytes_waiting_max = bytes_waiting_max;
                 workflow_options o;
                 o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
                 auto f = std::make_shared<member>(w, std::move(group), std::move(o));
                 f->add("remember", 1, remember);
                 f->add("draw", 1, draw);
+                f->add("gather", 1, gather);
                 f->async_open([](error_code ec, workflow_report const& r) {
                     INFO(r);
                     CHECK(!ec);
@@ -70,6 +73,22 @@ struct shops {
         return what + ", ";
     }
     static void drop(std::string const&) {}
+
+    static workflow<std::size_t> gather(steps& run)
+    {
+        std::vector<step<std::string>> pages;
+        for (int i = 0; i != 20; ++i)
+            pages.push_back(run("read", read_page));
+        std::size_t sum = 0;
+        for (auto const& page : pages)
+            sum += (co_await page).size();
+        co_return sum;
+    }
+    static std::string read_page(step_info const& info)
+    {
+        did(info);
+        return std::string(10'000, 'x');
+    }
 
     /// What one of the drawn workflows does next.
     enum class does { step, later_step, failing_step, sleep };
@@ -188,6 +207,17 @@ TEST_CASE("workflow: its group shows who leads, and changes its members", "[work
     wait(one->async_hand_over(1));
     CHECK(ends == std::vector<error_code>{{}, {}, {}, {}, {}, errc::closed});
     CHECK(one->status().why_no_leader == "not open");
+}
+
+TEST_CASE("workflow: no step runs again because too many results wait for the group",
+          "[workflow][sim]")
+{
+    shops s(1, 65'536);
+    s.machines.run_for(3s);
+    s.flows[1].lock()->async_start("1", &shops::gather)(ignore);
+    s.machines.run_for(5s);
+    CHECK(s.flows[1].lock()->counters().completed == 1);
+    CHECK(out->order.size() == 20);
 }
 
 TEST_CASE("workflow: all come to their end whatever befalls the machines", "[workflow][sim]")

@@ -57,16 +57,18 @@ inline asio::awaitable<void> pause(std::chrono::nanoseconds d)
 struct shop {
     explicit shop(void (*add)(sim_workflows&), bool check = true,
                   std::uint64_t results_kept = 10'000, std::uint64_t ids_kept = 1'000'000,
-                  simulation::options const& faults = {})
+                  simulation::options const& faults = {},
+                  std::uint32_t record_bytes_max = wal_options().record_bytes_max)
         : add_(add), check_(check), machines(1, faults)
     {
         out = &outside_;
-        machines.add("a", [this, results_kept, ids_kept](world const& w) {
+        machines.add("a", [this, results_kept, ids_kept, record_bytes_max](world const& w) {
             out->here.emplace(w);
             workflow_options o{.directory = "orders", .check_replay = check_};
             o.results_kept = results_kept;
             o.ids_kept = ids_kept;
             o.storage.log.segment_bytes = 65536;
+            o.storage.log.record_bytes_max = record_bytes_max;
             o.storage.on_event = [this](durable_event const& e) {
                 disk_was_full += e.kind == durable_event_kind::no_space;
             };

@@ -33,6 +33,8 @@ public:
     virtual void load(loaded_function) = 0;
     /// Encodes the image before it returns.
     virtual void save(durable_image const&, saved_function) = 0;
+    /// See snapshot_engine.
+    virtual void share_nothing() {}
     /// Whether it has save_apart().
     virtual bool saves_apart() const { return false; }
     /// Of a state that stands still meanwhile. It is encoded beside the loop.

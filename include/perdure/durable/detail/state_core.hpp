@@ -98,6 +98,11 @@ public:
         return schedule_.interval(world_.now());
     }
     void follow(bool yes) override { following_ = yes; }
+    void distrust_snapshots() override
+    {
+        if (snapshots_)
+            snapshots_->share_nothing();
+    }
 
     void open(arriving<durable_report>& who) override
     {

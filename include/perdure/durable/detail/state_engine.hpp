@@ -94,6 +94,8 @@ public:
     virtual std::shared_ptr<command_log> const& log() const noexcept = 0;
     /// A follower refuses commands with errc::read_only.
     virtual void follow(bool) = 0;
+    /// A stored snapshot is damaged, so the next one must not share its chunks.
+    virtual void distrust_snapshots() {}
     /// Saves the state elsewhere than among its own snapshots. @param resume  see durable_image
     virtual void save_to(durable_snapshots&, std::vector<std::byte> resume,
                          std::function<void(error_code, snapshot_info)> done) = 0;

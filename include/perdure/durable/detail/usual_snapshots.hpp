@@ -55,6 +55,7 @@ public:
         save(std::move(slices), position, options,
              elsewhere ? std::optional(elsewhere) : std::nullopt, std::move(f));
     }
+    void share_nothing() override { store_->share_nothing(); }
     bool saves_apart() const override { return true; }
     void save_apart(durable_slices slices, std::uint64_t position, slice_options const& options,
                     saved_function const& f) override

@@ -142,9 +142,14 @@ private:
         client_message::answer a{r.number, replica_->leader(world_.now()), ec};
         if (!ec)
             a.result = result;
-        if (peers_->send(client, 0, client_message::encode(a)) != errc::too_large)
-            return; // If it is lost, the client asks again.
-        a.ec = is_query ? errc::too_large : errc::result_forgotten;
+        auto const unsent = peers_->send(client, 0, client_message::encode(a));
+        if (unsent == errc::too_large)
+            a.ec = is_query ? errc::too_large : errc::result_forgotten;
+        else if (unsent ==
+                 errc::overloaded) // A client does not ask us again until we have answered.
+            a.ec = is_query ? errc::overloaded : errc::timed_out;
+        else
+            return; // If it is lost with the connection, the client asks again.
         a.result = {};
         peers_->send(client, 0, client_message::encode(a));
     }

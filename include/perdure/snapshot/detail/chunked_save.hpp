@@ -39,7 +39,10 @@ public:
         if (failed_)
             return dropped({});
         state_->world.file_job(
-            [this, position, codec, codec_version](any_files&, error_code& ec) {
+            [this, position, codec, codec_version,
+             alone = std::exchange(state_->shares_nothing, false)](any_files&, error_code& ec) {
+                if (alone)
+                    state_->catalogue.share_nothing();
                 if (auto begun = state_->catalogue.begin(position, codec, codec_version, ec))
                     writer_.emplace(std::move(*begun));
                 if (!ec && partitions_)

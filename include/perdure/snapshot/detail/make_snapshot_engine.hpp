@@ -37,6 +37,7 @@ public:
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     void cancel_all() override { state_->cancel_all(); }
 
+    void share_nothing() override { state_->shares_nothing = true; }
     std::shared_ptr<snapshot_save> save(snapshot_value const& value) override
     {
         auto op = new_shared<save_operation<state>>(state_, state_->catalogue.options().trial_load);

@@ -74,6 +74,8 @@ public:
     virtual void cancel_all() = 0;
     void abandon() { cancel_all(); }
 
+    /// The next save shares no chunk with older snapshots, because one of these is damaged.
+    virtual void share_nothing() = 0;
     /// Encodes the value before it returns.
     virtual std::shared_ptr<snapshot_save> save(snapshot_value const&) = 0;
     /// One source a partition; on the loop, or on `elsewhere`. If that is empty, in file jobs of their own.

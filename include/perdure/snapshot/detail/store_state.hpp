@@ -38,6 +38,7 @@ public:
 
     World world;
     catalogue_type catalogue;
+    bool shares_nothing = false; // In the next save. Only file jobs may tell the catalogue.
 
     bool idle() const noexcept { return operations_.empty(); }
     void add(store_operation& o) { operations_.push_back(&o); }

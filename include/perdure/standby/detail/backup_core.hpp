@@ -224,6 +224,7 @@ private:
         struct result {
             bool sent = false, more = false, whole = false;
             std::uint64_t bytes = 0;
+            error_code damage{};
         };
         job(
             [p = outgoing_, id = log->id(), max = options_.part_bytes, last = last_,
@@ -240,11 +241,14 @@ private:
                     r.more = m.step(files, max, reached, end, ec);
                 r.whole = m.whole(reached);
                 r.bytes = m.bytes();
+                r.damage = m.damage();
                 return r;
             },
             [this](error_code ec, result r) {
                 busy_ = false;
-                cause_ = ec;
+                cause_ = ec ? ec : r.damage;
+                if (r.damage)
+                    state_->distrust_snapshots();
                 failures_ += ec.failed();
                 whole_ = r.whole;
                 bytes_ = r.bytes;

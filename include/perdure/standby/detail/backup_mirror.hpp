@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_BACKUP_MIRROR_HPP
 #define PERDURE_STANDBY_DETAIL_BACKUP_MIRROR_HPP
 
+#include <perdure/snapshot/reader.hpp>
 #include <perdure/standby/detail/backup_engine.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
@@ -91,11 +92,16 @@ public:
         auto const here = standby_disk::snapshots_in(files, directory_);
         std::set<std::string> wanted;
         bool waits = false;
+        damage_ = {};
         for (auto const& f : here) { // The oldest first: a pack comes before what needs it.
             auto const name = standby_disk::name_of(f);
             wanted.insert(name);
             if (files_.contains(name))
                 continue;
+            if (auto const known = damaged_.find(name); known != damaged_.end()) {
+                damage_ = known->second;
+                continue;
+            }
             auto const [seen, is_new] = seen_.emplace(name, 0);
             if (!is_new && seen->second == 0) // `end` is of after it was seen.
                 seen->second = end;
@@ -110,6 +116,12 @@ public:
                 continue;
             }
             if (!ec)
+                verify(files, f, here, ec);
+            if (ec == condition::corruption)
+                damaged_[name] = std::exchange(ec, {});
+            if (damaged_.contains(name))
+                return true;
+            if (!ec)
                 storage_->begin_file(name, ec);
             if (!ec) {
                 sending_ = name;
@@ -122,7 +134,8 @@ public:
         // What is there is needed until what takes its place is there too.
         if (waits)
             return last >= end;
-        return (!here.empty() && forget(files, here, wanted, ec)) || merge(bytes_max, ec);
+        return (!here.empty() && !damage_ && forget(files, here, wanted, ec)) ||
+               merge(bytes_max, ec);
     }
 
     /// Whether a state can be restored that has all records up to `last`.
@@ -139,6 +152,8 @@ public:
                });
     }
     std::uint64_t bytes() const { return bytes_; }
+    /// Why a file of the directory is not sent. Nothing is removed from the storage while that one is there.
+    error_code damage() const { return damage_; }
 
 private:
     static constexpr std::size_t known_bytes = 4096;
@@ -200,6 +215,41 @@ private:
         std::size_t size = 0;
         error_code unreadable;
         return snapshot_format::decode_header(front, size, unreadable).position;
+    }
+
+    /** Reads the chunks that are in `file_`, because the storage gives up older snapshots and records for them.
+     *
+     *  Chunks in other files are not read: the storage may have a sound copy of a pack that has rotted here since.
+     */
+    void verify(any_files& files, standby_disk::snapshot_file const& f,
+                std::vector<standby_disk::snapshot_file> const& here, error_code& ec)
+    {
+        auto find = [this](std::uint64_t, error_code&) { return &file_; };
+        std::set<std::uint64_t> offsets; // Several snapshots name the same chunks of a pack.
+        std::vector<std::byte> stored;
+        for (auto const& s : here) {
+            if (ec || s.pack || (!f.pack && s.id != f.id))
+                continue;
+            error_code unreadable;
+            auto snapshot = files.open(directory_ + '/' + standby_disk::name_of(s), open_mode::read,
+                                       unreadable);
+            auto const frame =
+                unreadable ? snapshot_frame() : read_frame(snapshot, s.size, unreadable);
+            if (!f.pack) // A pack is not to blame for that.
+                ec = unreadable;
+            chunk_reader chunks(snapshot, frame, {}, find);
+            for (std::uint32_t i = 0; !ec && i != frame.chunks.size(); ++i) {
+                auto const& c = frame.chunks[i];
+                if (c.pack == (f.pack ? f.id : 0) && offsets.insert(c.offset).second) {
+                    stored.resize(c.stored_size);
+                    chunks.read_stored(i, stored, ec);
+                } else if (!f.pack && c.pack != 0) {
+                    auto const pack = damaged_.find(standby_disk::name_of({c.pack, true}));
+                    if (pack != damaged_.end())
+                        ec = pack->second;
+                }
+            }
+        }
     }
 
     void send(std::size_t bytes_max, error_code& ec)
@@ -310,6 +360,8 @@ private:
         files_; ///< Of snapshots, which are of that position, and packs: 0.
     std::map<std::string, position> seen_; ///< Those that are not there: what has to be before.
     std::string sending_;                  ///< One of them, which is being sent; empty: none.
+    std::map<std::string, error_code> damaged_; ///< Others of them, which are never sent.
+    error_code damage_;
     any_files::file file_;
     std::uint64_t sent_ = 0, size_ = 0, bytes_ = 0;
 };

@@ -139,7 +139,9 @@ private:
                 }
             },
             [this, found, may_take](error_code ec) {
-                if (!ec && found->from != 0)
+                if (ec)
+                    state_->distrust_snapshots();
+                else if (found->from != 0)
                     hold_ = log_.hold(found->from, who_, ec);
                 if (ec || found->from == 0) {
                     if (may_take)

@@ -451,9 +451,24 @@ private:
             made ? commit_command{kind::commit, key, {name}, commit_log::alone}
                  : commit_command{kind::fence, key, {}, 0},
             [self = shared_from_this(), s, name, key](error_code ec, commit_answer const& a) {
+                if (ec == errc::too_large && self->open_ && self->log_->shared())
+                    return self->fence_without_id(s, name, key);
                 if (ec || !self->open_)
                     return self->settled(*s, name, ec);
                 self->tell(s, name, key, a.committed);
+            });
+    }
+
+    /// An id that is too large for the group would keep its promises for ever. A fence needs only what stands before the id.
+    void fence_without_id(std::shared_ptr<settlement> const& s, std::string const& name,
+                          std::string const& key)
+    {
+        log_->execute(
+            {commit_command::kind::fence, key.substr(0, key.find('/') + 1), {}, 0},
+            [self = shared_from_this(), s, name, key](error_code ec, commit_answer const&) {
+                if (ec || !self->open_)
+                    return self->settled(*s, name, ec);
+                self->tell(s, name, key, self->decisions().decided_to_commit(key));
             });
     }
 

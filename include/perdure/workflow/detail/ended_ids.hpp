@@ -82,7 +82,7 @@ public:
         auto const first = written(ended);
         if (ended.size() - first < kept + std::clamp<std::uint64_t>(kept / 8, 64, ids_at_once))
             return false;
-        auto const last = (std::min<std::uint64_t>)(ended.size() - kept, first + ids_at_once);
+        auto const last = (std::min<std::uint64_t>)(ended.size() - kept, first + at_once_);
         std::vector<std::uint64_t> some;
         for (auto i = first; i != last; ++i)
             some.push_back(hash(ended[i]));
@@ -98,6 +98,9 @@ public:
         return true;
     }
 
+    /// The last command was too large for the log. No result is forgotten until one fits.
+    void write_fewer() noexcept { at_once_ = (at_once_ + 1) / 2; }
+
 private:
     using codec = archive_command_codec<std::vector<std::uint64_t>>;
     static constexpr std::uint64_t ids_at_once = 4096; ///< One record holds them.
@@ -108,6 +111,7 @@ private:
     std::vector<std::uint64_t> hashes_; ///< Sorted.
     std::uint32_t round_ = 0;
     std::size_t read_ = 0; ///< Entries of the journal.
+    std::uint64_t at_once_ = ids_at_once;
 };
 
 } // namespace perdure::detail

@@ -15,10 +15,12 @@
 #include <boost/asio/error.hpp>
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -142,6 +144,8 @@ public:
     {
         closing_ = true;
         stop_running();
+        room_.cancel();
+        without_room_.clear();
         journals_.reset();
         for (auto const& [id, who] : std::exchange(results_, {}))
             who->cancel_all();
@@ -219,11 +223,33 @@ protected:
         });
     }
 
+    /// As execute, for what workflows did. If too much waits for the group, it is given again later: else its step would run again.
+    void deliver(workflow_command c, std::function<void(error_code, workflow_applied const&)> f)
+    {
+        if (c.epoch == 0)
+            c.epoch = home_->epoch;
+        if (c.what == kind::end && journals_) // Anew each time, since others end meanwhile.
+            c.kept = state().order().size() + ending_ - ended_ids_.written(state().order());
+        if (!journals_ || journals_->alone())
+            return execute(std::move(c), std::move(f));
+        auto const copy = std::make_shared<workflow_command>(c);
+        execute(std::move(c), [this, copy, f](error_code ec, workflow_applied const& a) {
+            if (ec != errc::overloaded || closing_)
+                return f(ec, a);
+            without_room_.push_back([this, copy, f] { deliver(std::move(*copy), f); });
+            if (without_room_.size() == 1)
+                this->set(room_, std::chrono::milliseconds(50), [this] {
+                    for (auto const& again : std::exchange(without_room_, {}))
+                        again();
+                });
+        });
+    }
+
     /// Writes down what a workflow did, and calls `done(workflow_applied)` or `too_large()`.
     template <class Done, class TooLarge>
     void write(workflow_command c, Done done, TooLarge too_large)
     {
-        execute(std::move(c),
+        deliver(std::move(c),
                 [this, done, too_large](error_code ec, workflow_applied const& a) mutable {
                     if (!ec)
                         done(a);
@@ -237,9 +263,7 @@ protected:
     void write_end(workflow_command c, Done done, TooLarge too_large)
     {
         ++ending_;
-        if (journals_)
-            c.kept = state().order().size() + ending_ - ended_ids_.written(state().order());
-        execute(std::move(c),
+        deliver(std::move(c),
                 [this, done, too_large](error_code ec, workflow_applied const& a) mutable {
                     --ending_;
                     if (a.taken != 0)
@@ -319,12 +343,18 @@ private:
                              options_.results_kept, options_.ids_kept))
             return;
         writes_ids_ = true;
-        execute(std::move(c), [this](error_code, workflow_applied const&) { writes_ids_ = false; });
+        execute(std::move(c), [this](error_code ec, workflow_applied const&) {
+            writes_ids_ = false;
+            if (ec == errc::too_large || ec == errc::record_too_large)
+                ended_ids_.write_fewer();
+        });
     }
 
     std::uint64_t ending_ = 0; ///< Ends that are on their way to the journals.
     bool writes_ids_ = false;  ///< Likewise.
     bool closing_ = false;
+    std::vector<std::function<void()>> without_room_; ///< See deliver.
+    alarm<World> room_{this->world_};
 };
 
 } // namespace perdure::detail

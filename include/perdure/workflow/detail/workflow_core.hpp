@@ -28,10 +28,10 @@ class workflow_core final : public journal_driver<World> {
     using typename base::kind;
     using event = workflow_event_kind;
     using run_ptr = std::shared_ptr<workflow_run>;
+    using base::deliver, base::entry, base::execute, base::has_ended, base::journal_of,
+        base::nothing, base::on_loop, base::state, base::wall_clock, base::write;
     using base::ended_ids_, base::home_, base::journals_, base::observer_, base::options_,
         base::program_, base::runs_here_, base::world_;
-    using base::entry, base::execute, base::has_ended, base::journal_of, base::nothing,
-        base::on_loop, base::state, base::wall_clock, base::write;
 
 public:
     template <class... Args>
@@ -239,7 +239,7 @@ private:
         if (may_begin_steps(run->id(), *run)) {
             run->begin_steps([&](asked_step& s) { begin(run, s); });
             if (auto e = journals_ ? run->hand_over() : std::nullopt) // A step may let go of us.
-                write(entry(run->id(), run->round(), std::move(*e)), nothing, nothing);
+                hand_over(run, std::move(*e));
         }
         if (run->fails())
             end_pauses(run);
@@ -250,6 +250,16 @@ private:
     }
     /// One that waits for time or a signal needs no coroutine meanwhile, if replaying its journal takes some microseconds.
     static constexpr std::size_t replayed_max = 100;
+
+    /// The entry is longer than its signal, which may just have fitted. Only older programs need the value in it.
+    void hand_over(run_ptr const& run, workflow_entry e)
+    {
+        workflow_entry const bare{.name = e.name, .number = e.number};
+        write(entry(run->id(), run->round(), std::move(e)), nothing,
+              for_run(run, [this, bare](run_ptr const& r) {
+                  write(entry(r->id(), r->round(), bare), nothing, for_run(r, &park_for_name));
+              }));
+    }
 
     /// Whether the journal leads to the same steps again.
     void check(workflow_run& run)
@@ -411,8 +421,8 @@ private:
                     return; // Somebody may have given the step up meanwhile.
                 s.work->once ? attempt(r, s, 1) : begin(r, s);
             },
-            for_run(run, [this, &s, next](run_ptr const& r) {
-                note_attempt(r, s, "its error is too large for the journal", next);
+            for_run(run, [this, &s, next, last = error == error_too_large](run_ptr const& r) {
+                last ? park_for_name(r) : note_attempt(r, s, error_too_large, next);
             }));
     }
 
@@ -436,7 +446,7 @@ private:
         c.change = *s.work->change;
         auto started = observer_.prepare(*run, home_->epoch, s, 1);
         observer_.report(started, event::step_started, wall_clock());
-        execute(std::move(c), [this, weak = std::weak_ptr(run), &s, started = std::move(started)](
+        deliver(std::move(c), [this, weak = std::weak_ptr(run), &s, started = std::move(started)](
                                   error_code ec, workflow_applied const& a) mutable {
             if (a.taken != 0)
                 observer_.report(started, event::step_succeeded, wall_clock());
@@ -463,12 +473,20 @@ private:
     {
         e.name = *s.name;
         e.number = s.number;
+        bool const last = e.error == too_large;
         write(entry(run->id(), run->round(), std::move(e)), nothing,
-              for_run(run, [this, &s](run_ptr const& r) {
-                  note_result(r, s, {.failed = true, .error = too_large});
+              for_run(run, [this, &s, last](run_ptr const& r) {
+                  last ? park_for_name(r) : note_result(r, s, {.failed = true, .error = too_large});
               }));
     }
     static constexpr char const* too_large = "its result is too large for the journal";
+    static constexpr char const* error_too_large = "its error is too large for the journal";
+
+    /// Not even an entry without a value fits, so trying again would never end.
+    static void park_for_name(run_ptr const& run)
+    {
+        run->park("its id and the name of a step or signal are too large for the journal");
+    }
 
     /// f(run), if that is still there.
     template <class F>
@@ -545,6 +563,8 @@ private:
 
     void wake()
     {
+        // A command is applied before its handler runs. A replay in between would take the steps that follow from it for begun.
+        changed();
         auto const now = wall_clock();
         while (!sleeps_.empty() && sleeps_.begin()->until <= now)
             wake(std::move(sleeps_.extract(sleeps_.begin()).value()));
