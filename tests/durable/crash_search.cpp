@@ -23,8 +23,8 @@ namespace {
 using namespace perdure;
 using simulation::disk;
 using simulation::disk_files;
-using test::careless_files;
-using test::mistake;
+using ::test::careless_files;
+using ::test::mistake;
 
 // The numbers that were added, in order. Commands are long, so that the log has many segments.
 struct numbers {

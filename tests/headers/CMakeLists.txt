@@ -1,5 +1,5 @@
-# Two programs' worth of proof: every public header compiles alone, and two source files that include all of them
-# link into one program.
+# Two programs' worth of proof: every public header compiles alone, and an object file with all of them
+# can be linked twice into one program.
 if(PERDURE_SANITIZER)
   return()
 endif()
@@ -12,8 +12,11 @@ foreach(header IN LISTS headers)
   string(APPEND every "#include <${header}>\n")
 endforeach()
 file(CONFIGURE OUTPUT every_header.hpp CONTENT "${every}" @ONLY)
-perdure_program(test_headers_linked SOURCES one.cpp two.cpp PARTS perdure ${PERDURE_OPTIONAL_PARTS} HEADER_ONLY)
-target_include_directories(test_headers_linked PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+add_library(test_headers_every OBJECT two.cpp)
+perdure_link(test_headers_every PARTS perdure ${PERDURE_OPTIONAL_PARTS} HEADER_ONLY)
+target_include_directories(test_headers_every PRIVATE ${CMAKE_CURRENT_BINARY_DIR})
+perdure_program(test_headers_linked SOURCES one.cpp PARTS perdure ${PERDURE_OPTIONAL_PARTS} LINK test_headers_every HEADER_ONLY)
+target_link_options(test_headers_linked PRIVATE $<TARGET_OBJECTS:test_headers_every>) # A second time.
 add_test(NAME headers/linked COMMAND test_headers_linked)
 set_tests_properties(headers/linked PROPERTIES LABELS headers)
 

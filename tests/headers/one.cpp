@@ -18,11 +18,7 @@ struct host {
     perdure::simulation::cluster* cluster = nullptr;
 };
 
-#include "every_header.hpp"
-
-int other_file();
-
 int main()
 {
-    return host().ring ? 1 : other_file();
+    return host().ring ? 1 : 0;
 }

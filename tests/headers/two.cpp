@@ -1,6 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+// The declarations must agree with the definitions that follow.
+#include <perdure/fwd.hpp>
+
 // What defines min and max as macros, as <windows.h> does, often comes between the standard's headers and ours.
 #if __has_include(<bits/stdc++.h>)
 #include <bits/stdc++.h>
@@ -9,8 +12,3 @@
 #endif
 
 #include "every_header.hpp"
-
-int other_file()
-{
-    return 0;
-}

@@ -384,6 +384,8 @@ TEST_CASE("upgrade: a member that is started again and again with too old a prog
           "[replicated][sim]")
 {
     upgraded_group g(2);
+    g.add(1); // The old program applies this one at each start, and refuses the next.
+    g.pass(1s);
     for (member_id id = 1; id <= 3; ++id) {
         g.install(id, program::new_one);
         g.pass(2s);
@@ -402,8 +404,8 @@ TEST_CASE("upgrade: a member that is started again and again with too old a prog
     CHECK(g.stopped.starts_with("c: "));
     g.install(3, program::new_one);
     g.pass(2s);
-    CHECK(g.at(1).state().value == 20);
-    CHECK(g.at(3).state().value == 20);
+    CHECK(g.at(1).state().value == 21);
+    CHECK(g.at(3).state().value == 21);
 }
 
 TEST_CASE("upgrade: no member stops or differs, whatever else happens to the machines",

@@ -26,8 +26,8 @@ namespace {
 
 using simulation::disk;
 using simulation::disk_files;
-using test::careless_files;
-using test::mistake;
+using ::test::careless_files;
+using ::test::mistake;
 
 wal_options options()
 {
