@@ -7,11 +7,11 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
 endif()
 
-# Another checkout finds what this one compiled, and ccache has to be told that a precompiled header is what it was made of.
+# Another checkout finds what this one compiled. GCC never writes the same precompiled header twice, so ccache looks at a .sum file instead.
 find_program(PERDURE_CCACHE ccache)
 if(PERDURE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
-    CCACHE_SLOPPINESS=pch_defines,time_macros ${PERDURE_CCACHE})
+    CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_PCH_EXTSUM=1 ${PERDURE_CCACHE})
 endif()
 
 set(perdure_missing "")
@@ -80,6 +80,13 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PERDURE_SANITIZER)
       <boost/asio/co_spawn.hpp> <boost/asio/deferred.hpp> <boost/asio/detached.hpp> <boost/asio/io_context.hpp> <boost/asio/ip/tcp.hpp>
       <boost/asio/ip/udp.hpp> <boost/asio/post.hpp> <boost/asio/read.hpp> <boost/asio/steady_timer.hpp> <boost/asio/thread_pool.hpp>
       <boost/asio/use_awaitable.hpp> <boost/asio/write.hpp>)
+    # That file is the preprocessed text, so it changes with the headers.
+    set(header ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${headers}.dir/cmake_pch.hxx)
+    separate_arguments(flags NATIVE_COMMAND "${CMAKE_CXX_FLAGS}")
+    add_custom_command(OUTPUT ${header}.gch.sum DEPENDS ${header} DEPFILE ${header}.gch.sum.d VERBATIM COMMAND_EXPAND_LISTS
+      COMMAND ${CMAKE_CXX_COMPILER} ${flags} "-D$<JOIN:$<TARGET_PROPERTY:${headers},COMPILE_DEFINITIONS>,;-D>" -std=c++20 -w -E -P -dD
+        -x c++ ${header} -o ${header}.gch.sum -MD -MF ${header}.gch.sum.d -MT ${header}.gch.sum)
+    target_sources(${headers} PRIVATE ${header}.gch.sum)
   endforeach()
   target_compile_options(perdure_common_headers_optimised PRIVATE -O1)
 endif()
