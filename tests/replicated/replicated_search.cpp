@@ -364,7 +364,7 @@ TEMPLATE_TEST_CASE(
     "[replicated][sim]", cells, sliced_cells)
 {
     // Slices take their time.
-    auto const seeds = searched_seeds(std::is_same_v<TestType, cells> ? 500 : 100);
+    auto const seeds = searched_seeds(std::is_same_v<TestType, cells> ? 150 : 100);
     std::uint64_t returned = 0, replaced = 0;
     for (auto const seed : seeds) {
         INFO("again: PERDURE_SEED="

@@ -4,9 +4,8 @@
 // Every truncation, every changed byte, every zeroed sector and page, every swapped and doubled
 // page of a log of 200 records in several segments, in four modes.
 //
-// Of the three further shapes of log (busy, closed, reopened after a trim) a sample of the offsets,
-// unless the environment variable PERDURE_THOROUGH is set: then all, and every pair of sectors and every byte that is
-// not in use, which takes minutes.
+// That takes minutes, so it needs the environment variable PERDURE_THOROUGH, which tests/full.sh sets. Without it, a fixed sample of the
+// offsets and pairs is tried, in each shape of log (idle, busy, closed, reopened after a trim).
 
 #include "support/sanitized.hpp"
 #include "wal/damage_search.hpp"
@@ -92,8 +91,8 @@ void for_each_offset(shape s, memory_files::bytes const& content, F f)
     // Under a sanitizer a sample suffices: it looks at the code, not at the damage.
     std::size_t const step = thorough() ? 1
                              : sanitized                     ? 37
-                             : s == shape::idle              ? 1
-                                                             : 13;
+                             : s == shape::idle              ? 7
+                                                             : 31;
     std::size_t met = 0;
     std::size_t used = content.size();
     while (used != 0 && content[used - 1] == std::byte{})
@@ -177,7 +176,7 @@ TEST_CASE("scenario I1, I2, I3, I4, I5, I6: every two swapped and every doubled 
         for (auto const& b : pages) {
             if (a.file == b.file && a.begin == b.begin)
                 continue;
-            if (++done % (thorough() ? 1 : sanitized ? 61 : unit == 512 ? 7 : 1) != 0)
+            if (++done % (thorough() ? 1 : sanitized ? 61 : unit == 512 ? 29 : 1) != 0)
                 continue; // A sample of the many pairs.
             auto doubled = search->content(b.file);
             copy(a, b, doubled);

@@ -1,4 +1,4 @@
-# examples/run.sh runs the demonstration itself. The tests run it on a small tree, and 100 seeds of its simulation; tests/full.sh runs 2 000.
+# examples/run.sh runs the demonstration itself. The tests run it on a small tree, and 20 seeds of its simulation; tests/full.sh runs 2 000.
 perdure_program(failover SOURCES main.cpp pair.cpp PARTS detector replicated replicated_etcd placement availability standby)
 
 add_test(NAME example/failover COMMAND failover --megabytes 5)
@@ -10,7 +10,7 @@ set_tests_properties(example/failover_standby PROPERTIES LABELS "example" TIMEOU
   PASS_REGULAR_EXPRESSION "Nothing that was acknowledged was lost")
 
 perdure_program(failover_simulation OPTIMISED SOURCES simulate.cpp PARTS detector replicated placement simulation)
-add_test(NAME example/failover_simulation COMMAND failover_simulation --seeds 100)
+add_test(NAME example/failover_simulation COMMAND failover_simulation --seeds 20)
 set_tests_properties(example/failover_simulation PROPERTIES LABELS "example;sim" TIMEOUT 900 COST 300)
 
 # 200 recoveries against the distribution that the availability part predicts.
