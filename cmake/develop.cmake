@@ -34,7 +34,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(perdure_develop INTERFACE
     -Wno-maybe-uninitialized -Wno-restrict -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread -Wno-free-nonheap-object
     -Wno-tsan -Wno-interference-size -Wno-mismatched-new-delete)
-  # GCC frees little when it collects garbage among templates. Collecting later saves a tenth of the time, for a tenth more memory.
+  # GCC frees little when it collects garbage among templates. Collecting later saves time, and costs a little memory.
   target_compile_options(perdure_develop INTERFACE --param=ggc-min-heapsize=524288)
 endif()
 if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
