@@ -3,8 +3,11 @@
 # SPDX-License-Identifier: BSL-1.0
 """Runs benchmarks of this checkout and of another one in turns, and compares perdure's own figures.
 
-Build them in both first: benchmarks/run.sh --print NAME. A cost above 1 means that this checkout is slower, or needs more memory. The
-cost is the median of the turns' ratios, and its range is their least and their greatest.
+Build them in both first: benchmarks/run.sh --print NAME. A cost above 1 means that this checkout is slower, or needs more memory.
+
+  median   The median of the turns' ratios.
+  best     The ratio of each checkout's best turn. Other programs only ever slow a turn down, so this varies less.
+  noise    How far the other checkout differs from itself: the median factor between two of its runs that follow each other.
 """
 import argparse
 import re
@@ -13,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 from collections import defaultdict
+from collections.abc import Iterable
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -54,18 +58,25 @@ def run(checkout: Path, words: list[str], under: Path) -> dict[str, float]:
 
 
 def compare(other: Path, benchmark: str, turns: int, under: Path) -> None:
-    ratios: dict[str, list[float]] = defaultdict(list)
+    pairs: dict[str, list[tuple[float, float]]] = defaultdict(list)
     for turn in range(turns):
-        order = [other, ROOT] if turn % 2 == 0 else [ROOT, other]  # Whoever runs second finds a busier disk.
+        order = [other, ROOT] if turn % 2 == 0 else [ROOT, other]  # The second program finds a busier disk.
         costs = [run(checkout, benchmark.split(), under) for checkout in order]
         theirs, ours = costs if turn % 2 == 0 else reversed(costs)
         for name in ours:
             if name in theirs:
-                ratios[name].append(ours[name] / theirs[name])
-    for name, some in ratios.items():
-        slower = sum(ratio > 1.05 for ratio in some)
-        print(f"| {benchmark} | {name} | {statistics.median(some):.2f} | {min(some):.2f} to {max(some):.2f} | {slower} of {len(some)} |",
-              flush=True)
+                pairs[name].append((ours[name], theirs[name]))
+    rows: list[tuple[float, ...]] = []
+    for name, some in pairs.items():
+        new, old = zip(*some)
+        noise = [max(a / b, b / a) for a, b in zip(old, old[1:])]
+        rows.append((statistics.median(a / b for a, b in some), min(new) / min(old), statistics.median(noise)))
+        print_row(benchmark, name, rows[-1])
+    print_row(benchmark, "all, as the geometric mean", [statistics.geometric_mean(column) for column in zip(*rows)])
+
+
+def print_row(benchmark: str, measure: str, costs: Iterable[float]) -> None:
+    print(f"| {benchmark} | {measure} | " + " | ".join(f"{cost:.2f}" for cost in costs) + " |", flush=True)
 
 
 def main() -> None:
@@ -75,15 +86,15 @@ def main() -> None:
     parser.add_argument("--turns", type=int, default=7, help="how often each program runs (7)")
     parser.add_argument("--directory", type=Path, default=ROOT / "build", help="where both write; /dev/shm leaves out the noise of the disk")
     given = parser.parse_args()
-    if given.turns < 1:
-        parser.error(f"--turns is {given.turns}; at least 1")
+    if given.turns < 2:
+        parser.error(f"--turns is {given.turns}; at least 2")
     if not given.directory.is_dir():
         parser.error(f"--directory is {given.directory}, which is no directory")
     for checkout in (given.other.resolve(), ROOT):
         for name in (benchmark.split()[0] for benchmark in given.benchmarks):
             if not program_of(checkout, name).exists():
                 parser.error(f"{program_of(checkout, name)} does not exist; build it with benchmarks/run.sh --print {name}")
-    print("| benchmark | measure | cost | range | turns above 1.05 |\n|---|---|---|---|---|")
+    print("| benchmark | measure | median | best | noise |\n|---|---|---|---|---|")
     for benchmark in given.benchmarks:
         compare(given.other.resolve(), benchmark, given.turns, given.directory)
 
