@@ -12,7 +12,6 @@
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 
 using namespace standby_machines;
@@ -279,14 +278,7 @@ TEST_CASE("backup: a damaged snapshot does not take the place of what is sound",
     state.async_snapshot([](error_code ec, snapshot_info const&) { CHECK(!ec); });
     cluster.run_for(1s);
 
-    simulation::disk_files files(cluster.disk("a"));
-    error_code ec;
-    auto const all = files.list("state/snapshots", ec);
-    auto const largest = std::ranges::max(all, {}, [](auto const& f) { return f.size; });
-    std::array const wrong{std::byte{0xA5}, std::byte{0xA5}};
-    files.open("state/snapshots/" + largest.name, open_mode::create, ec)
-        .write_at(largest.size / 2, wrong, ec);
-    REQUIRE(!ec);
+    damage_snapshot(cluster.disk("a"), &directory_entry::size);
 
     auto const stored = std::make_shared<memory_objects>();
     basic_backup<simulation::world> copy(w, state, memory_backend(stored));

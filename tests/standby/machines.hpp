@@ -7,14 +7,17 @@
 #include "standby/planted.hpp"
 #include "support/catch.hpp"
 #include <perdure/simulation/cluster.hpp>
+#include <perdure/simulation/disk_files.hpp>
 #include <perdure/standby.hpp>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <string>
 #include <utility>
 #include <vector>
@@ -36,6 +39,17 @@ struct journal {
     }
     void serialize(auto& archive, unsigned) { archive& values; }
 };
+
+/// Damages the middle of a file in "state/snapshots": of the last one that has the greatest `key(directory_entry)`.
+template <class Key>
+void damage_snapshot(simulation::disk& disk, Key key)
+{
+    error_code ec;
+    auto const all = simulation::disk_files(disk).list("state/snapshots", ec);
+    REQUIRE(!all.empty());
+    auto const file = std::ranges::max(all | std::views::reverse, {}, key);
+    disk.flip("state/snapshots/" + file.name, file.size / 2);
+}
 
 template <class State, class Codec = archive_command_codec<std::uint64_t>>
 class machines {

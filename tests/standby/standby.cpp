@@ -6,7 +6,6 @@
 #include <perdure/wal/basic_wal.hpp>
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <numeric>
@@ -421,14 +420,7 @@ TEST_CASE("standby: a new one gets a whole copy, whatever the primary's snapshot
     m.cluster.run_for(1s);
     SECTION("damaged")
     {
-        simulation::disk_files files(m.cluster.disk("a"));
-        error_code ec;
-        auto const all = files.list("state/snapshots", ec);
-        auto const largest = std::ranges::max(all, {}, [](auto const& f) { return f.size; });
-        std::array const wrong{std::byte{0xA5}, std::byte{0xA5}};
-        files.open("state/snapshots/" + largest.name, open_mode::create, ec)
-            .write_at(largest.size / 2, wrong, ec);
-        REQUIRE(!ec);
+        damage_snapshot(m.cluster.disk("a"), &directory_entry::size);
     }
     SECTION("longer than a message")
     {
@@ -458,15 +450,7 @@ TEST_CASE("standby: asking for a copy does not cost the primary its last sound s
         m.at(0)->own->async_snapshot([](error_code ec, snapshot_info const&) { CHECK(!ec); });
         m.cluster.run_for(1s);
     }
-    simulation::disk_files files(m.cluster.disk("a"));
-    error_code ec;
-    auto all = files.list("state/snapshots", ec);
-    std::erase_if(all, [](auto const& f) { return !f.name.ends_with(".pack"); });
-    auto const newest = std::ranges::max(all, {}, [](auto const& f) { return f.name; });
-    std::array const wrong{std::byte{0xA5}, std::byte{0xA5}};
-    files.open("state/snapshots/" + newest.name, open_mode::create, ec)
-        .write_at(newest.size / 2, wrong, ec);
-    REQUIRE(!ec);
+    damage_snapshot(m.cluster.disk("a"), [](auto const& f) { return f.name.ends_with(".pack"); });
     m.cluster.restart("b");
     m.cluster.run_for(10s);
     CHECK(values(m, 1) == up_to(10'000));
