@@ -224,9 +224,15 @@ private:
     void verify(any_files& files, standby_disk::snapshot_file const& f,
                 std::vector<standby_disk::snapshot_file> const& here, error_code& ec)
     {
-        auto find = [this](std::uint64_t, error_code&) { return &file_; };
         std::set<std::uint64_t> offsets; // Several snapshots name the same chunks of a pack.
-        std::vector<std::byte> stored;
+        auto const file_of = [&](snapshot_chunk const& c) -> any_files::file* {
+            if (c.pack == (f.pack ? f.id : 0))
+                return offsets.insert(c.offset).second ? &file_ : nullptr;
+            auto const pack = damaged_.find(standby_disk::name_of({c.pack, true}));
+            if (!f.pack && pack != damaged_.end())
+                ec = pack->second;
+            return nullptr;
+        };
         for (auto const& s : here) {
             if (ec || s.pack || (!f.pack && s.id != f.id))
                 continue;
@@ -237,18 +243,7 @@ private:
                 unreadable ? snapshot_frame() : read_frame(snapshot, s.size, unreadable);
             if (!f.pack) // A pack is not to blame for that.
                 ec = unreadable;
-            chunk_reader chunks(snapshot, frame, {}, find);
-            for (std::uint32_t i = 0; !ec && i != frame.chunks.size(); ++i) {
-                auto const& c = frame.chunks[i];
-                if (c.pack == (f.pack ? f.id : 0) && offsets.insert(c.offset).second) {
-                    stored.resize(c.stored_size);
-                    chunks.read_stored(i, stored, ec);
-                } else if (!f.pack && c.pack != 0) {
-                    auto const pack = damaged_.find(standby_disk::name_of({c.pack, true}));
-                    if (pack != damaged_.end())
-                        ec = pack->second;
-                }
-            }
+            standby_disk::verify_chunks(frame, file_of, ec);
         }
     }
 

@@ -93,20 +93,14 @@ private:
 
     static void verify(open_file& snapshot, open_files& all, error_code& ec)
     {
-        auto const frame = read_frame(snapshot.file, snapshot.of.size, ec);
-        auto find = [&all](std::uint64_t id, error_code& missing) -> any_files::file* {
+        auto const file_of = [&](snapshot_chunk const& c) -> any_files::file* {
             for (auto& f : all)
-                if (f.of.pack && f.of.id == id)
+                if (c.pack == (f.of.pack ? f.of.id : 0))
                     return &f.file;
-            missing = errc::truncated;
+            ec = errc::truncated;
             return nullptr;
         };
-        chunk_reader chunks(snapshot.file, frame, {}, find);
-        std::vector<std::byte> stored;
-        for (std::uint32_t i = 0; !ec && i != frame.chunks.size(); ++i) {
-            stored.resize(frame.chunks[i].stored_size);
-            chunks.read_stored(i, stored, ec);
-        }
+        standby_disk::verify_chunks(read_frame(snapshot.file, snapshot.of.size, ec), file_of, ec);
     }
 
     void prepare(bool may_take, bool is_new = false)

@@ -5,6 +5,7 @@
 #define PERDURE_STANDBY_DETAIL_STANDBY_DISK_HPP
 
 #include <perdure/snapshot/format.hpp>
+#include <perdure/snapshot/reader.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/wal/closed_log.hpp>
 #include <perdure/world/detail/small_file.hpp>
@@ -71,6 +72,21 @@ snapshot_header header_of(File& file, error_code& ec)
     std::size_t size = 0;
     error_code damaged;
     return snapshot_format::decode_header(front, size, damaged);
+}
+
+/// Verifies the checksums of a snapshot's chunks. `file_of(chunk)` returns the file that has the chunk, or null to skip it. It may set `ec`.
+template <class FileOf>
+void verify_chunks(snapshot_frame const& frame, FileOf file_of, error_code& ec)
+{
+    std::vector<std::byte> stored;
+    for (std::uint32_t i = 0; !ec && i != frame.chunks.size(); ++i) {
+        auto* const file = file_of(frame.chunks[i]);
+        if (ec || file == nullptr)
+            continue;
+        auto find = [file](std::uint64_t, error_code&) { return file; };
+        stored.resize(frame.chunks[i].stored_size);
+        chunk_reader(*file, frame, {}, find).read_stored(i, stored, ec);
+    }
 }
 
 template <class Files>
