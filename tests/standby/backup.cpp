@@ -285,6 +285,7 @@ TEST_CASE("backup: a damaged snapshot does not take the place of what is sound",
     copy.async_open([](error_code failed) { CHECK(!failed); });
     cluster.run_for(5s);
     CHECK(copy.status().cause == errc::checksum_mismatch);
+    CHECK(copy.status().failures > 0);
     auto const r = restore(stored);
     CHECK_FALSE(r.error);
     CHECK(r.values.size() == 1000);

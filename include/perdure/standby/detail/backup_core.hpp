@@ -249,7 +249,7 @@ private:
                 cause_ = ec ? ec : r.damage;
                 if (r.damage)
                     state_->distrust_snapshots();
-                failures_ += ec.failed();
+                failures_ += cause_.failed();
                 whole_ = r.whole;
                 bytes_ = r.bytes;
                 if (r.sent) { // Else it is sent again, at the next tick.
