@@ -19,7 +19,22 @@ using namespace standby_machines;
 namespace {
 
 using objects = std::shared_ptr<memory_objects>;
-using storage = faulty_backend<memory_backend>;
+
+/// Refuses new objects while it holds `capacity` bytes or more.
+struct small_backend : memory_backend {
+    std::uint64_t const* capacity;
+
+    upload create(std::string const& name, error_code& ec)
+    {
+        auto u = memory_backend::create(name, ec);
+        std::uint64_t used = 0;
+        for (auto const& o : list(ec))
+            used += o.size;
+        if (used >= *capacity)
+            ec = errc::no_space;
+        return u;
+    }
+};
 
 /// What a durable state opened in a restored directory holds; nothing if it cannot be restored.
 struct restored {
@@ -50,8 +65,10 @@ restored restore(objects const& from, restore_point to = {})
 /// A machine that counts upwards, with a backup.
 class machine {
 public:
-    machine(std::uint64_t seed, std::uint64_t snapshot_bytes) : cluster_(seed)
+    machine(std::uint64_t seed, std::uint64_t snapshot_bytes, bool incremental = false)
+        : cluster_(seed)
     {
+        options_.snapshots.incremental.enabled = incremental;
         options_.directory = "state";
         options_.snapshot_every_bytes = snapshot_bytes;
         options_.log.segment_bytes = 16'384;
@@ -62,8 +79,10 @@ public:
             p->state->async_open([this, w](error_code ec, durable_report const&) {
                 auto const self = now_.lock();
                 REQUIRE_FALSE(ec);
-                self->copy.emplace(w, *self->state, storage(memory_backend(objects_), faults_),
-                                   backup_);
+                self->copy.emplace(
+                    w, *self->state,
+                    faulty_backend(small_backend{memory_backend(objects_), &capacity_}, faults_),
+                    backup_);
                 self->copy->async_open([this](error_code failed) {
                     opened_ = failed;
                     if (auto const me = now_.lock(); me && !failed)
@@ -100,6 +119,7 @@ public:
                                return static_cast<std::uint64_t>(cluster_.now() / 1ms);
                            }};
     std::optional<error_code> opened_{};
+    std::uint64_t capacity_ = ~std::uint64_t{0};
 
 private:
     using world = simulation::world;
@@ -129,6 +149,16 @@ bool counts(std::vector<std::uint64_t> const& values)
         if (values[i] != i + 1)
             return false;
     return true;
+}
+
+/// Those of the objects whose names contain `text`, the oldest first.
+std::vector<std::string> names(objects const& of, std::string const& text)
+{
+    std::vector<std::string> all;
+    for (auto const& [name, entry] : of->objects)
+        if (name.find(text) != name.npos)
+            all.push_back(name);
+    return all;
 }
 
 } // namespace
@@ -224,6 +254,53 @@ TEST_CASE("backup: a storage that is away costs nothing but space, and says so",
     CHECK(counts(r.values));
     CHECK(r.values.size() >= m.safe());
     CHECK(m.safe() > before + 500);
+}
+
+TEST_CASE("backup: a full storage keeps only what the newest backup needs", "[standby][sim]")
+{
+    bool const incremental = GENERATE(false, true);
+    for (int ms = 500; ms < 600; ms += 10) {
+        CAPTURE(incremental, ms);
+        machine m(1, 2000, incremental);
+        m.run_for(ms * 1ms);
+        m.capacity_ = 0;
+        m.run_for(1s);
+        CHECK(m.status().cause == errc::no_space);
+        auto const r = restore(m.objects_);
+        REQUIRE_FALSE(r.error);
+        CHECK(counts(r.values));
+        CHECK(r.values.size() == m.safe());
+        REQUIRE(names(m.objects_, ".snap").size() == 1);
+        for (auto const& name : names(m.objects_, "log-"))
+            CHECK(backup_format::range_of(name)->last >= r.report.snapshots.at(0));
+    }
+}
+
+TEST_CASE("backup: a full storage continues in the space that removals free", "[standby][sim]")
+{
+    machine m(1, 2000);
+    m.run_for(1s);
+    m.capacity_ = 0;
+    for (auto const& [name, entry] : m.objects_->objects)
+        m.capacity_ += entry.bytes->size();
+    auto const before = m.safe();
+    m.run_for(1s);
+    CHECK(m.safe() > before + 100);
+    auto const r = restore(m.objects_);
+    CHECK(counts(r.values));
+    CHECK(r.values.size() >= m.safe());
+}
+
+TEST_CASE("backup: an upload that failed is given up at once", "[standby]")
+{
+    auto const faults = std::make_shared<backend_faults>(backend_faults{.fail_at = 2});
+    detail::backup_storage_of storage(faulty_backend(memory_backend(), faults));
+    auto const without_upload = faults.use_count();
+    error_code ec;
+    storage.begin_file("a", ec);
+    storage.append_to_file({}, ec);
+    CHECK(ec);
+    CHECK(faults.use_count() == without_upload);
 }
 
 TEST_CASE("backup: what lies before it is not given in its place", "[standby][sim]")

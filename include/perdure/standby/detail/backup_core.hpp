@@ -239,6 +239,8 @@ private:
                 auto const reached = r.sent ? p->positions.last : last;
                 if (!ec)
                     r.more = m.step(files, max, reached, end, ec);
+                if (ec) // The storage may be full. Back ends report that with different errors.
+                    m.make_room(files);
                 r.whole = m.whole(reached);
                 r.bytes = m.bytes();
                 r.damage = m.damage();

@@ -68,6 +68,8 @@ public:
     void append_to_file(std::span<std::byte const> bytes, error_code& ec) override
     {
         file_->append(std::span(&bytes, 1), ec);
+        if (ec) // An unfinished upload takes space.
+            file_.reset();
     }
     void end_file(error_code& ec) override
     {

@@ -83,19 +83,13 @@ public:
         ec = {};
         if (!sending_.empty())
             return send(bytes_max, ec), true;
-        if (!redundant_.empty()) {
-            storage_->remove(redundant_.back(), ec);
-            if (!ec)
-                redundant_.pop_back();
-            return true;
-        }
+        if (!redundant_.empty())
+            return forget({}, ec);
         auto const here = standby_disk::snapshots_in(files, directory_);
-        std::set<std::string> wanted;
         bool waits = false;
         damage_ = {};
         for (auto const& f : here) { // The oldest first: a pack comes before what needs it.
             auto const name = standby_disk::name_of(f);
-            wanted.insert(name);
             if (files_.contains(name))
                 continue;
             if (auto const known = damaged_.find(name); known != damaged_.end()) {
@@ -134,8 +128,16 @@ public:
         // What is there is needed until what takes its place is there too.
         if (waits)
             return last >= end;
-        return (!here.empty() && !damage_ && forget(files, here, wanted, ec)) ||
-               merge(bytes_max, ec);
+        return forget(here, ec) || merge(bytes_max, ec);
+    }
+
+    /// Removes all that it safely can, without waiting for the snapshots that are still to be sent.
+    void make_room(any_files& files)
+    {
+        auto const here = standby_disk::snapshots_in(files, directory_);
+        error_code ec;
+        while (!ec && forget(here, ec)) {
+        }
     }
 
     /// Whether a state can be restored that has all records up to `last`.
@@ -152,7 +154,7 @@ public:
                });
     }
     std::uint64_t bytes() const { return bytes_; }
-    /// Why a file of the directory is not sent. Nothing is removed from the storage while that one is there.
+    /// Why a file of the directory is not sent. Older snapshots and records stay in the storage while that one is there.
     error_code damage() const { return damage_; }
 
 private:
@@ -270,23 +272,42 @@ private:
             sending_.clear(); // From its beginning, next time.
     }
 
-    bool forget(any_files& files, std::vector<standby_disk::snapshot_file> const& here,
-                std::set<std::string> const& wanted, error_code& ec)
+    /** Takes one step to remove what the directory no longer has. False if there was nothing to do.
+     *
+     *  The newest snapshot in the storage always stays, with its packs and the records after it.
+     */
+    bool forget(std::vector<standby_disk::snapshot_file> const& here, error_code& ec)
     {
+        if (!redundant_.empty()) {
+            storage_->remove(redundant_.back(), ec);
+            if (!ec)
+                redundant_.pop_back();
+            return true;
+        }
+        std::set<std::string> wanted;
+        for (auto const& f : here)
+            wanted.insert(standby_disk::name_of(f));
+        std::string newest;
+        position oldest = wal_format::position_limit;
         for (auto const& [name, at] : files_)
-            if (!wanted.contains(name)) {
-                storage_->remove(name, ec);
-                if (!ec)
-                    files_.erase(name);
-                return true;
+            if (at != 0) {
+                newest = name;
+                oldest = (std::min)(oldest, at);
             }
-        auto const oldest = std::ranges::find(here, false, &standby_disk::snapshot_file::pack);
-        if (oldest == here.end() || parts_.empty())
+        if (newest.empty() || wanted.empty() ||
+            std::ranges::any_of(damaged_, [&](auto const& d) { return wanted.contains(d.first); }))
             return false;
-        auto file =
-            files.open(directory_ + '/' + standby_disk::name_of(*oldest), open_mode::read, ec);
-        auto const from = ec ? 0 : standby_disk::header_of(file, ec).position;
-        if (ec || parts_.begin()->second.last >= from)
+        // Packs go last. Only the directory shows which of them a snapshot needs.
+        for (bool const pack : {false, true})
+            for (auto const& [name, at] : files_)
+                if (name.ends_with(".pack") == pack && !wanted.contains(name) &&
+                    (pack ? wanted.contains(newest) : name != newest)) {
+                    storage_->remove(name, ec);
+                    if (!ec)
+                        files_.erase(files_.find(name));
+                    return true;
+                }
+        if (parts_.empty() || parts_.begin()->second.last >= oldest)
             return false;
         drop(parts_.begin());
         return true;
