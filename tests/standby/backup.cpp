@@ -161,6 +161,18 @@ std::vector<std::string> names(objects const& of, std::string const& text)
     return all;
 }
 
+/// A copy of the storage in which these objects are damaged.
+objects with_damage(objects const& sound, std::vector<std::string> const& damaged)
+{
+    auto copy = std::make_shared<memory_objects>(*sound);
+    for (auto const& name : damaged) {
+        auto& bytes = copy->objects.at(name).bytes;
+        bytes = std::make_shared<std::vector<std::byte>>(*bytes);
+        (*bytes)[bytes->size() / 2] ^= std::byte{1};
+    }
+    return copy;
+}
+
 } // namespace
 
 TEST_CASE("backup: what it says is there can be restored, whatever fails", "[standby][sim]")
@@ -301,6 +313,61 @@ TEST_CASE("backup: an upload that failed is given up at once", "[standby]")
     storage.append_to_file({}, ec);
     CHECK(ec);
     CHECK(faults.use_count() == without_upload);
+}
+
+TEST_CASE("backup: damage fails a restore only if it needs the object", "[standby][sim]")
+{
+    bool const incremental = GENERATE(false, true);
+    machine m(1, 3000, incremental);
+    m.run_for(1s);
+    auto all = restore(m.objects_);
+    for (int i = 0;
+         i != 100 && (all.report.snapshots.size() != 2 || all.report.snapshots[1] > m.safe());
+         ++i) {
+        m.run_for(10ms);
+        all = restore(m.objects_);
+    }
+    REQUIRE(all.report.snapshots.size() == 2);
+    CHECK(all.report.damaged.empty());
+    auto const parts = names(m.objects_, "log-"), snapshots = names(m.objects_, ".snap");
+    REQUIRE(backup_format::range_of(parts.front())->last < all.report.snapshots.back());
+
+    for (auto const& name : parts) {
+        CAPTURE(incremental, name);
+        auto const last = backup_format::range_of(name)->last;
+        auto const r = restore(with_damage(m.objects_, {name}));
+        if (last >= all.report.snapshots.back()) {
+            CHECK(r.error == errc::checksum_mismatch);
+            continue;
+        }
+        CHECK_FALSE(r.error);
+        CHECK(r.values == all.values);
+        CHECK(r.report.records.first == last + 1);
+        CHECK(r.report.damaged == std::vector{name});
+    }
+
+    // The older snapshot stands in for the newest, but only with all records after it.
+    auto const newest = incremental ? names(m.objects_, ".pack").back() : snapshots.back();
+    auto const older = restore(with_damage(m.objects_, {newest}));
+    CHECK(older.values == all.values);
+    CHECK(older.report.damaged == std::vector{snapshots.back()});
+    auto const neither = restore(with_damage(m.objects_, {newest, parts.front()}));
+    CHECK(neither.error == condition::corruption);
+}
+
+TEST_CASE("backup: damage after the wanted point does not fail a restore", "[standby][sim]")
+{
+    machine m(1, 0);
+    m.run_for(300ms);
+    auto const newest = names(m.objects_, "log-").back();
+    auto const first = backup_format::range_of(newest)->first;
+    auto const damaged = with_damage(m.objects_, {newest});
+    CHECK(restore(damaged, {.last = first - 1}).values.size() == first - 1);
+    CHECK(restore(damaged, {.last = first}).error == errc::checksum_mismatch);
+    auto const early = restore(damaged, {.unix_ms = 200});
+    CHECK_FALSE(early.error);
+    CHECK(early.values == restore(m.objects_, {.unix_ms = 200}).values);
+    CHECK(restore(damaged, {.unix_ms = 300}).error == errc::checksum_mismatch);
 }
 
 TEST_CASE("backup: what lies before it is not given in its place", "[standby][sim]")

@@ -36,36 +36,38 @@ struct restored_backup {
     std::uint64_t unix_ms = 0; ///< When the last of them was sent.
     std::vector<position>
         snapshots{}; ///< That are there: which record is the first that each does not have.
+    std::vector<std::string> damaged{}; ///< The objects that were left out because of damage.
 };
 
-/** Makes a directory of what basic_backup has sent, in which the durable state can be opened. Blocks.
- *
- *  @param from       the storage, as basic_backup got it
- *  @param directory  where there is none, or an empty one; in case of an error what is in `directory`.unfinished can be removed
- *  @param salt       drawn at random
- *  @par Errors       file_exists. no_snapshot: there is no state as of there. checksum_mismatch and others: a part is damaged. What storage and system report.
- */
-template <snapshot_backend Backend, world_file_operations Files = posix_files<>>
-restored_backup restore_backup(Backend& from, std::string const& directory, restore_point to,
-                               std::uint64_t salt, error_code& ec, Files files = {})
+namespace detail {
+
+/// What the attempts of one restore have found out.
+struct restore_progress {
+    std::string object{}; ///< The one that was read last.
+    position needed = 0;  ///< A restore that ends before this record has lost some to damage.
+};
+
+/// One attempt: fills the directory `draft` from these objects, and stops at the first error.
+template <class Backend, class Files>
+restored_backup restore_draft(Backend& from, std::vector<stored_object> const& objects,
+                              Files& files, std::string const& draft, restore_point to,
+                              std::uint64_t salt, restore_progress& progress, error_code& ec)
 {
-    namespace disk = detail::standby_disk;
+    namespace disk = standby_disk;
     restored_backup done;
-    auto const draft = directory + ".unfinished", snapshots = draft + "/snapshots";
-    from.open(ec);
-    auto const objects = ec ? std::vector<stored_object>() : from.list(ec);
-    if (!ec && !files.list(directory, ec).empty())
-        ec = make_error_code(boost::system::errc::file_exists);
-    if (ec == boost::system::errc::no_such_file_or_directory)
-        ec = {};
+    auto const snapshots = draft + "/snapshots";
     for (auto const& part : {draft, snapshots, draft + "/log"}) {
         if (!ec)
             files.create_directories(part, ec);
         if (!ec)
             disk::empty_directory(files, part, ec);
     }
+    auto const find = [&](std::string const& name) {
+        progress.object = name;
+        return from.find(name, ec);
+    };
     auto const read = [&](std::string const& name, std::vector<std::byte>& bytes) {
-        auto object = from.find(name, ec);
+        auto object = find(name);
         if (!ec)
             bytes.resize(static_cast<std::size_t>(object.size(ec)));
         if (!ec && object.read_at(0, bytes, ec) != bytes.size() && !ec)
@@ -89,6 +91,8 @@ restored_backup restore_backup(Backend& from, std::string const& directory, rest
                 if (at <= to.last && ms <= to.unix_ms) {
                     done.records = {newest->first, at};
                     done.unix_ms = ms;
+                } else if (ms > to.unix_ms && at <= progress.needed) {
+                    progress.needed = 0; // The damage is after the wanted time.
                 }
             });
         if (done.records.empty())
@@ -106,13 +110,15 @@ restored_backup restore_backup(Backend& from, std::string const& directory, rest
         done.records.first = before->first;
     }
 
-    // The snapshots from which it goes on, with all packs.
+    // The snapshots from which it goes on.
     std::map<position, stored_object> whole;
     for (auto const& o : objects) {
         if (ec || o.put_aside || !o.name.ends_with(".snap"))
             continue;
-        auto object = from.find(o.name, ec);
+        auto object = find(o.name);
         auto const header = ec ? snapshot_header() : disk::header_of(object, ec);
+        if (!ec && header.position == 0)
+            read_frame(object, o.size, ec); // Reports what is wrong with the header.
         if (header.position == 0)
             continue;
         whole[header.position] = o;
@@ -133,22 +139,11 @@ restored_backup restore_backup(Backend& from, std::string const& directory, rest
     // One that was taken in slices may hold effects of what came after the last record that is wanted.
     if (limited && (whole.size() > 1 || (!whole.empty() && done.records.first == 1)))
         whole.erase(std::prev(whole.end()));
-    for (auto const& o : objects) {
-        bool const wanted =
-            o.name.ends_with(".pack") ||
-            std::ranges::any_of(whole, [&](auto const& s) { return s.second == o; });
-        if (ec || o.put_aside || !wanted)
-            continue;
-        auto object = from.find(o.name, ec);
-        if (!ec)
-            disk::copy_file(files, object, o.size, snapshots + '/' + o.name, ec);
-    }
     for (auto const& [at, o] : whole)
         done.snapshots.push_back(at);
-    if (!ec && done.snapshots.empty() && (done.records.empty() || done.records.first != 1))
+    bool const begins = !whole.empty() || (!done.records.empty() && done.records.first == 1);
+    if (!ec && (!begins || done.records.last < progress.needed))
         ec = errc::no_snapshot;
-    if (!ec)
-        files.sync_directory(snapshots, ec);
 
     wal_options options;
     options.directory = draft + "/log";
@@ -169,6 +164,67 @@ restored_backup restore_backup(Backend& from, std::string const& directory, rest
                 }
             },
             ec);
+
+    auto const copy = [&](stored_object const& o) {
+        auto object = find(o.name);
+        if (!ec)
+            disk::copy_file(files, object, o.size, snapshots + '/' + o.name, ec);
+    };
+    for (auto const& o : objects)
+        if (!ec && !o.put_aside && o.name.ends_with(".pack"))
+            copy(o);
+    for (auto const& [at, o] : whole) {
+        if (!ec)
+            copy(o);
+        if (!ec)
+            disk::verify_snapshot(files, snapshots, o.name, o.size, ec);
+    }
+    if (!ec)
+        files.sync_directory(snapshots, ec);
+    return done;
+}
+
+} // namespace detail
+
+/** Makes a directory of what basic_backup has sent, in which the durable state can be opened. Blocks.
+ *
+ *  Damaged objects are left out, if the others still lead to the last wanted record. restored_backup::damaged names them.
+ *
+ *  @param from       the storage, as basic_backup got it
+ *  @param directory  where there is none, or an empty one; in case of an error what is in `directory`.unfinished can be removed
+ *  @param salt       drawn at random
+ *  @par Errors       file_exists. no_snapshot: there is no state as of there. checksum_mismatch and others: an object that it needs is damaged. What storage and system report.
+ */
+template <snapshot_backend Backend, world_file_operations Files = posix_files<>>
+restored_backup restore_backup(Backend& from, std::string const& directory, restore_point to,
+                               std::uint64_t salt, error_code& ec, Files files = {})
+{
+    from.open(ec);
+    auto objects = ec ? std::vector<stored_object>() : from.list(ec);
+    if (!ec && !files.list(directory, ec).empty())
+        ec = make_error_code(boost::system::errc::file_exists);
+    if (ec == boost::system::errc::no_such_file_or_directory)
+        ec = {};
+    auto const draft = directory + ".unfinished";
+    restored_backup done;
+    detail::restore_progress progress;
+    std::vector<std::string> damaged;
+    error_code damage;
+    while (!ec) { // Again without each object that turns out to be damaged.
+        done = detail::restore_draft(from, objects, files, draft, to, salt, progress, ec);
+        // A damaged version field looks like a newer format.
+        if ((ec != condition::corruption && ec != errc::unsupported_version) ||
+            std::erase_if(objects, [&](auto const& o) { return o.name == progress.object; }) == 0)
+            break;
+        damage = std::exchange(ec, {});
+        damaged.push_back(progress.object);
+        auto const lost = backup_format::range_of(progress.object).value_or(position_range());
+        progress.needed =
+            (std::max)({progress.needed, done.records.last, (std::min)(lost.last, to.last)});
+    }
+    done.damaged = std::move(damaged);
+    if (damage && ec == errc::no_snapshot)
+        ec = damage;
     if (!ec)
         files.sync_directory(draft, ec);
     if (!ec)
