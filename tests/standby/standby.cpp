@@ -738,6 +738,37 @@ TEST_CASE("standby: what a log has lost comes back from the primary, also to one
                Catch::Contains("waiting for the primary, to mend the log"));
 }
 
+TEST_CASE("standby: it waits for space while it mends its log", "[standby][sim]")
+{
+    simulation::options small;
+    small.disk.capacity = 500'000;
+    for (std::size_t free = 0; free < 100'000; free += 10'000) {
+        CAPTURE(free);
+        journals m(9, 2, small);
+        m.storage.snapshot_every_bytes = 0;
+        m.storage.log.segment_bytes = 16384;
+        m.start();
+        REQUIRE(m.opened(0));
+        REQUIRE(m.opened(1));
+        for (std::uint64_t i = 1; i <= 600; ++i)
+            REQUIRE(!m.execute(0, i));
+        m.cluster.crash("b");
+        damage(m, "b", 4, 6);
+        auto& disk = m.cluster.disk("b");
+        disk.put("others", std::vector<std::byte>(small.disk.capacity - disk.taken() - free));
+        m.cluster.restart("b");
+        m.cluster.run_for(5s);
+        CHECK_FALSE(m.at(1)->failed);
+        if (free == 0)
+            CHECK(m.wait([&] { return m.at(1)->copy->status().cause == errc::no_space; }));
+        error_code ec;
+        simulation::disk_files(disk).remove("others", ec);
+        REQUIRE(m.opened(1));
+        REQUIRE(!m.execute(0, 601));
+        CHECK(values(m, 1) == up_to(601));
+    }
+}
+
 TEST_CASE("standby: a damaged log that parts from the primary's is mended up to there, and the "
           "rest put aside",
           "[standby][sim]")

@@ -39,6 +39,8 @@ public:
         return {0, damaged_ ? damaged_->id() : core_.state.log(),
                 damaged_ ? damaged_->last() : core_.state.last(), core_.epochs.known};
     }
+    /// The primary has sent a welcome.
+    bool has_begun() const noexcept { return welcome_.log != wal_format::log_id(); }
     /// The state has all that the primary had at its welcome.
     bool is_done() const noexcept { return !copy_ && core_.state.last() >= welcome_.last; }
     std::vector<put_aside> const& aside() const noexcept { return aside_; }

@@ -195,7 +195,7 @@ public:
     /// The same while the state is closed. It must be opened again first: a copy would replace commands that are not put aside yet.
     void not_opened(error_code ec, std::string const& what)
     {
-        if (ec != errc::no_space || callers.is_opening())
+        if (ec != errc::no_space || (callers.is_opening() && !catch_up.has_begun()))
             return fail(ec, what);
         opens_again_ = true;
         note(ec, what + " waits for space");
