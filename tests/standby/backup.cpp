@@ -12,7 +12,6 @@
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 
 using namespace standby_machines;
@@ -20,7 +19,22 @@ using namespace standby_machines;
 namespace {
 
 using objects = std::shared_ptr<memory_objects>;
-using storage = faulty_backend<memory_backend>;
+
+/// Refuses new objects while it holds `capacity` bytes or more.
+struct small_backend : memory_backend {
+    std::uint64_t const* capacity;
+
+    upload create(std::string const& name, error_code& ec)
+    {
+        auto u = memory_backend::create(name, ec);
+        std::uint64_t used = 0;
+        for (auto const& o : list(ec))
+            used += o.size;
+        if (used >= *capacity)
+            ec = errc::no_space;
+        return u;
+    }
+};
 
 /// What a durable state opened in a restored directory holds; nothing if it cannot be restored.
 struct restored {
@@ -51,8 +65,10 @@ restored restore(objects const& from, restore_point to = {})
 /// A machine that counts upwards, with a backup.
 class machine {
 public:
-    machine(std::uint64_t seed, std::uint64_t snapshot_bytes) : cluster_(seed)
+    machine(std::uint64_t seed, std::uint64_t snapshot_bytes, bool incremental = false)
+        : cluster_(seed)
     {
+        options_.snapshots.incremental.enabled = incremental;
         options_.directory = "state";
         options_.snapshot_every_bytes = snapshot_bytes;
         options_.log.segment_bytes = 16'384;
@@ -63,8 +79,10 @@ public:
             p->state->async_open([this, w](error_code ec, durable_report const&) {
                 auto const self = now_.lock();
                 REQUIRE_FALSE(ec);
-                self->copy.emplace(w, *self->state, storage(memory_backend(objects_), faults_),
-                                   backup_);
+                self->copy.emplace(
+                    w, *self->state,
+                    faulty_backend(small_backend{memory_backend(objects_), &capacity_}, faults_),
+                    backup_);
                 self->copy->async_open([this](error_code failed) {
                     opened_ = failed;
                     if (auto const me = now_.lock(); me && !failed)
@@ -101,6 +119,7 @@ public:
                                return static_cast<std::uint64_t>(cluster_.now() / 1ms);
                            }};
     std::optional<error_code> opened_{};
+    std::uint64_t capacity_ = ~std::uint64_t{0};
 
 private:
     using world = simulation::world;
@@ -130,6 +149,28 @@ bool counts(std::vector<std::uint64_t> const& values)
         if (values[i] != i + 1)
             return false;
     return true;
+}
+
+/// Those of the objects whose names contain `text`, the oldest first.
+std::vector<std::string> names(objects const& of, std::string const& text)
+{
+    std::vector<std::string> all;
+    for (auto const& [name, entry] : of->objects)
+        if (name.find(text) != name.npos)
+            all.push_back(name);
+    return all;
+}
+
+/// A copy of the storage in which these objects are damaged.
+objects with_damage(objects const& sound, std::vector<std::string> const& damaged)
+{
+    auto copy = std::make_shared<memory_objects>(*sound);
+    for (auto const& name : damaged) {
+        auto& bytes = copy->objects.at(name).bytes;
+        bytes = std::make_shared<std::vector<std::byte>>(*bytes);
+        (*bytes)[bytes->size() / 2] ^= std::byte{1};
+    }
+    return copy;
 }
 
 } // namespace
@@ -227,6 +268,108 @@ TEST_CASE("backup: a storage that is away costs nothing but space, and says so",
     CHECK(m.safe() > before + 500);
 }
 
+TEST_CASE("backup: a full storage keeps only what the newest backup needs", "[standby][sim]")
+{
+    bool const incremental = GENERATE(false, true);
+    for (int ms = 500; ms < 600; ms += 10) {
+        CAPTURE(incremental, ms);
+        machine m(1, 2000, incremental);
+        m.run_for(ms * 1ms);
+        m.capacity_ = 0;
+        m.run_for(1s);
+        CHECK(m.status().cause == errc::no_space);
+        auto const r = restore(m.objects_);
+        REQUIRE_FALSE(r.error);
+        CHECK(counts(r.values));
+        CHECK(r.values.size() == m.safe());
+        REQUIRE(names(m.objects_, ".snap").size() == 1);
+        for (auto const& name : names(m.objects_, "log-"))
+            CHECK(backup_format::range_of(name)->last >= r.report.snapshots.at(0));
+    }
+}
+
+TEST_CASE("backup: a full storage continues in the space that removals free", "[standby][sim]")
+{
+    machine m(1, 2000);
+    m.run_for(1s);
+    m.capacity_ = 0;
+    for (auto const& [name, entry] : m.objects_->objects)
+        m.capacity_ += entry.bytes->size();
+    auto const before = m.safe();
+    m.run_for(1s);
+    CHECK(m.safe() > before + 100);
+    auto const r = restore(m.objects_);
+    CHECK(counts(r.values));
+    CHECK(r.values.size() >= m.safe());
+}
+
+TEST_CASE("backup: an upload that failed is given up at once", "[standby]")
+{
+    auto const faults = std::make_shared<backend_faults>(backend_faults{.fail_at = 2});
+    detail::backup_storage_of storage(faulty_backend(memory_backend(), faults));
+    auto const without_upload = faults.use_count();
+    error_code ec;
+    storage.begin_file("a", ec);
+    storage.append_to_file({}, ec);
+    CHECK(ec);
+    CHECK(faults.use_count() == without_upload);
+}
+
+TEST_CASE("backup: damage fails a restore only if it needs the object", "[standby][sim]")
+{
+    bool const incremental = GENERATE(false, true);
+    machine m(1, 3000, incremental);
+    m.run_for(1s);
+    auto all = restore(m.objects_);
+    for (int i = 0;
+         i != 100 && (all.report.snapshots.size() != 2 || all.report.snapshots[1] > m.safe());
+         ++i) {
+        m.run_for(10ms);
+        all = restore(m.objects_);
+    }
+    REQUIRE(all.report.snapshots.size() == 2);
+    CHECK(all.report.damaged.empty());
+    auto const parts = names(m.objects_, "log-"), snapshots = names(m.objects_, ".snap");
+    REQUIRE(backup_format::range_of(parts.front())->last < all.report.snapshots.back());
+
+    for (auto const& name : parts) {
+        CAPTURE(incremental, name);
+        auto const last = backup_format::range_of(name)->last;
+        auto const r = restore(with_damage(m.objects_, {name}));
+        if (last >= all.report.snapshots.back()) {
+            CHECK(r.error == errc::checksum_mismatch);
+            continue;
+        }
+        CHECK_FALSE(r.error);
+        CHECK(r.values == all.values);
+        CHECK(r.report.records.first == last + 1);
+        CHECK(r.report.damaged == std::vector{name});
+    }
+
+    // The older snapshot stands in for the newest, but only with all records after it.
+    auto const newest = incremental ? names(m.objects_, ".pack").back() : snapshots.back();
+    auto const older = restore(with_damage(m.objects_, {newest}));
+    CHECK(older.values == all.values);
+    CHECK(older.report.damaged == std::vector{snapshots.back()});
+    auto const neither = restore(with_damage(m.objects_, {newest, parts.front()}));
+    CHECK(neither.error == condition::corruption);
+}
+
+TEST_CASE("backup: damage after the wanted point does not fail a restore", "[standby][sim]")
+{
+    machine m(1, 0);
+    m.run_for(300ms);
+    auto const newest = names(m.objects_, "log-").back();
+    auto const first = backup_format::range_of(newest)->first;
+    auto const damaged = with_damage(m.objects_, {newest});
+    CHECK(restore(damaged, {.last = first - 1}).values.size() == first - 1);
+    CHECK(restore(damaged, {.last = first}).error == errc::checksum_mismatch);
+    auto const early = restore(damaged, {.unix_ms = 200});
+    CHECK_FALSE(early.error);
+    CHECK(early.values == restore(m.objects_, {.unix_ms = 200}).values);
+    CHECK(restore(damaged, {.unix_ms = 300}).error == errc::checksum_mismatch);
+}
+
 TEST_CASE("backup: what lies before it is not given in its place", "[standby][sim]")
 {
     machine m(1, 2000);
@@ -279,20 +422,14 @@ TEST_CASE("backup: a damaged snapshot does not take the place of what is sound",
     state.async_snapshot([](error_code ec, snapshot_info const&) { CHECK(!ec); });
     cluster.run_for(1s);
 
-    simulation::disk_files files(cluster.disk("a"));
-    error_code ec;
-    auto const all = files.list("state/snapshots", ec);
-    auto const largest = std::ranges::max(all, {}, [](auto const& f) { return f.size; });
-    std::array const wrong{std::byte{0xA5}, std::byte{0xA5}};
-    files.open("state/snapshots/" + largest.name, open_mode::create, ec)
-        .write_at(largest.size / 2, wrong, ec);
-    REQUIRE(!ec);
+    damage_snapshot(cluster.disk("a"), &directory_entry::size);
 
     auto const stored = std::make_shared<memory_objects>();
     basic_backup<simulation::world> copy(w, state, memory_backend(stored));
     copy.async_open([](error_code failed) { CHECK(!failed); });
     cluster.run_for(5s);
     CHECK(copy.status().cause == errc::checksum_mismatch);
+    CHECK(copy.status().failures > 0);
     auto const r = restore(stored);
     CHECK_FALSE(r.error);
     CHECK(r.values.size() == 1000);

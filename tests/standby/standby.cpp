@@ -6,7 +6,6 @@
 #include <perdure/wal/basic_wal.hpp>
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <numeric>
@@ -421,14 +420,7 @@ TEST_CASE("standby: a new one gets a whole copy, whatever the primary's snapshot
     m.cluster.run_for(1s);
     SECTION("damaged")
     {
-        simulation::disk_files files(m.cluster.disk("a"));
-        error_code ec;
-        auto const all = files.list("state/snapshots", ec);
-        auto const largest = std::ranges::max(all, {}, [](auto const& f) { return f.size; });
-        std::array const wrong{std::byte{0xA5}, std::byte{0xA5}};
-        files.open("state/snapshots/" + largest.name, open_mode::create, ec)
-            .write_at(largest.size / 2, wrong, ec);
-        REQUIRE(!ec);
+        damage_snapshot(m.cluster.disk("a"), &directory_entry::size);
     }
     SECTION("longer than a message")
     {
@@ -458,15 +450,7 @@ TEST_CASE("standby: asking for a copy does not cost the primary its last sound s
         m.at(0)->own->async_snapshot([](error_code ec, snapshot_info const&) { CHECK(!ec); });
         m.cluster.run_for(1s);
     }
-    simulation::disk_files files(m.cluster.disk("a"));
-    error_code ec;
-    auto all = files.list("state/snapshots", ec);
-    std::erase_if(all, [](auto const& f) { return !f.name.ends_with(".pack"); });
-    auto const newest = std::ranges::max(all, {}, [](auto const& f) { return f.name; });
-    std::array const wrong{std::byte{0xA5}, std::byte{0xA5}};
-    files.open("state/snapshots/" + newest.name, open_mode::create, ec)
-        .write_at(newest.size / 2, wrong, ec);
-    REQUIRE(!ec);
+    damage_snapshot(m.cluster.disk("a"), [](auto const& f) { return f.name.ends_with(".pack"); });
     m.cluster.restart("b");
     m.cluster.run_for(10s);
     CHECK(values(m, 1) == up_to(10'000));
@@ -752,6 +736,37 @@ TEST_CASE("standby: what a log has lost comes back from the primary, also to one
     CHECK(m.at(0)->copy->status().cause == condition::corruption);
     CHECK_THAT(m.at(0)->copy->status().detail,
                Catch::Contains("waiting for the primary, to mend the log"));
+}
+
+TEST_CASE("standby: it waits for space while it mends its log", "[standby][sim]")
+{
+    simulation::options small;
+    small.disk.capacity = 500'000;
+    for (std::size_t free = 0; free < 100'000; free += 10'000) {
+        CAPTURE(free);
+        journals m(9, 2, small);
+        m.storage.snapshot_every_bytes = 0;
+        m.storage.log.segment_bytes = 16384;
+        m.start();
+        REQUIRE(m.opened(0));
+        REQUIRE(m.opened(1));
+        for (std::uint64_t i = 1; i <= 600; ++i)
+            REQUIRE(!m.execute(0, i));
+        m.cluster.crash("b");
+        damage(m, "b", 4, 6);
+        auto& disk = m.cluster.disk("b");
+        disk.put("others", std::vector<std::byte>(small.disk.capacity - disk.taken() - free));
+        m.cluster.restart("b");
+        m.cluster.run_for(5s);
+        CHECK_FALSE(m.at(1)->failed);
+        if (free == 0)
+            CHECK(m.wait([&] { return m.at(1)->copy->status().cause == errc::no_space; }));
+        error_code ec;
+        simulation::disk_files(disk).remove("others", ec);
+        REQUIRE(m.opened(1));
+        REQUIRE(!m.execute(0, 601));
+        CHECK(values(m, 1) == up_to(601));
+    }
 }
 
 TEST_CASE("standby: a damaged log that parts from the primary's is mended up to there, and the "

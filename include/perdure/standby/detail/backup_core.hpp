@@ -239,6 +239,8 @@ private:
                 auto const reached = r.sent ? p->positions.last : last;
                 if (!ec)
                     r.more = m.step(files, max, reached, end, ec);
+                if (ec) // The storage may be full. Back ends report that with different errors.
+                    m.make_room(files);
                 r.whole = m.whole(reached);
                 r.bytes = m.bytes();
                 r.damage = m.damage();
@@ -249,7 +251,7 @@ private:
                 cause_ = ec ? ec : r.damage;
                 if (r.damage)
                     state_->distrust_snapshots();
-                failures_ += ec.failed();
+                failures_ += cause_.failed();
                 whole_ = r.whole;
                 bytes_ = r.bytes;
                 if (r.sent) { // Else it is sent again, at the next tick.

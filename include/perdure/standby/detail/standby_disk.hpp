@@ -5,6 +5,7 @@
 #define PERDURE_STANDBY_DETAIL_STANDBY_DISK_HPP
 
 #include <perdure/snapshot/format.hpp>
+#include <perdure/snapshot/reader.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/wal/closed_log.hpp>
 #include <perdure/world/detail/small_file.hpp>
@@ -71,6 +72,39 @@ snapshot_header header_of(File& file, error_code& ec)
     std::size_t size = 0;
     error_code damaged;
     return snapshot_format::decode_header(front, size, damaged);
+}
+
+/// Verifies the checksums of a snapshot's chunks. `file_of(chunk)` returns the file that has the chunk, or null to skip it. It may set `ec`.
+template <class FileOf>
+void verify_chunks(snapshot_frame const& frame, FileOf file_of, error_code& ec)
+{
+    std::vector<std::byte> stored;
+    for (std::uint32_t i = 0; !ec && i != frame.chunks.size(); ++i) {
+        auto* const file = file_of(frame.chunks[i]);
+        if (ec || file == nullptr)
+            continue;
+        auto find = [file](std::uint64_t, error_code&) { return file; };
+        stored.resize(frame.chunks[i].stored_size);
+        chunk_reader(*file, frame, {}, find).read_stored(i, stored, ec);
+    }
+}
+
+/// The same for a snapshot in a directory, with its packs.
+template <class Files>
+void verify_snapshot(Files& files, std::string const& directory, std::string const& name,
+                     std::uint64_t size, error_code& ec)
+{
+    auto snapshot = files.open(directory + '/' + name, open_mode::read, ec);
+    decltype(snapshot) pack;
+    auto const file_of = [&](snapshot_chunk const& c) {
+        if (c.pack != 0)
+            pack = files.open(directory + '/' + name_of({c.pack, true}), open_mode::read, ec);
+        if (ec == boost::system::errc::no_such_file_or_directory)
+            ec = errc::truncated;
+        return c.pack != 0 ? &pack : &snapshot;
+    };
+    if (!ec)
+        verify_chunks(read_frame(snapshot, size, ec), file_of, ec);
 }
 
 template <class Files>
