@@ -245,6 +245,52 @@ TEST_CASE("workflow: it waits while its disk is full, and goes on", "[workflow][
     }
 }
 
+TEST_CASE("workflow: a write error reaches all callers, and the next opening resumes",
+          "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) {
+        f.add("pages", 1, read_pages);
+        f.add("sleep", 1, long_sleep);
+    });
+    std::vector<error_code> ends;
+    auto const note = [&](error_code ec, auto const&...) { ends.push_back(ec); };
+    s.now()->async_start("ended", read_pages)(ignore);
+    s.machines.run_for(1min);
+    s.now()->async_start("asleep", long_sleep)(ignore);
+    s.machines.run_for(1s);
+    s.now()->async_result("asleep", note);
+
+    auto& disk = const_cast<simulation::disk_options&>(s.machines.options().disk);
+    disk.*GENERATE(&simulation::disk_options::write_error, &simulation::disk_options::sync_error) =
+        1;
+    if (GENERATE(true, false)) { // The first write to fail is a caller's, or the workflow's.
+        s.now()->async_signal("asleep", "unused", 0, ignore);
+        s.machines.run_for(1s);
+    } else {
+        s.machines.run_for(4h);
+    }
+    CHECK(ends == std::vector<error_code>{errc::log_failed});
+
+    disk = {};
+    ends.clear();
+    s.now()->async_result("asleep", note);
+    s.now()->async_result("unknown", note);
+    s.now()->async_start("new", long_sleep)(note);
+    s.now()->async_signal("asleep", "unused", 0, note);
+    s.now()->async_cancel("asleep", note);
+    s.now()->async_give_up("asleep", "sleep", note);
+    s.machines.run_for(1s);
+    CHECK(ends == std::vector<error_code>(6, errc::log_failed));
+    CHECK(s.result("ended").get<int>() == 360'000);
+
+    bool closed = false;
+    s.now()->async_close([&](error_code) { closed = true; });
+    s.until([&] { return closed; });
+    s.machines.restart("a");
+    s.until([&] { return s.open; });
+    CHECK(s.result("asleep", 4h).get<int>() >= 180);
+}
+
 TEST_CASE("workflow: no restart moves a sleep", "[workflow][sim]")
 {
     shop s([](sim_workflows& f) { f.add("sleep", 1, long_sleep); });

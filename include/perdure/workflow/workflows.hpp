@@ -40,6 +40,7 @@ namespace perdure {
  *  their results at once, the others begin again. All workflows share one log, and steps that end together one sync.
  *
  *  @par Memory         journals of all workflows that live.
+ *  @par Errors         a write error other than a full disk stops all workflows. Waiting and later calls get that error; a new object resumes them.
  *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with several threads give it a strand.
  *
  *  Destroying it stops its workflows where they are. Object and loop may be destroyed in any order.
@@ -305,7 +306,7 @@ public:
     /** Waits until a workflow has ended.
      *
      *  @par Completion signature  void(error_code, workflow_result)
-     *  @par Errors                result_forgotten: there is none of this id, or it ended long ago. closed.
+     *  @par Errors                result_forgotten: there is none of this id, or it ended long ago. closed. The error that stopped the workflows.
      */
     template <
         asio::completion_token_for<void(error_code, workflow_result)> Token = asio::deferred_t>

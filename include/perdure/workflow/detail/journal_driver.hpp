@@ -62,8 +62,8 @@ public:
     }
     void when_current(std::function<void(error_code)> f) override
     {
-        if (!journals_)
-            return f(errc::closed);
+        if (auto const ec = refusal())
+            return f(ec);
         journals_->when_current(std::move(f));
     }
     void change(workflow_change what, changed_handler f) override
@@ -95,8 +95,8 @@ public:
 
     void give_up(std::string id, std::string const& step, waiting<bool> who) override
     {
-        if (!journals_)
-            return who->complete_all(errc::closed, false);
+        if (auto const ec = refusal())
+            return who->complete_all(ec, false);
         if (auto const* const j = journal_of(id))
             for (auto const& tried : j->attempts)
                 if (tried.name == step && !tried.error.empty()) {
@@ -213,12 +213,14 @@ protected:
     void execute(workflow_command c, F f)
     {
         auto self = this->shared_from_this();
-        if (!journals_ || closing_)
-            return run_on(executor(), [self, f]() mutable { f(errc::closed, workflow_applied()); });
+        if (auto const ec = closing_ ? error_code(errc::closed) : refusal())
+            return run_on(executor(), [self, f, ec]() mutable { f(ec, workflow_applied()); });
         if (c.epoch == 0)
             c.epoch = home_->epoch;
         journals_->execute(std::move(c), [self, f](error_code ec, workflow_applied a) mutable {
             self->changed();
+            if (self->is_fatal(ec))
+                self->stop(ec);
             f(ec, ec ? workflow_applied() : std::move(a));
         });
     }
@@ -278,18 +280,18 @@ protected:
     template <class TooLarge>
     void not_written(error_code ec, TooLarge too_large)
     {
-        if (ec == errc::too_large || ec == errc::record_too_large)
+        if (is_too_large(ec))
             too_large();
         else if (journals_ && !journals_->alone())
             stop_running();
     }
 
-    /// This member takes no part in its group any more: that is being closed, was destroyed, or has failed.
-    void leave_group(error_code ec)
+    /// The journals take no more commands: their log or state has failed, or their group is being closed or was destroyed.
+    void stop(error_code ec)
     {
         if (ec == errc::closed && runs_here_)
             execute({.what = kind::rest}, nothing);
-        group_ended_ = ec;
+        stopped_by_ = ec;
         stop_running();
         for (auto const& [id, who] : std::exchange(results_, {}))
             who->complete_all(ec, {});
@@ -313,15 +315,34 @@ protected:
     std::multimap<std::string, waiting<workflow_result>> results_; ///< Who waits for them.
     ended_ids ended_ids_;
     workflow_observer observer_{options_.on_event};
-    error_code group_ended_; ///< See leave_group.
+    error_code stopped_by_;  ///< See stop.
     bool runs_here_ = false; ///< This process runs the workflows.
 
 private:
+    static bool is_too_large(error_code ec) noexcept
+    {
+        return ec == errc::too_large || ec == errc::record_too_large;
+    }
+    /// Whether this error of a command stops the workflows until the next opening. A group reports its own failure, through on_change.
+    bool is_fatal(error_code ec) const
+    {
+        return ec && !is_too_large(ec) && ec != errc::closed && !closing_ && !stopped_by_ &&
+               journals_->alone();
+    }
+    /// Why a call cannot reach the journals. A group refuses calls itself.
+    error_code refusal() const
+    {
+        if (!journals_)
+            return errc::closed;
+        return journals_->alone() ? stopped_by_ : error_code();
+    }
+
     void wait_for_end(std::string id, waiting<workflow_result> who)
     {
         bool const lives = journal_of(id) != nullptr;
-        if (lives && group_ended_)
-            return who->complete_all(group_ended_, {});
+        // Even for an unknown id, because a start that failed may be on disk.
+        if (stopped_by_ && !state().ended().contains(id))
+            return who->complete_all(stopped_by_, {});
         auto const at = results_.emplace(std::move(id), std::move(who));
         if (!lives)
             tell_result(std::string(at->first));
@@ -345,7 +366,7 @@ private:
         writes_ids_ = true;
         execute(std::move(c), [this](error_code ec, workflow_applied const&) {
             writes_ids_ = false;
-            if (ec == errc::too_large || ec == errc::record_too_large)
+            if (is_too_large(ec))
                 ended_ids_.write_fewer();
         });
     }

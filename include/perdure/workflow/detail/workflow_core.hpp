@@ -47,7 +47,7 @@ public:
     {
         if (!journals_->alone())
             journals_->on_change(
-                on_loop([this](error_code ec) { ec ? this->leave_group(ec) : changed(); }));
+                on_loop([this](error_code ec) { ec ? this->stop(ec) : changed(); }));
         journals_->open(
             [this, self = this->shared_from_this(), who](error_code ec, workflow_report r) {
                 if (ec || !journals_)
@@ -166,7 +166,7 @@ private:
     {
         execute({.what = kind::lead, .time = wall_clock()},
                 [this, f](error_code ec, workflow_applied const& a) {
-                    if (!ec && !has_ended() && !this->group_ended_)
+                    if (!ec && !has_ended() && !this->stopped_by_)
                         run_all(a.taken);
                     f(ec);
                 });
@@ -187,7 +187,7 @@ private:
     /// Looks now and then whether this member leads. It runs the workflows once the journals say so.
     void see_who_leads()
     {
-        if (!journals_ || this->group_ended_)
+        if (!journals_ || this->stopped_by_)
             return;
         bool const leads = journals_->leads();
         if (!leads || state().epoch() != home_->epoch) // Another one may have led meanwhile.
@@ -205,7 +205,7 @@ private:
         suspects_ = {};
         turn_.cancel();
         waking_.cancel();
-        if (has_ended() || this->group_ended_)
+        if (has_ended() || this->stopped_by_)
             look_.cancel();
     }
 
