@@ -13,6 +13,7 @@
 #include <map>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 using namespace workflow_test;
@@ -212,6 +213,83 @@ TEST_CASE("workflow: an undo pauses no longer than its step, unless it has its o
         CHECK(s.result(id).error() == "sold out; undoing it, 'refund' failed: the bank is down");
         CHECK(out->effects[id + "/refund/0"] == 4);
     }
+}
+
+/// What a workflow ends with that does not fit a record.
+enum class excess { result, arguments, error };
+
+workflow<void> next_round(steps&, std::string)
+{
+    co_return;
+}
+workflow<std::string> oversized(steps& run, excess what)
+{
+    co_await run("reserve", reserve).undo("release", release);
+    // This step still runs when the coroutine ends.
+    run("charge", charge, 1999, false).undo_even_if_failed("refund", refund, 1999);
+    std::string const text(5000, 'x');
+    if (what == excess::arguments)
+        co_await run.again(next_round, text);
+    if (what == excess::error)
+        throw std::runtime_error(text);
+    co_return text;
+}
+
+TEST_CASE("workflow: it is undone if its end is too large, whenever the process dies",
+          "[workflow][sim]")
+{
+    auto const [what, error] = GENERATE(std::pair(excess::result, "its result is"),
+                                        std::pair(excess::arguments, "its next round is"),
+                                        std::pair(excess::error, "its error is"));
+    booked.clear();
+    shop s(
+        [](sim_workflows& f) {
+            f.add("oversized", 1, oversized);
+            f.add("next round", 1, next_round);
+        },
+        true, 1000, 1000, {}, 4096);
+    int moment = 0;
+    for (bool ended = false; !ended; ++moment) {
+        CAPTURE(error, moment);
+        auto const id = std::to_string(moment);
+        out->order.clear();
+        s.now()->async_start(id, oversized, what)(ignore);
+        s.until([] { return !out->order.empty(); });
+        s.now()->async_signal(id, "unused", 0, ignore);
+        s.machines.run_for(moment * 200us);
+        ended = s.now()->list().empty();
+        s.crash();
+        REQUIRE(s.result(id).error() == std::string(error) + " too large for the journal");
+        auto order = out->order;
+        order.erase(std::unique(order.begin(), order.end()), order.end());
+        REQUIRE(order == std::vector<std::string>{"reserve", "charge", "refund", "release"});
+        CHECK(booked.empty());
+    }
+    CHECK(moment > 30);
+}
+
+workflow<std::string> longer_now(steps& run)
+{
+    co_await run("charge", charge, 1, false).undo_even_if_failed("refund", refund, 1);
+    if (out->changed)
+        co_await run("reserve", reserve);
+    co_return std::string(5000, 'x');
+}
+
+TEST_CASE("workflow: one whose result was too large is parked if a new program continues it",
+          "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("longer", 1, longer_now); }, true, 10, 10, {}, 4096);
+    s.now()->async_start("1", longer_now)(ignore);
+    s.until([] { return out->order.size() == 2; });
+    out->changed = true;
+    s.crash();
+    REQUIRE(s.report.parked.size() == 1);
+    CHECK(s.report.parked[0].parked == "it had ended, and the program waits for 'reserve'");
+    out->changed = false;
+    s.crash();
+    CHECK(s.result("1").failed());
+    CHECK(out->order == std::vector<std::string>{"charge", "refund", "refund"});
 }
 
 } // namespace

@@ -273,35 +273,41 @@ private:
 
     void end(run_ptr const& run)
     {
-        workflow_command c{.what = kind::end, .id = run->id(), .round = run->round()};
-        if (auto const& next = run->next()) {
-            auto journal = this->new_journal(next->function, next->arguments);
-            if (!journal)
-                return run->park("it begins again as a function that was not added");
-            c.what = kind::again;
-            c.journal = std::move(*journal);
-            c.journal.entries = run->untaken(c.heard);
-            for (auto& e : c.journal.entries)
-                e.time = (std::max)(e.time, c.journal.begun);
-        } else {
-            c.outcome = *run->outcome();
-        }
-        workflow_command const failure{.what = kind::end,
-                                       .id = c.id,
-                                       .outcome = {.failed = true, .error = too_large},
-                                       .round = c.round};
-        auto const report = [this,
-                             e = observer_.prepare(*run, home_->epoch)](workflow_outcome const& o) {
-            return [this, e = workflow_event(e), failed = o.failed, error = o.error]() mutable {
+        auto const& next = run->next();
+        if (!next)
+            return end(run, *run->outcome());
+        auto journal = this->new_journal(next->function, next->arguments);
+        if (!journal)
+            return run->park("it begins again as a function that was not added");
+        workflow_command c{.what = kind::again, .id = run->id(), .round = run->round()};
+        c.journal = std::move(*journal);
+        c.journal.entries = run->untaken(c.heard);
+        for (auto& e : c.journal.entries)
+            e.time = (std::max)(e.time, c.journal.begun);
+        this->write_end(std::move(c), nothing,
+                        for_run(run, [this](run_ptr const& r) { fail(r, next_too_large); }));
+    }
+
+    void end(run_ptr const& run, workflow_outcome const& o)
+    {
+        this->write_end(
+            {.what = kind::end, .id = run->id(), .outcome = o, .round = run->round()},
+            [this, e = observer_.prepare(*run, home_->epoch), failed = o.failed,
+             error = o.error]() mutable {
                 observer_.report(e, failed ? event::failed : event::completed, wall_clock(), error);
-            };
-        };
-        std::function<void()> done = nothing;
-        if (c.what == kind::end)
-            done = report(c.outcome);
-        this->write_end(std::move(c), std::move(done), [this, failure, report] {
-            this->write_end(failure, report(failure.outcome), nothing);
-        });
+            },
+            for_run(run, [this, last = o.error == error_too_large](run_ptr const& r) {
+                if (!r->fails())
+                    return fail(r, too_large);
+                last ? park_for_name(r) : end(r, {.failed = true, .error = error_too_large});
+            }));
+    }
+
+    /// Its end does not fit the journal. The journal must say so before the undos begin, because a replay cannot know it.
+    void fail(run_ptr const& run, char const* why)
+    {
+        write(entry(run->id(), run->round(), workflow_run::failure(why)), nothing,
+              for_run(run, &park_for_name));
     }
 
     // -- one step
@@ -481,6 +487,7 @@ private:
     }
     static constexpr char const* too_large = "its result is too large for the journal";
     static constexpr char const* error_too_large = "its error is too large for the journal";
+    static constexpr char const* next_too_large = "its next round is too large for the journal";
 
     /// Not even an entry without a value fits, so trying again would never end.
     static void park_for_name(run_ptr const& run)

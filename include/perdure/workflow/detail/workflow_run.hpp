@@ -16,6 +16,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -55,8 +56,20 @@ public:
     /// Hears of what is new in the journal.
     void catch_up()
     {
-        while (heard_ != steps_.journal_->entries.size() && parked_.empty() && !has_ended())
-            guarded([&] { hear(steps_.journal_->entries[heard_++]); });
+        auto const& all = steps_.journal_->entries;
+        while (heard_ != all.size() && parked_.empty())
+            if (!has_ended())
+                guarded([&] { hear(all[heard_++]); });
+            else if (auto const e = next_failure(); !failing_ && e != all.end())
+                guarded([&] { fail(e->error); });
+            else
+                return;
+    }
+
+    /// The entry that makes a workflow fail although its coroutine ended without an exception. Older programs park a workflow that has one.
+    static workflow_entry failure(std::string error)
+    {
+        return {.name = std::string(failure_name), .failed = true, .error = std::move(error)};
     }
 
     /// Calls f(step) for each that is asked for and has not begun.
@@ -112,7 +125,7 @@ public:
     /// Whether the program began it: not if it was parked before.
     bool was_begun() const noexcept { return main_ != nullptr; }
 
-    /// An exception left it, and what it did is undone.
+    /// An exception left it or its end did not fit the journal, and what it did is undone.
     bool fails() const noexcept { return failing_; }
     /// Whether a step is worth another attempt: while the workflow is undone, what undoes it.
     bool needs(asked_step const& s) const noexcept { return !failing_ || undoing_ == &s; }
@@ -120,7 +133,7 @@ public:
     bool is_undo(asked_step const& s) const noexcept { return undoing_ == &s; }
     /// Either has an outcome or begins anew.
     bool has_ended() const noexcept { return outcome_ || steps_.next_; }
-    /// True once, when it has ended.
+    /// True once for each end. An entry of failure() leads to a second one.
     bool tells_end() noexcept { return has_ended() && !std::exchange(told_, true); }
     /// How it ended, if it did.
     std::optional<workflow_outcome> const& outcome() const noexcept { return outcome_; }
@@ -212,6 +225,19 @@ private:
         parked_ = e.what();
     }
 
+    static constexpr std::string_view failure_name{"\0failed", 7};
+    static bool is_failure(workflow_entry const& e)
+    {
+        return e.what == workflow_entry::kind::step && e.name == failure_name;
+    }
+    /// Among the entries that it has not heard.
+    std::vector<workflow_entry>::const_iterator next_failure() const
+    {
+        auto const& all = steps_.journal_->entries;
+        return std::find_if(all.begin() + static_cast<std::ptrdiff_t>(heard_), all.end(),
+                            is_failure);
+    }
+
     /// The name of a wait for signals of this name.
     static std::string wait_for(std::string const& signal) { return "signal " + signal; }
 
@@ -219,6 +245,11 @@ private:
     {
         auto const place = static_cast<std::uint32_t>(heard_); // From 1.
         steps_.now_ = e.time;
+        if (is_failure(e)) { // catch_up has acted on it where the coroutine ended.
+            if (failing_)
+                return;
+            throw workflow_diverged("it had ended, and the program waits for " + waiting_text());
+        }
         if (e.what == workflow_entry::kind::cancel)
             cancel(e);
         else if (e.what == workflow_entry::kind::signal)
@@ -310,7 +341,15 @@ private:
             outcome_ = workflow_outcome{.result = std::move(end_->result)};
             return;
         }
-        error_ = failed_entry(end_->error).error;
+        fail(failed_entry(end_->error).error);
+    }
+
+    void fail(std::string error)
+    {
+        outcome_.reset();
+        steps_.next_.reset();
+        told_ = false;
+        error_ = std::move(error);
         failing_ = true;
         for (auto const& [s, undo] : steps_.undos_)
             if (needs_undo(*s))
@@ -321,7 +360,7 @@ private:
     bool has_step_behind() const
     {
         auto const& all = steps_.journal_->entries;
-        return std::any_of(all.begin() + static_cast<std::ptrdiff_t>(heard_), all.end(),
+        return std::any_of(all.begin() + static_cast<std::ptrdiff_t>(heard_), next_failure(),
                            [&](workflow_entry const& e) {
                                return e.what == workflow_entry::kind::step &&
                                       !steps_.find(e.name, e.number);
