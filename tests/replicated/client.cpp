@@ -279,6 +279,34 @@ TEST_CASE("client: it asks again for answers that found no room", "[replicated][
     CHECK(sizes == std::vector<std::size_t>(40, 50'000));
 }
 
+TEST_CASE("client: it repeats its hello until a member welcomes it", "[replicated][sim]")
+{
+    namespace message = perdure::detail::client_message;
+    simulation::cluster machines(1);
+    for (auto const* const name : {"member", "client"})
+        machines.add(name, [](simulation::world const&) { return std::make_shared<int>(); });
+    machines.run_for(1ms);
+    std::string const at = machines.address("member").to_string() + ":7000";
+    basic_peer_link<simulation::world> stand_in(
+        machines.world_of("member"),
+        {.self = 1, .listen = at, .cluster = "books", .welcomes_strangers = true});
+    stand_in.open();
+    client c(machines.world_of("client"), {.members = {{1, at}}, .group = "books", .id = 9});
+    c.async_query (&ledger::size)([](error_code, std::uint64_t) {});
+
+    peer_message m;
+    auto const receives = [&](message::kind what) {
+        return machines.run_until([&] { return stand_in.try_receive(m); }, 2s) &&
+               m.bytes.front() == static_cast<std::byte>(what);
+    };
+    for (int dropped = 0; dropped != 3; ++dropped)
+        REQUIRE(receives(message::kind::hello));
+    auto const welcome = message::encode(message::welcome{.leader = 1});
+    REQUIRE(!stand_in.try_send(9, welcome));
+    CHECK(receives(message::kind::query));
+    CHECK_FALSE(receives(message::kind::hello));
+}
+
 TEST_CASE("client: a member with a new disk sends no key to members that cannot read it",
           "[replicated][sim]")
 {

@@ -30,6 +30,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -54,6 +55,7 @@ public:
           calls_(options, world_.entropy()),
           peers_(connect(options)),
           alarm_(world),
+          greet_again_(world),
           waiting_(std::make_shared<waiting_state>(executor_))
     {
     }
@@ -95,6 +97,7 @@ public:
         ended_ = true;
         peers_->stop();
         alarm_.cancel();
+        greet_again_.cancel();
         waiting_->abort_all();
         for (auto const& [number, r] : std::exchange(requests_, {}))
             if (r.answer)
@@ -236,12 +239,22 @@ private:
         return explained(ec, text + "so no member of the group was asked");
     }
 
-    void peer_connected(member_id who, std::uint64_t /*boot*/) override
+    /// Repeats the hello until the member answers, because a full connection drops a hello or a welcome.
+    void greet(member_id who)
     {
         peers_->send(who, 0, group_message::begin(client_message::kind::hello));
+        if (greeted_.empty())
+            this->set(greet_again_, std::chrono::milliseconds(250), [this] {
+                for (auto const silent : std::exchange(greeted_, {}))
+                    greet(silent);
+            });
+        greeted_.insert(who);
     }
+
+    void peer_connected(member_id who, std::uint64_t /*boot*/) override { greet(who); }
     void peer_disconnected(member_id who) override
     {
+        greeted_.erase(who);
         readers_.erase(who);
         calls_.disconnected(who);
         step();
@@ -271,6 +284,7 @@ private:
         for (auto const& m : w.members)
             if (m.id != 0 && host_port().parse(m.address) && !knows(m.id))
                 peers_->put_peer(m);
+        greeted_.erase(by);
         agree_on_forms(by, w.forms);
         calls_.welcomed(by, w.leader);
     }
@@ -279,7 +293,7 @@ private:
     {
         // With a new leader there may be new members.
         if (std::exchange(leader_, a.leader) != a.leader && a.leader != 0 && !knows(a.leader))
-            peer_connected(by, 0);
+            greet(by);
         if (auto const ec = calls_.answered(by, a.number, a.ec, a.leader, world_.now()))
             end(a.number, with_cause(*ec), a.result);
     }
@@ -294,10 +308,11 @@ private:
     client_calls calls_;
     std::shared_ptr<peer_engine> peers_;
     std::map<member_id, member_reads> readers_; ///< Of those that have welcomed us.
+    std::set<member_id> greeted_;               ///< They have not answered our last hello.
     std::map<std::uint64_t, request> requests_;
     member_id leader_ = 0;
     bool open_ = false, ended_ = false;
-    alarm<World> alarm_;
+    alarm<World> alarm_, greet_again_;
     std::shared_ptr<waiting_state> waiting_;
 };
 
