@@ -43,6 +43,7 @@ struct shops {
                 f->add("remember", 1, remember);
                 f->add("draw", 1, draw);
                 f->add("gather", 1, gather);
+                f->add("overflow", 1, overflow);
                 f->async_open([](error_code ec, workflow_report const& r) {
                     INFO(r);
                     CHECK(!ec);
@@ -89,6 +90,13 @@ struct shops {
         did(info);
         return std::string(10'000, 'x');
     }
+
+    static workflow<std::string> overflow(steps& run)
+    {
+        co_await run("read", read_page).undo("forget", forget);
+        co_return std::string(5'000'000, 'x');
+    }
+    static void forget(step_info const& info, std::string const&) { did(info); }
 
     /// What one of the drawn workflows does next.
     enum class does { step, later_step, failing_step, sleep };
@@ -218,6 +226,23 @@ TEST_CASE("workflow: no step runs again because too many results wait for the gr
     s.machines.run_for(5s);
     CHECK(s.flows[1].lock()->counters().completed == 1);
     CHECK(out->order.size() == 20);
+}
+
+TEST_CASE("workflow: the next leader continues to undo one whose result was too large",
+          "[workflow][sim]")
+{
+    shops s;
+    s.machines.run_for(3s);
+    auto const leader = s.flows[1].lock()->status().leader;
+    s.flows[leader].lock()->async_start("1", &shops::overflow)(ignore);
+    REQUIRE(s.machines.run_until([] { return out->order.size() == 2; }, 5s));
+    s.machines.crash(shops::name(leader));
+    std::string error;
+    s.flows[leader % 3 + 1].lock()->async_result(
+        "1", [&](error_code, workflow_result const& r) { error = r.error(); });
+    s.machines.run_for(10s);
+    CHECK(error == "its result is too large for the journal");
+    CHECK(out->order == std::vector<std::string>{"read", "forget", "forget"});
 }
 
 TEST_CASE("workflow: all come to their end whatever befalls the machines", "[workflow][sim]")
