@@ -329,6 +329,43 @@ TEST_CASE("snapshot_store: what a trial load cannot read back is not saved", "[s
     CHECK(info.id == 6);
 }
 
+TEST_CASE("snapshot_store: snapshots that wait for their trial do not replace good ones", "[snapshot][asio]")
+{
+    temporary_directory const dir;
+    asio::io_context io;
+    snapshot_store store(io, dir.path(),
+                         {.generations = 2, .trial_load = perdure::trial_load_of<moody>()});
+    std::vector<error_code> results;
+    auto const begin_save = [&](int v) {
+        moody value;
+        value.v = v;
+        store.async_save(value, 1, [&](error_code e, snapshot_info const&) { results.push_back(e); });
+    };
+    auto const finish = [&] {
+        results.clear();
+        io.restart();
+        io.run();
+        return results;
+    };
+    begin_save(1);
+    begin_save(2);
+    CHECK(finish() == std::vector<error_code>(2));
+
+    // The store publishes all three before it settles the first trial.
+    moody::refused = 3;
+    for (int i = 0; i != 3; ++i)
+        begin_save(3);
+    CHECK(finish() == std::vector<error_code>(3, make_error_code(errc::cannot_decode)));
+    moody::refused = -1;
+    CHECK(names_in(dir.path()) == std::vector<std::string>{"LOCK", file_of(1), file_of(2)});
+
+    // Snapshots that pass their trials do replace them.
+    for (int v = 4; v != 7; ++v)
+        begin_save(v);
+    CHECK(finish() == std::vector<error_code>(3));
+    CHECK(names_in(dir.path()) == std::vector<std::string>{"LOCK", file_of(7), file_of(8)});
+}
+
 TEST_CASE("snapshot_store: an error of the type is told in words", "[snapshot][asio]")
 {
     temporary_directory const dir;

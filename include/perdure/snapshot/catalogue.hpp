@@ -40,7 +40,8 @@ namespace perdure {
  *  @par Invariants
  *  1. An id is given once: the next one is above every id that is or was seen, also of those put aside.
  *  2. A good snapshot is removed only when `generations` newer ones were published durably. One that a load of this object
- *     passed over is not among them; it is removed when it is older than all good ones that stay.
+ *     passed over is not among them; it is removed when it is older than all good ones that stay. One whose trial has not
+ *     ended is not among them either, and stays.
  *  3. A bad one is put aside and never removed here.
  *  4. A pack is published before a snapshot refers to it, and removed only after the last one that
  *     does was removed.
@@ -158,10 +159,12 @@ public:
         }
         ++counters_.snapshots;
         error_code ignored;
-        if (options_.trial_load)
+        if (options_.trial_load) {
+            on_trial_.insert(info.id);
             mark(info.id, {}); // If the trial ends the process, the next one knows.
-        else
+        } else {
             remove_old(ignored);
+        }
         return info;
     }
 
@@ -203,6 +206,7 @@ public:
     /// After a trial that ended with `ec` and `why`: takes the snapshot away if it failed, then removes old ones.
     snapshot_info settle(snapshot_info info, std::string why, error_code const& ec)
     {
+        on_trial_.erase(info.id);
         remove_marks(info.id, {1});
         error_code ignored;
         if (ec) {
@@ -522,6 +526,8 @@ private:
             return;
         std::uint32_t kept = 0; // good ones
         for (auto at = all.ids.rbegin(); at != all.ids.rend(); ++at) {
+            if (on_trial_.contains(at->first))
+                continue; // Its trial may still fail, so it replaces no older one.
             if (at->second.exists && kept < options_.generations) {
                 // One that cannot be read here does not stand in for one that can.
                 kept += passed_over_.contains(at->first) ? 0 : 1;
@@ -563,6 +569,7 @@ private:
     std::vector<compressor> known_;
     detail::chunk_sharing sharing_;
     std::set<std::uint64_t> passed_over_; // by loads, and still there
+    std::set<std::uint64_t> on_trial_;    // between commit and settle
     snapshot_counters counters_;
     std::uint64_t next_id_ = 1;
     bool share_nothing_ = false; // in the next snapshot
