@@ -327,3 +327,20 @@ TEST_CASE("log copies: what was found for a log that was cut since is forgotten"
     CHECK(r.repair.items > 0);
     CHECK((read(d, a) == all));
 }
+
+TEST_CASE("log copies: a fetched record may be larger than the repaired copy allowed", "[wal][sim]")
+{
+    auto const a = in("a", 1 << 20);
+    auto b = in("b", 1 << 20);
+    b.record_bytes_max = 4 * a.record_bytes_max;
+    simulation::disk d;
+    auto all = drawn(30, 400, 1);
+    all[19].second.assign(2 * std::size_t{a.record_bytes_max}, 'x');
+    fill(d, a, contents(all.begin(), all.begin() + 10), 2);
+    fill(d, b, all, 3);
+    auto const r = mend(d, a, b);
+    INFO(r.after);
+    REQUIRE(!r.error);
+    CHECK(r.after.lost.empty());
+    CHECK((read(d, a) == all));
+}

@@ -153,6 +153,9 @@ public:
         lock_ = {};
         if (ec)
             return log_.report;
+        // The other copy may have a higher limit. Readers take a record above its segment's limit for damage.
+        options_.record_bytes_max =
+            (std::max)(options_.record_bytes_max, found_.record_bytes_max());
         detail::log_files<Files> disk({options_.directory, options_.second_directory},
                                       options_.packing);
         disk.fill_from(found_);

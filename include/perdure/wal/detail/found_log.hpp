@@ -55,14 +55,18 @@ public:
             source_, {log.front, log.chain.back().positions.last},
             [&](position at, std::span<std::byte const> record) {
                 byte_reader from(record);
-                if (from.u64() == newest_)
+                if (from.u64() == newest_) {
                     note(from.u64(), at);
+                    largest_ = (std::max)(largest_, from.remaining());
+                }
                 return true;
             },
             ec);
     }
 
     bool empty() const noexcept { return runs_.empty(); }
+    /// No record here has more bytes.
+    std::uint32_t record_bytes_max() const noexcept { return static_cast<std::uint32_t>(largest_); }
 
     /// Durable with the next flush(), of which each MiB is one.
     void add(position p, std::span<std::byte const> record, error_code& ec)
@@ -80,6 +84,7 @@ public:
         to.u64(newest_);
         to.u64(p);
         to.bytes(record);
+        largest_ = (std::max)(largest_, record.size());
         note(p, group_.add_record(record_));
     }
 
@@ -223,6 +228,7 @@ private:
     log_files<Files> disk_;
     std::uint64_t salt_;
     std::uint64_t newest_ = 0;
+    std::size_t largest_ = 0;
     log_cursor cursor_;
     group_builder group_;
     std::vector<std::byte> record_;
