@@ -186,3 +186,30 @@ TEST_CASE("closed log: what was trimmed cannot be cut off", "[wal][core]")
     CHECK(read(d, "log").empty());
     CHECK(read(d, "aside").front().first == 11);
 }
+
+TEST_CASE("closed log: records that were written with a higher limit are put aside too",
+          "[wal][core]")
+{
+    auto earlier = small();
+    earlier.segment_bytes = 1 << 20;
+    earlier.record_bytes_max = 4 * small().record_bytes_max;
+    std::string const large(2 * std::size_t{small().record_bytes_max}, 'x');
+    simulation::disk d;
+    {
+        test_log log(disk_files(d), earlier);
+        log.open();
+        log.append({"one"});
+        log.append({large});
+        log.append({"three"});
+        REQUIRE(!log.error);
+        log.close();
+    }
+    disk_files files(d);
+    error_code ec;
+    CHECK(cut_log(files, small(), 1, "aside", 5, ec) == position_range{2, 3});
+    REQUIRE(!ec);
+    auto const aside = read(d, "aside");
+    REQUIRE(aside.size() == 2);
+    CHECK((aside[0].second == large));
+    CHECK(aside[1] == test_log::record{3, "three"});
+}

@@ -137,6 +137,9 @@ void copy_end(Files& files, wal_options const& options, opened_log const& log, p
 {
     auto copy = options;
     copy.directory = to;
+    // The records may have been written with a higher limit. The newest segment has the highest one.
+    copy.record_bytes_max =
+        (std::max)(copy.record_bytes_max, log.chain.back().header.record_bytes_max);
     write_log(
         files, copy, log.log, from, salt,
         [&](auto&& add, error_code& failed) {
