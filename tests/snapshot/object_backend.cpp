@@ -242,6 +242,25 @@ TEST_CASE("object back end: a storage is taken over even if the request for it f
     CHECK(!save(killed, 3));
 }
 
+TEST_CASE("object back end: an opening whose answer was lost does not lock out the next attempt",
+          "[snapshot][core]")
+{
+    auto const store = std::make_shared<object_store>();
+    // After reading and making the catalogue: the request that takes it, and the one that checks.
+    store->fail_at = 3;
+    store->fail_count = 2;
+    store->after_effect = true;
+    catalogue c(backend(local_client(store)), {});
+    CHECK(!save(c, 1));
+    CHECK(save(c, 2));
+    error_code ec;
+    CHECK(load(c, ec) == 2);
+
+    catalogue other(backend(local_client(store)), {});
+    CHECK(load(other, ec) == 0);
+    CHECK(ec == errc::locked);
+}
+
 TEST_CASE("object back end: an owner that was replaced does not come back by looking at what is there",
           "[snapshot][core]")
 {

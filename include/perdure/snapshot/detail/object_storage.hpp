@@ -197,9 +197,8 @@ public:
             return;
         if (options.read_only)
             return read(ec);
-        std::uint64_t mine = 0;
-        while (mine == 0)
-            if (int const failed = detail::fill_random(&mine, sizeof mine); failed != 0) {
+        while (mine_ == 0)
+            if (int const failed = detail::fill_random(&mine_, sizeof mine_); failed != 0) {
                 ec = error_code(failed, boost::system::system_category());
                 return;
             }
@@ -214,12 +213,13 @@ public:
             if (ec || !put.stored || put.tag.empty())
                 read(ec);
         }
-        if (!ec && catalogue.owner != 0 && !options.take_over)
+        // An earlier attempt of this object may have taken it, and lost the answer.
+        if (!ec && catalogue.owner != 0 && catalogue.owner != mine_ && !options.take_over)
             ec = errc::locked;
         if (ec)
             return;
         auto leftovers = catalogue.pending;
-        owner = mine;
+        owner = mine_;
         update([&](object_catalogue& c, error_code&) { leftovers = c.pending; }, ec);
         if (ec) {
             owner = 0;
@@ -279,7 +279,8 @@ public:
 
 private:
     Client client_;
-    bool unsure_ = false; // Whether the catalogue is still the one that was read last.
+    std::uint64_t mine_ = 0; // The owner's number in every attempt to open.
+    bool unsure_ = false;    // Whether the catalogue is still the one that was read last.
     std::future<void> beside_;
 };
 
