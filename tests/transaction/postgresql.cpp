@@ -241,6 +241,23 @@ TEST_CASE("postgresql: a decision that was not heard in time is compared, too")
     }
 }
 
+TEST_CASE("postgresql: a standby cannot report that nothing is in doubt")
+{
+    auto const silent = [](std::string const& connection) {
+        program p({.connection = connection});
+        std::optional<transaction_report> report;
+        p.money.async_settle()([&](error_code ec, transaction_report r) {
+            CHECK(!ec);
+            report = std::move(r);
+        });
+        p.until([&] { return report.has_value(); });
+        return report->silent.size();
+    };
+    CHECK(silent(where()) == 0);
+    // perdure keeps the decisions that a silent participant may not know.
+    CHECK(silent(std::getenv("PERDURE_POSTGRESQL_STANDBY")) == 1);
+}
+
 TEST_CASE("postgresql: sessions that ended at rest are replaced")
 {
     program p;

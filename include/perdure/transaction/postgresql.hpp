@@ -146,8 +146,9 @@ public:
     }
     void in_doubt(std::function<void(error_code, std::vector<std::string>)> told) override
     {
-        // A promise that an operator has rolled back is in doubt as long as its decision was not heard.
         std::vector<detail::sql_statement> all;
+        all.push_back({fails_on_a_standby});
+        // A promise that an operator has rolled back is in doubt as long as its decision was not heard.
         std::vector<std::string> promised;
         for (auto const& [key, number] : promised_) {
             all.push_back({fate, {number}});
@@ -179,6 +180,10 @@ private:
     static constexpr char const* fate =
         "SELECT CASE WHEN $1::bigint < txid_current() THEN txid_status($1::bigint) "
         "ELSE 'aborted' END";
+
+    /// Returns no row. A standby lists no prepared transactions although it has them, so perdure would forget their decisions.
+    static constexpr char const* fails_on_a_standby =
+        "SELECT 1 WHERE CASE WHEN pg_is_in_recovery() THEN txid_current() < 0 END";
 
     /// A deadlock, a lock that was not to be had in time, a server that stops: another try may succeed.
     static bool is_passing(std::string_view state)
