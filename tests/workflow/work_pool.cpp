@@ -67,6 +67,29 @@ workflow<std::string> squares(steps& run, std::vector<long> numbers)
     co_return std::to_string(sum) + errors;
 }
 
+std::vector<std::string> effects; // Of charge and refund, in their order.
+
+asio::awaitable<long> charge(step_info info, long cents)
+{
+    world::timer t(info.service<world>());
+    t.expires_after(1s);
+    co_await t.async_wait(asio::use_awaitable);
+    effects.emplace_back("charge");
+    co_return cents;
+}
+void refund()
+{
+    effects.emplace_back("refund");
+}
+/// Stops its step before a worker can finish it.
+workflow<void> impatient(steps& run)
+{
+    step_retry const briefly{.attempts = 1, .silence_max = 200ms};
+    auto const parts = run.each("charge", std::vector<long>{5}, charge);
+    auto const paid = parts.front().retry(briefly).undo_even_if_failed("refund", refund);
+    co_await paid;
+}
+
 /// A machine that has the workflow, and others that work for it.
 struct farm {
     struct boss {
@@ -78,6 +101,7 @@ struct farm {
             pool->open();
             flows.provide(*pool);
             flows.add("squares", 1, squares);
+            flows.add("impatient", 1, impatient);
         }
         std::unique_ptr<work_pool> pool;
         basic_workflows<world> flows;
@@ -89,6 +113,7 @@ struct farm {
             does.provide(here);
             does.add("square", square);
             does.add("twice", twice);
+            does.add("charge", charge);
             does.open();
         }
         world here;
@@ -231,6 +256,27 @@ TEST_CASE("work pool: a step outlives the pool that it was given to", "[workflow
                    [&](world const& w) { return std::make_shared<farm::hand>(w, f.address()); });
     f.machines.run_for(1s);
     CHECK(f.result(10s) == std::to_string(1 + 4 + 9 + 6));
+}
+
+TEST_CASE("work pool: the task of a stopped step has no effect after its undo", "[workflow][sim]")
+{
+    for (int const hands : {0, 1}) {
+        CAPTURE(hands);
+        effects.clear();
+        farm f(1, hands);
+        f.machines.run_for(100ms);
+        f.chief.lock()->flows.async_start("1", impatient)(unheard);
+        f.machines.run_for(3s);
+        f.machines.add("late hand", [&](world const& w) {
+            return std::make_shared<farm::hand>(w, f.address());
+        });
+        f.machines.run_for(3s);
+        std::vector<std::string> expected{"refund"};
+        if (hands != 0) // A worker had started it.
+            expected.insert(expected.begin(), "charge");
+        CHECK(effects == expected);
+        CHECK(f.chief.lock()->pool->tasks() == 0);
+    }
 }
 
 TEST_CASE("work pool: each result counts once, whoever dies, hangs or is cut off",

@@ -11,8 +11,10 @@
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
+#include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/awaitable.hpp>
+#include <boost/asio/cancellation_type.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -85,12 +87,20 @@ public:
     {
         return !board_ || board_->knows(function) ? "" : "no worker knows '" + function + "'";
     }
-    void add(worker_task const& what, task_board::ended f)
+    /// @returns the task's number; 0 if the pool is gone.
+    std::uint64_t add(worker_task const& what, task_board::ended f)
     {
         if (!board_)
-            return;
-        board_->add(what, std::move(f));
+            return 0;
+        auto const number = board_->add(what, std::move(f));
         hand_out();
+        return number;
+    }
+    /// See task_board::withdraw.
+    void withdraw(std::uint64_t number)
+    {
+        if (board_)
+            board_->withdraw(number);
     }
 
 private:
@@ -220,6 +230,27 @@ inline asio::awaitable<void> vanish()
                                                                        asio::use_awaitable);
 }
 
+/// Like work_pool::async_run, but a cancellation withdraws the task. The wait continues while a worker runs it, because an undo must come after that.
+template <class Token>
+auto run_step_task(std::shared_ptr<pool_core> const& pool, worker_task const& what, Token&& token)
+{
+    return asio::async_initiate<Token, void(error_code, workflow_outcome)>(
+        [](auto handler, std::shared_ptr<pool_core> const& core, worker_task const& task) {
+            auto slot = asio::get_associated_cancellation_slot(handler);
+            auto const who =
+                make_waiting<workflow_outcome>(std::move(handler), core->world().get_executor());
+            auto const number =
+                core->add(task, [who](workflow_outcome const& o) { who->complete_all({}, o); });
+            if (slot.is_connected()) // This replaces the cancellation that `who` has put there.
+                slot.assign(
+                    [weak = std::weak_ptr<pool_core>(core), number](asio::cancellation_type) {
+                        if (auto const alive = weak.lock())
+                            alive->withdraw(number);
+                    });
+        },
+        token, pool, what);
+}
+
 /// The step of steps::each.
 template <class Result>
 struct on_worker {
@@ -233,8 +264,10 @@ struct on_worker {
                 return core ? core->obstacle(function) : "";
             };
         error_code ec;
-        auto const outcome = co_await pool.async_run(info.key, function, argument,
-                                                     asio::redirect_error(asio::use_awaitable, ec));
+        worker_task const task{
+            .key = info.key, .function = function, .argument = std::move(argument)};
+        auto const outcome = co_await detail::run_step_task(
+            pool.core_.shared(), task, asio::redirect_error(asio::use_awaitable, ec));
         if (ec) // The pool is gone, and the program with it: the next one does the step.
             co_await vanish();
         if (outcome.failed)

@@ -57,12 +57,24 @@ public:
     {
     }
 
-    /// `f` is destroyed if the board is before the task has ended.
-    void add(worker_task what, ended f)
+    /// `f` is destroyed if the board is before the task has ended. @returns the task's number.
+    std::uint64_t add(worker_task what, ended f)
     {
         auto const number = ++last_task_;
         waiting_[what.function].push_back(number);
         tasks_.emplace(number, task{.what = std::move(what), .ended = std::move(f)});
+        return number;
+    }
+
+    /// No further worker gets this task. It ends when no worker runs it, which may be at once.
+    void withdraw(std::uint64_t number)
+    {
+        auto const t = tasks_.find(number);
+        if (t == tasks_.end())
+            return;
+        t->second.withdrawn = true;
+        std::erase(waiting_[t->second.what.function], number);
+        again(t);
     }
 
     /// A worker came, has ended its task, or leaves. @returns whether it leaves.
@@ -154,6 +166,7 @@ private:
         std::uint32_t losses = 0; ///< Of workers that had it.
         std::set<member_id> failed_on{};
         std::string error{};
+        bool withdrawn = false;
     };
     struct worker {
         std::vector<std::string> functions;
@@ -229,8 +242,11 @@ private:
     }
     void again(task_map::iterator t)
     {
-        if (t->second.leases == 0)
-            waiting_[t->second.what.function].push_front(t->first);
+        if (t->second.leases != 0)
+            return;
+        if (t->second.withdrawn)
+            return give_up(t, "it was stopped");
+        waiting_[t->second.what.function].push_front(t->first);
     }
 
     /// 0: nothing.
@@ -267,7 +283,8 @@ private:
         lease const* oldest = nullptr;
         for (auto const& [number, l] : leases_) {
             auto const t = tasks_.find(l.task);
-            if (t == tasks_.end() || t->second.leases != 1 || t->second.failed_on.contains(id))
+            if (t == tasks_.end() || t->second.leases != 1 || t->second.withdrawn ||
+                t->second.failed_on.contains(id))
                 continue;
             auto const& function = t->second.what.function;
             auto const usual = usual_.find(function);
