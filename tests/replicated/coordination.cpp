@@ -14,6 +14,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -33,14 +34,18 @@ using member = basic_coordination<simulation::world>;
 using command = coordination_command;
 
 struct group final : machines_of_clients {
-    explicit group(std::uint64_t seed, bool short_log = false) : machines_of_clients(seed)
+    explicit group(std::uint64_t seed, bool short_log = false, std::size_t command_bytes_max = 0)
+        : machines_of_clients(seed)
     {
         for (member_id id = 1; id <= 3; ++id)
             listed.push_back({id, machines.address(name(id)).to_string() + ":7000"});
         for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id, short_log](simulation::world const& w) {
+            machines.add(name(id), [this, id, short_log,
+                                    command_bytes_max](simulation::world const& w) {
                 replicated_options o{.directory = "shared", .self = id, .members = listed};
                 o.patience = 5s;
+                if (command_bytes_max != 0)
+                    o.consensus.command_bytes_max = command_bytes_max;
                 if (short_log) {
                     o.storage.snapshot_every_bytes = 1000;
                     o.consensus.bytes_kept = 0;
@@ -320,6 +325,32 @@ TEST_CASE("coordination: many leases are renewed, and those of a dead process ex
     kept.clear();
     g.run_for(1s);
     CHECK(g.member_at(3)->state().leases().empty());
+}
+
+TEST_CASE("coordination: more leases than fit into a command are renewed, and expire",
+          "[replicated][sim]")
+{
+    group g(9, false, 1024);
+    std::vector<outcome_of<coordination_lease>> all(600);
+    for (std::size_t i = 0; i != all.size(); ++i)
+        all[i] = g.lock(2, "shard " + std::to_string(i), 3s);
+    g.run_for(10s);
+    CHECK(std::ranges::all_of(all, [](auto const& one) { return one->value.held(); }));
+    all.clear();
+    g.run_for(1s);
+
+    // After a restart, the leader counts for all of them from the same moment.
+    all.resize(600);
+    for (std::size_t i = 0; i != all.size(); ++i)
+        all[i] = g.lock(2, "shard " + std::to_string(i), 3s);
+    for (auto const& one : all)
+        REQUIRE(g.ends(one));
+    for (auto const* const machine : {"a", "b", "c"})
+        g.machines.crash(machine);
+    for (auto const* const machine : {"a", "b", "c"})
+        g.machines.restart(machine);
+    REQUIRE(g.machines.run_until([&] { return g.opened == 6; }, 10s));
+    CHECK(g.ends(g.lock(1, "shard 0")));
 }
 
 TEST_CASE("coordination: a program of another type is refused, and what is there stays",

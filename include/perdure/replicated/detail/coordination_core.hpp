@@ -205,6 +205,25 @@ private:
         group_.state->execute(waiting, waiting, nullptr);
     }
 
+    /// Renews or expires leases. If the command is too large for the group, each half of them gets its own.
+    void execute_in_parts(coordination_command c, time_point asked)
+    {
+        auto done = [self = this->shared_from_this(), c,
+                     asked](error_code ec, coordination_result const& r) mutable {
+            if (!ec && c.what == kind::renew)
+                self->note_renewal(c, asked, r);
+            if (ec != errc::too_large || c.leases.size() < 2 || self->stopped_by_)
+                return; // After other errors, the timer repeats it.
+            coordination_command half;
+            half.what = c.what;
+            while (half.leases.size() < c.leases.size())
+                half.leases.insert(c.leases.extract(c.leases.begin()));
+            self->execute_in_parts(std::move(half), asked);
+            self->execute_in_parts(std::move(c), asked);
+        };
+        execute(std::move(c), std::move(done));
+    }
+
     void changed()
     {
         if (!state().changes_after(seen_, [this](std::string const& key) { touch(key); }))
@@ -356,23 +375,23 @@ private:
         }
         for (auto const& l : renewed)
             renewals_.set(l->id, (std::min)(l->until, at + l->ttl / 3));
-        if (c.leases.empty())
-            return;
-        execute(std::move(c),
-                [self = this->shared_from_this(), at,
-                 renewed = std::vector<std::weak_ptr<kept_lease>>(renewed.begin(), renewed.end())](
-                    error_code ec, coordination_result const& r) {
-                    if (ec)
-                        return; // It is asked for again.
-                    for (auto const& weak : renewed)
-                        if (auto const l = weak.lock(); l && self->kept_.contains(l->id)) {
-                            l->until = r.ended.contains(l->id) ? (time_point::min)()
-                                                               : (std::max)(l->until, at + l->ttl);
-                            if (r.ended.contains(l->id))
-                                self->renewals_.set(l->id, at);
-                        }
-                    self->sleep();
-                });
+        if (!c.leases.empty())
+            execute_in_parts(std::move(c), at);
+    }
+
+    void note_renewal(coordination_command const& c, time_point asked, coordination_result const& r)
+    {
+        for (auto const& [id, unused] : c.leases) {
+            auto const kept = kept_.find(id);
+            auto const l = kept == kept_.end() ? nullptr : kept->second.lock();
+            if (!l)
+                continue;
+            l->until =
+                r.ended.contains(id) ? (time_point::min)() : (std::max)(l->until, asked + l->ttl);
+            if (r.ended.contains(id))
+                renewals_.set(id, asked);
+        }
+        sleep();
     }
 
     /// A lease of this process is over. Who still waited with it queues up again.
@@ -394,7 +413,7 @@ private:
             else
                 sightings_.erase(id);
         if (!c.leases.empty())
-            execute(std::move(c), [](error_code, coordination_result const&) {});
+            execute_in_parts(std::move(c), at);
     }
 
     void look_at_new_leases()
