@@ -420,6 +420,15 @@ TEST_CASE("coordination: a program of another type is refused, and what is there
     run(make(std::type_identity<counting_member>()), refuses(errc::cannot_decode));
 }
 
+TEST_CASE("coordination: a lock without a name is refused", "[replicated][sim]")
+{
+    group g(10);
+    auto const unnamed = g.lock(1, "");
+    REQUIRE(g.ends(unnamed));
+    CHECK(*unnamed->ec == asio::error::invalid_argument);
+    CHECK(!unnamed->value.held());
+}
+
 TEST_CASE("coordination: whoever holds a lock stops, freezes or is cut off", "[replicated][sim]")
 {
     group crashing(3), cutting(4);

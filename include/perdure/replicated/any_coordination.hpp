@@ -12,10 +12,12 @@
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/deferred.hpp>
+#include <boost/asio/error.hpp>
 
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -136,13 +138,14 @@ public:
         asio::completion_token_for<void(error_code, coordination_lease)> Token = asio::deferred_t>
     [[nodiscard]] auto async_lease(std::chrono::nanoseconds time = default_time, Token&& token = {})
     {
-        return take({}, {}, time, std::forward<Token>(token));
+        return take(std::nullopt, {}, time, std::forward<Token>(token));
     }
 
     /** Waits until no other process has this lock, and holds it. In the order in which they asked.
      *
      *  @param time                      as async_lease
      *  @par Completion signature        void(error_code, coordination_lease)
+     *  @par Errors                      invalid_argument: the name is empty.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and the place in the queue.
      */
     template <
@@ -197,13 +200,16 @@ private:
     }
 
     template <class Token>
-    auto take(std::string_view queue, std::string_view who, std::chrono::nanoseconds time,
-              Token&& token)
+    auto take(std::optional<std::string_view> name, std::string_view who,
+              std::chrono::nanoseconds time, Token&& token)
     {
         return detail::ask<coordination_lease>(
             service_,
-            [queue = std::string(queue), who = std::string(who), time](service& s,
-                                                                       auto waiting) mutable {
+            [is_lock = name.has_value(), queue = std::string(name.value_or(std::string_view())),
+             who = std::string(who), time](service& s, auto waiting) mutable {
+                if (is_lock && queue.empty()) // It would be a plain lease, which excludes nobody.
+                    return waiting->complete_all(asio::error::invalid_argument,
+                                                 coordination_lease());
                 s.lease(std::move(queue), std::move(who), time, std::move(waiting));
             },
             std::forward<Token>(token));
