@@ -608,6 +608,63 @@ TEST_CASE("durable: a snapshot in slices never holds what an apply left that thr
     CHECK(s.state->state().values.at(last) == (throws ? 1u : 15u));
 }
 
+namespace {
+
+// Sets a cell once; a second attempt throws. Its slices save the first cell, and the others when cell 1 is set.
+struct claims {
+    static constexpr bool replay_is_idempotent = true;
+    static constexpr bool apply_is_strong = true;
+    static constexpr bool exactly_once = true;
+    static inline bool began_slices = false;
+    std::map<std::uint64_t, std::uint64_t> values;
+    long apply(assignment const& a)
+    {
+        if (!values.emplace(a.key, a.value).second)
+            throw std::domain_error("taken");
+        return 0;
+    }
+    void serialize(auto& archive, unsigned) { archive& values; }
+    auto slices() const
+    {
+        return [all = &values, next = perdure::ordered_slices(values, 1)](
+                   perdure::portable_oarchive& ar) mutable -> bool {
+            bool const waits = std::exchange(began_slices, true) && !all->contains(1);
+            return waits || next(ar);
+        };
+    }
+    void load_slices(perdure::portable_iarchive& ar) { perdure::load_slices_of(ar, values); }
+};
+
+} // namespace
+
+TEST_CASE("durable: a client's commands during a snapshot survive, even if the first would throw when repeated",
+          "[durable][asio]")
+{
+    temporary_directory const directory;
+    service<claims, assignment> s{options(directory / "state")};
+    REQUIRE(!s.open());
+    s.give({5, 50});
+    s.run();
+    claims::began_slices = false;
+    std::optional<error_code> saved;
+    s.state->async_snapshot([&](error_code ec, perdure::snapshot_info const&) { saved = ec; });
+    s.io.restart();
+    while (!claims::began_slices && !saved)
+        s.io.run_one();
+    auto const once = [&](std::uint64_t number, assignment a) {
+        s.state->async_execute_once(client_command{7, number}, a,
+                                    [&](error_code ec, long r) { s.answers.emplace_back(ec, r); });
+    };
+    once(1, {9, 90}); // Slices would see this cell,
+    once(2, {1, 10}); // but not this one.
+    using answers = std::vector<std::pair<error_code, long>>;
+    CHECK(s.run() == answers{{{}, 0}, {{}, 0}});
+    REQUIRE(saved.has_value());
+    CHECK(!*saved);
+    REQUIRE(!s.open());
+    CHECK(s.state->state().values == values{{1, 10}, {5, 50}, {9, 90}});
+}
+
 TEST_CASE("durable: the log is kept behind a snapshot that cannot be loaded, and an event names the type", "[durable][asio]")
 {
     temporary_directory const directory;

@@ -36,7 +36,7 @@ namespace perdure {
  *
  *  | expression                         | meaning                                                        |
  *  |------------------------------------|----------------------------------------------------------------|
- *  | `s.slices()`, `s.load_slices(ar)`  | with `replay_is_idempotent`: snapshots are taken a slice at a time while commands go on |
+ *  | `s.slices()`, `s.load_slices(ar)`  | with `replay_is_idempotent`: snapshots are taken a slice at a time while commands go on. A state with both `apply_is_strong` and `exactly_once` is saved whole instead |
  *  | `S::replay_is_idempotent`          | true: applying commands again that the state already holds, in their order, comes to the same state |
  *  | `s.view()`, `s.load_slices(ar)`    | a slice_generator that owns an immutable view: snapshots are encoded elsewhere |
  *  | `S::apply_is_strong`               | true: an `apply` that throws has changed nothing              |
