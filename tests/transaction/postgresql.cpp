@@ -287,6 +287,25 @@ TEST_CASE("postgresql: a silent host is left for the next one")
     }
 }
 
+TEST_CASE("postgresql: changes that wait for a row leave a connection for its decision")
+{
+    for (std::size_t const connections : {2U, 3U}) {
+        CAPTURE(connections);
+        program p({.connection = where(),
+                   .connections = connections,
+                   .silence_max = std::chrono::nanoseconds::max()});
+        std::vector<std::shared_ptr<std::optional<transaction_result>>> results(8);
+        for (auto& result : results)
+            result = p.begin(p.bank.change("UPDATE account SET cents = cents - 1"));
+        for (auto const& result : results) {
+            p.until([&] { return result->has_value(); });
+            REQUIRE((*result)->committed);
+            REQUIRE((*result)->late.empty());
+        }
+        CHECK(ask("SELECT cents FROM account") == "92");
+    }
+}
+
 TEST_CASE("postgresql: both sides send at the same time")
 {
     program p({.connection = where(), .silence_max = std::chrono::nanoseconds::max()});

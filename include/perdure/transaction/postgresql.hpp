@@ -38,6 +38,7 @@ struct postgresql_options {
     /// As libpq takes it: "hostaddr=10.0.0.4 dbname=bank user=app". With a `host` instead of a `hostaddr`, looking it up blocks the loop.
     std::string connection{};
     /// At most so many at once. Each transaction needs one until it has promised, and again when it is decided. At least 1.
+    /// One is kept for decisions. With only 1, a change that waits for the locks of another transaction holds up its decision.
     std::size_t connections = 8;
     /// A database that is silent for so long is connected to anew, and nobody knows what it did. Positive; the longest duration is no limit.
     std::chrono::nanoseconds silence_max = std::chrono::seconds(10);
@@ -95,8 +96,8 @@ public:
         all.push_back({"SELECT CASE WHEN current_setting('server_version_num')::int >= 100000 "
                        "THEN txid_current() END"});
         all.push_back({.text = "PREPARE TRANSACTION ", .key = key});
-        connections_->ask(std::move(all), [this, key, voted = std::move(voted)](
-                                              error_code ec, detail::sql_answer const& a) {
+        connections_->change(std::move(all), [this, key, voted = std::move(voted)](
+                                                 error_code ec, detail::sql_answer const& a) {
             auto const refuse = [&](std::string const& why) {
                 if (on_refusal_)
                     on_refusal_(why);

@@ -352,22 +352,20 @@ public:
     void ask(std::vector<sql_statement> statements, handler f)
     {
         jobs_.push_back({std::move(statements), std::move(f)});
-        if (busy_.size() == most_)
-            return;
-        connection_ptr c;
-        if (idle_.empty()) {
-            c = std::make_shared<postgresql_connection>(executor_);
-        } else {
-            c = idle_.back();
-            idle_.pop_back();
-        }
-        busy_.insert(c);
-        asio::co_spawn(executor_, work(shared_from_this(), c), asio::detached);
+        start_work();
+    }
+    /// The same for statements that may wait for locks. They leave one of several connections free, because only a decision releases those locks.
+    void change(std::vector<sql_statement> statements, handler f)
+    {
+        changes_.push_back({std::move(statements), std::move(f)});
+        if (may_change())
+            start_work();
     }
     void stop()
     {
         stopped_ = true;
         jobs_.clear();
+        changes_.clear();
         idle_.clear();
         for (auto const& c : busy_)
             c->close();
@@ -380,12 +378,36 @@ private:
         handler done;
     };
 
+    bool may_change() const
+    {
+        return !changes_.empty() && (changing_ == 0 || changing_ + 1 < most_);
+    }
+
+    void start_work()
+    {
+        if (busy_.size() == most_)
+            return;
+        connection_ptr c;
+        if (idle_.empty()) {
+            c = std::make_shared<postgresql_connection>(executor_);
+        } else {
+            c = idle_.back();
+            idle_.pop_back();
+        }
+        busy_.insert(c);
+        asio::co_spawn(executor_, work(shared_from_this(), c), asio::detached);
+    }
+
     static asio::awaitable<void> work(std::shared_ptr<postgresql_connections> self,
                                       connection_ptr c)
     {
-        while (!self->jobs_.empty()) {
-            auto const j = std::move(self->jobs_.front());
-            self->jobs_.pop_front();
+        while (!self->jobs_.empty() || self->may_change()) {
+            bool const is_change = self->jobs_.empty();
+            auto& queue = is_change ? self->changes_ : self->jobs_;
+            auto const j = std::move(queue.front());
+            queue.pop_front();
+            if (is_change)
+                ++self->changing_;
             static std::vector<sql_statement> const nothing, rollback{{"ROLLBACK"}};
             sql_answer answer, ignored;
             if (c->has_rested()) { // Only a sign of life says that it has not ended meanwhile.
@@ -410,6 +432,8 @@ private:
             c->rest();
             if (ec || answer.state == read_only) // Another host may take changes.
                 c->close();
+            if (is_change)
+                --self->changing_;
             j.done(ec, answer);
         }
         self->busy_.erase(c);
@@ -422,6 +446,8 @@ private:
     std::size_t most_;
     std::chrono::nanoseconds silence_max_;
     std::deque<job> jobs_;
+    std::deque<job> changes_;  ///< They start after all of jobs_.
+    std::size_t changing_ = 0; ///< Connections that run one of those.
     std::vector<connection_ptr> idle_;
     std::set<connection_ptr> busy_;
     bool stopped_ = false;
