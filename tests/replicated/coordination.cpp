@@ -40,22 +40,22 @@ struct group final : machines_of_clients {
         for (member_id id = 1; id <= 3; ++id)
             listed.push_back({id, machines.address(name(id)).to_string() + ":7000"});
         for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id, short_log,
-                                    command_bytes_max](simulation::world const& w) {
-                replicated_options o{.directory = "shared", .self = id, .members = listed};
-                o.patience = 5s;
-                if (command_bytes_max != 0)
-                    o.consensus.command_bytes_max = command_bytes_max;
-                if (short_log) {
-                    o.storage.snapshot_every_bytes = 1000;
-                    o.consensus.bytes_kept = 0;
-                }
-                auto m = std::make_shared<member>(w, std::move(o));
-                members[id] = m;
-                m->async_open(
-                    [this](error_code ec, replicated_report const&) { opened += !ec ? 1 : 0; });
-                return m;
-            });
+            machines.add(
+                name(id), [this, id, short_log, command_bytes_max](simulation::world const& w) {
+                    replicated_options o{.directory = "shared", .self = id, .members = listed};
+                    o.patience = 5s;
+                    if (command_bytes_max != 0)
+                        o.consensus.command_bytes_max = command_bytes_max;
+                    if (short_log) {
+                        o.storage.snapshot_every_bytes = 1000;
+                        o.consensus.bytes_kept = 0;
+                    }
+                    auto m = std::make_shared<member>(w, std::move(o));
+                    members[id] = m;
+                    m->async_open(
+                        [this](error_code ec, replicated_report const&) { opened += !ec ? 1 : 0; });
+                    return m;
+                });
         REQUIRE(machines.run_until([&] { return opened == 3; }, 10s));
     }
     std::shared_ptr<member> member_at(member_id id) { return members.at(id).lock(); }

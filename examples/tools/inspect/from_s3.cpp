@@ -46,7 +46,7 @@ std::vector<std::string> prefixes_of(std::string const& name)
 
 perdure::error_code restore_from_s3(std::string const& url, std::string const& directory,
                                     std::uint64_t last, std::optional<std::uint64_t> unix_ms,
-                                    output& out)
+                                    output& out, std::vector<std::string>& damaged)
 {
     namespace errors = boost::system::errc;
     auto const place = url.substr(std::string_view("s3://").size());
@@ -84,6 +84,7 @@ perdure::error_code restore_from_s3(std::string const& url, std::string const& d
     ec = {};
     auto const done = perdure::restore_backup(from, directory, to,
                                               (std::uint64_t{random()} << 32) + random(), ec);
+    damaged = done.damaged;
     if (!ec)
         out.item("copy", {{"from", "s3://" + bucket + '/' + found.front()},
                           {"records", done.records.last + 1 - done.records.first},

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace inspect {
 
@@ -19,11 +20,12 @@ namespace inspect {
  *
  *  @param last     no record after this one
  *  @param unix_ms  nothing that was sent later
+ *  @param damaged  gets the names of the objects that were left out
  *  @throws bad_usage if the URL does not say which backup; std::invalid_argument if the variables do not say which server
  */
 perdure::error_code restore_from_s3(std::string const& url, std::string const& directory,
                                     std::uint64_t last, std::optional<std::uint64_t> unix_ms,
-                                    output& out);
+                                    output& out, std::vector<std::string>& damaged);
 
 } // namespace inspect
 

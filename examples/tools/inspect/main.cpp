@@ -56,9 +56,13 @@ public:
                 throw bad_usage{c + " works on directories; restore makes one of a backup in S3"};
             if (args_.mode)
                 throw bad_usage{"--mode is for logs on disk, not for a backup in S3"};
+            std::vector<std::string> damaged;
             ec = restore_from_s3(args_.paths[0], args_.paths[1], last_wanted(),
-                                 args_.time ? std::optional(args_.time->unix_ms) : std::nullopt, out_);
-            return ec ? failed(args_.paths[0], ec) : clean;
+                                 args_.time ? std::optional(args_.time->unix_ms) : std::nullopt,
+                                 out_, damaged);
+            for (auto const& name : damaged)
+                std::cerr << "perdure-inspect: " << name << " is damaged and was left out\n";
+            return ec ? failed(args_.paths[0], ec) : damaged.empty() ? clean : corruption;
         }
         at_ = find_places(args_.paths[0], ec);
         if (ec)

@@ -45,6 +45,8 @@ void collect_metrics(metric_set& m, basic_standby<Parameters...> const& copy,
     auto const s = copy.status();
     m.gauge("perdure_standby_following", "1 if records arrive from the primary.", s.following, l);
     m.gauge("perdure_standby_promoted", "1 if the standby was promoted.", s.promoted, l);
+    m.gauge("perdure_standby_disk_full", "1 if the standby waits for disk space.",
+            s.cause == errc::no_space, l);
     m.gauge("perdure_standby_epoch", "The newest epoch that it knows.", s.epoch.number, l);
     m.gauge("perdure_standby_age_seconds", "How old the copy may be; +Inf until it has caught up.",
             s.age        ? metric_value(*s.age)

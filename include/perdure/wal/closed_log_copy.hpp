@@ -128,7 +128,7 @@ public:
     }
 
     /// Keeps a record of another copy that this one should have. False: an earlier opening gave its position up for good, and it was not kept.
-    /// @par Errors  no_space, or the system's: those before it are kept.
+    /// @par Errors  no_space, or the system's: up to 1 MiB of the records before it are not kept either, so begin the repair again.
     bool keep(repair_item const& item, error_code& ec)
     {
         ec = {};

@@ -21,7 +21,7 @@ namespace perdure {
 struct work_pool_options {
     /// Where workers connect: an address of this machine with a port; port 0 lets the system choose.
     std::string listen{};
-    /// A worker that is silent for so long is lost, and another one gets its task.
+    /// A worker that is silent for so long is lost, and another one gets its task. Give workers about the same value.
     std::chrono::milliseconds silence_max{5000};
     /// A task that has failed so often fails for good. At least 1.
     std::uint32_t failures_max = 4;

@@ -390,6 +390,8 @@ private:
                 r.ended.contains(id) ? (time_point::min)() : (std::max)(l->until, asked + l->ttl);
             if (r.ended.contains(id))
                 renewals_.set(id, asked);
+            else if (queued_.contains(id))
+                call_up(l->queue); // Its turn may have come while its lease was overdue.
         }
         sleep();
     }
