@@ -8,10 +8,11 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 
 # Another checkout finds what this one compiled. GCC never writes the same precompiled header twice, so ccache looks at a .sum file instead.
+# It takes the included files from the compiler's own list (CCACHE_DEPEND), which saves a run of the preprocessor.
 find_program(PERDURE_CCACHE ccache)
 if(PERDURE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
-    CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_PCH_EXTSUM=1 ${PERDURE_CCACHE})
+    CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_PCH_EXTSUM=1 CCACHE_DEPEND=1 ${PERDURE_CCACHE})
 endif()
 
 set(perdure_missing "")
@@ -70,9 +71,21 @@ endif()
 # the command line, so optimised programs use another one.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PERDURE_SANITIZER)
   file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/common_headers.cpp CONTENT "")
+  # These programs also share one compilation of Asio's own functions. Benchmarks that are built for measuring do not.
+  add_library(perdure_common_code INTERFACE)
+  if(CMAKE_CXX_FLAGS_RELEASE MATCHES "-Og" AND NOT CMAKE_CROSSCOMPILING)
+    file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/asio.cpp CONTENT "#include <boost/asio/impl/src.hpp>\n")
+    file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/asio_ssl.cpp CONTENT "#include <boost/asio/ssl/impl/src.hpp>\n")
+    add_library(perdure_asio STATIC ${CMAKE_CURRENT_BINARY_DIR}/asio.cpp ${CMAKE_CURRENT_BINARY_DIR}/asio_ssl.cpp)
+    target_compile_definitions(perdure_asio PUBLIC BOOST_ASIO_SEPARATE_COMPILATION)
+    target_compile_options(perdure_asio PRIVATE -O1)
+    target_include_directories(perdure_asio SYSTEM PRIVATE $<TARGET_PROPERTY:OpenSSL::SSL,INTERFACE_INCLUDE_DIRECTORIES>)
+    target_link_libraries(perdure_asio PRIVATE perdure_develop Boost::headers)
+    target_link_libraries(perdure_common_code INTERFACE perdure_asio)
+  endif()
   foreach(headers IN ITEMS perdure_common_headers perdure_common_headers_optimised)
     add_library(${headers} OBJECT ${CMAKE_CURRENT_BINARY_DIR}/common_headers.cpp)
-    target_link_libraries(${headers} PRIVATE perdure_develop)
+    target_link_libraries(${headers} PRIVATE perdure_develop perdure_common_code)
     target_precompile_headers(${headers} PRIVATE
       <algorithm> <array> <atomic> <charconv> <chrono> <deque> <filesystem> <fstream> <functional> <iostream> <map> <memory> <optional>
       <random> <set> <span> <sstream> <string> <thread> <unordered_map> <variant> <vector>
@@ -93,6 +106,7 @@ endif()
 function(perdure_use_common_headers target)
   if(TARGET perdure_common_headers)
     target_precompile_headers(${target} REUSE_FROM perdure_common_headers)
+    target_link_libraries(${target} PRIVATE perdure_common_code)
   endif()
 endfunction()
 # For programs that run longer than they compile, such as searches. A build that optimises everything does not need this.
@@ -104,6 +118,7 @@ function(perdure_optimise target)
   target_compile_options(${target} PRIVATE -O1)
   if(TARGET perdure_common_headers_optimised)
     target_precompile_headers(${target} REUSE_FROM perdure_common_headers_optimised)
+    target_link_libraries(${target} PRIVATE perdure_common_code)
   endif()
 endfunction()
 

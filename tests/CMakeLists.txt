@@ -15,6 +15,8 @@ endif()
 add_library(perdure_test_main STATIC support/main.cpp)
 target_link_libraries(perdure_test_main PUBLIC Catch2::Catch2 PRIVATE perdure_develop)
 target_compile_definitions(perdure_test_main PRIVATE PERDURE_TEST_DATA="${CMAKE_CURRENT_SOURCE_DIR}/data")
+# An unexpected exception fails and ends its test case. That saves a try block in every assertion.
+target_compile_definitions(perdure_test_main PUBLIC CATCH_CONFIG_FAST_COMPILE)
 # Some of what benchmarks and tools are made of is tested, or tests with it.
 target_include_directories(perdure_test_main PUBLIC
   ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/benchmarks)
