@@ -12,6 +12,7 @@
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/store.hpp>
 
+#include <boost/asio/ssl/error.hpp>
 #include <boost/system/system_error.hpp>
 
 #include <chrono>
