@@ -187,6 +187,12 @@ protected:
                    : duration_cast<nanoseconds>(system_clock::now().time_since_epoch()).count();
     }
 
+    /// Reads the clock only for a listener.
+    void report(prepared_event const& e, workflow_event_kind what, std::string const& error = {})
+    {
+        observer_.report(e, what, e.event ? wall_clock() : 0, error);
+    }
+
     /// Of a workflow that begins now; nothing if its function was not added.
     std::optional<workflow_journal> new_journal(void (*function)(),
                                                 std::vector<std::byte> const& arguments) const
@@ -210,7 +216,7 @@ protected:
 
     /// f(error_code, workflow_applied)
     template <class F>
-    void execute(workflow_command c, F f)
+    void execute(workflow_command&& c, F f)
     {
         auto self = this->shared_from_this();
         if (auto const ec = closing_ ? error_code(errc::closed) : refusal())
@@ -226,7 +232,7 @@ protected:
     }
 
     /// As execute, for what workflows did. If too much waits for the group, it is given again later: else its step would run again.
-    void deliver(workflow_command c, std::function<void(error_code, workflow_applied const&)> f)
+    void deliver(workflow_command&& c, std::function<void(error_code, workflow_applied const&)> f)
     {
         if (c.epoch == 0)
             c.epoch = home_->epoch;
@@ -249,7 +255,7 @@ protected:
 
     /// Writes down what a workflow did, and calls `done(workflow_applied)` or `too_large()`.
     template <class Done, class TooLarge>
-    void write(workflow_command c, Done done, TooLarge too_large)
+    void write(workflow_command&& c, Done done, TooLarge too_large)
     {
         deliver(std::move(c),
                 [this, done, too_large](error_code ec, workflow_applied const& a) mutable {
@@ -262,7 +268,7 @@ protected:
 
     /// The same for its end. The state forgets those of which the id is written down.
     template <class Done, class TooLarge>
-    void write_end(workflow_command c, Done done, TooLarge too_large)
+    void write_end(workflow_command&& c, Done done, TooLarge too_large)
     {
         ++ending_;
         deliver(std::move(c),

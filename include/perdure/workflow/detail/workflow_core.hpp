@@ -292,9 +292,8 @@ private:
     {
         this->write_end(
             {.what = kind::end, .id = run->id(), .outcome = o, .round = run->round()},
-            [this, e = observer_.prepare(*run, home_->epoch), failed = o.failed,
-             error = o.error]() mutable {
-                observer_.report(e, failed ? event::failed : event::completed, wall_clock(), error);
+            [this, e = observer_.prepare(*run, home_->epoch), failed = o.failed, error = o.error] {
+                this->report(e, failed ? event::failed : event::completed, error);
             },
             for_run(run, [this, last = o.error == error_too_large](run_ptr const& r) {
                 if (!r->fails())
@@ -359,14 +358,13 @@ private:
         a->info = {run->key_of(s), home_->epoch, home_, a, s.work->undoes, run->context()};
         a->number = number;
         auto started = observer_.prepare(*run, home_->epoch, s, number);
-        observer_.report(started, event::step_started, wall_clock());
+        this->report(started, event::step_started);
         if (!journals_)
             return; // The listener let go of us.
         a->returned = on_loop([this, at = running_.add(a)] { running_.remove(at); });
         a->ended = on_loop([this, asker = std::weak_ptr(run), &s, &attempt = *a,
-                            started = std::move(started)](workflow_entry e) mutable {
-            observer_.report(started, e.failed ? event::step_failed : event::step_succeeded,
-                             wall_clock(), e.error);
+                            started = std::move(started)](workflow_entry e) {
+            this->report(started, e.failed ? event::step_failed : event::step_succeeded, e.error);
             auto const r = asker.lock();
             if (!r || !s.work)
                 return; // The step is done again; or somebody gave it up.
@@ -451,14 +449,14 @@ private:
         c.what = kind::change;
         c.change = *s.work->change;
         auto started = observer_.prepare(*run, home_->epoch, s, 1);
-        observer_.report(started, event::step_started, wall_clock());
+        this->report(started, event::step_started);
         deliver(std::move(c), [this, weak = std::weak_ptr(run), &s, started = std::move(started)](
-                                  error_code ec, workflow_applied const& a) mutable {
+                                  error_code ec, workflow_applied const& a) {
             if (a.taken != 0)
-                observer_.report(started, event::step_succeeded, wall_clock());
+                this->report(started, event::step_succeeded);
             else if (!has_ended())
-                observer_.report(started, event::step_failed, wall_clock(),
-                                 ec ? ec.message() : "another process runs the workflow");
+                this->report(started, event::step_failed,
+                             ec ? ec.message() : "another process runs the workflow");
             auto const r = weak.lock();
             if (ec == errc::unsupported_version) {
                 if (r) // It had no effect, and waits until all members of the group read it.
