@@ -3,11 +3,9 @@
 # SPDX-License-Identifier: BSL-1.0
 """Runs benchmarks of this checkout and of another one in turns, and compares perdure's own figures.
 
-Build them in both first: benchmarks/run.sh --print NAME. A cost above 1 means that this checkout is slower, or needs more memory.
-
-  median   The median of the turns' ratios.
-  best     The ratio of each checkout's best turn. Other programs only ever slow a turn down, so this varies less.
-  noise    How far the other checkout differs from itself: the median factor between two of its runs that follow each other.
+Build them in both first: benchmarks/run.sh --print NAME. A cost above 1 means that this checkout is slower, or needs more memory. The
+cost is the median of the turns' ratios. The noise is how far the other checkout differs from itself: the median factor between two of its
+runs that follow each other.
 """
 import argparse
 import re
@@ -68,9 +66,9 @@ def compare(other: Path, benchmark: str, turns: int, under: Path) -> None:
                 pairs[name].append((ours[name], theirs[name]))
     rows: list[tuple[float, ...]] = []
     for name, some in pairs.items():
-        new, old = zip(*some)
+        old = [theirs for _, theirs in some]
         noise = [max(a / b, b / a) for a, b in zip(old, old[1:])]
-        rows.append((statistics.median(a / b for a, b in some), min(new) / min(old), statistics.median(noise)))
+        rows.append((statistics.median(a / b for a, b in some), statistics.median(noise)))
         print_row(benchmark, name, rows[-1])
     print_row(benchmark, "all, as the geometric mean", [statistics.geometric_mean(column) for column in zip(*rows)])
 
@@ -94,7 +92,7 @@ def main() -> None:
         for name in (benchmark.split()[0] for benchmark in given.benchmarks):
             if not program_of(checkout, name).exists():
                 parser.error(f"{program_of(checkout, name)} does not exist; build it with benchmarks/run.sh --print {name}")
-    print("| benchmark | measure | median | best | noise |\n|---|---|---|---|---|")
+    print("| benchmark | measure | cost | noise |\n|---|---|---|---|")
     for benchmark in given.benchmarks:
         compare(given.other.resolve(), benchmark, given.turns, given.directory)
 

@@ -18,7 +18,7 @@ tests/full.sh: every compiler that Debian has of those we support, both sanitize
                                 names behind it, only those compilers
   tests/full.sh --searches      only the long searches: 2 000 seeds of the failover simulation, of durable state and of groups, 2 000
                                 kills of a process that logs, every damage to a log, 20 000 random clusters placed, 10 000 rolling
-                                upgrades, all of docs/evidence.md, and the demonstration for five minutes with random faults
+                                upgrades, 500 backups, all of docs/evidence.md, and the demonstration for five minutes with random faults
 USAGE
 }
 
@@ -110,6 +110,7 @@ if [[ $what != --compilers ]]; then
     PERDURE_THOROUGH=1 try "power cuts, thorough" programs build/dev/tests/{wal/test_wal_{crash_search,packing},durable/test_durable_crash_search,snapshot/test_snapshot_crash}
     PERDURE_SEEDS=2000 try "durable state, 2 000 seeds" programs build/dev/tests/durable/test_durable_{simulated,simulated_faults,exactly_once_simulated,keys}
     PERDURE_SEEDS=2000 try "groups, 2 000 seeds" programs build/dev/tests/replicated/test_replicated_replicated_search
+    PERDURE_SEEDS=500 try "backups, 500 seeds" programs build/dev/tests/standby/test_standby_backup
     PERDURE_SEEDS=10000 try "rolling upgrades, 10 000 seeds" programs build/dev/tests/replicated/test_replicated_upgrade
     PERDURE_SEEDS=20000 try "placement, 20 000 random clusters" programs build/dev/tests/placement/test_placement_?
     try "planted bugs, searched anew" tests/evidence/bugs.sh search

@@ -3,6 +3,7 @@
 
 #include "standby/machines.hpp"
 #include "support/hex.hpp"
+#include "support/seeds.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/simulation/random.hpp>
@@ -12,7 +13,6 @@
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
-#include <cstdlib>
 
 using namespace standby_machines;
 
@@ -177,10 +177,9 @@ objects with_damage(objects const& sound, std::vector<std::string> const& damage
 
 TEST_CASE("backup: what it says is there can be restored, whatever fails", "[standby][sim]")
 {
-    auto const* const text = std::getenv("PERDURE_SEEDS");
-    std::uint64_t const count = text ? std::strtoull(text, nullptr, 10) : 100;
+    auto const seeds = searched_seeds(25); // Each restores six times, on the real disk.
     std::uint64_t commands = 0, snapshots = 0;
-    for (std::uint64_t seed = 1; seed <= count; ++seed) {
+    for (auto const seed : seeds) {
         INFO("seed " << seed);
         simulation::random_stream draw(seed, "test");
         machine m(seed, draw.between(0, 2) == 0 ? 0 : draw.between(500, 5000));
@@ -203,8 +202,8 @@ TEST_CASE("backup: what it says is there can be restored, whatever fails", "[sta
             snapshots += r.report.snapshots.size();
         }
     }
-    CHECK(commands > count * 100);
-    CHECK(snapshots > count);
+    CHECK(commands > seeds.size() * 100);
+    CHECK(snapshots > seeds.size());
 }
 
 TEST_CASE("backup: a state is taken back to a position and to a time", "[standby][sim]")
