@@ -99,6 +99,12 @@ std::string read_some(tcp::socket& s)
     }
 }
 
+// If the compiler optimises it, its first instruction reads.
+[[gnu::noinline]] int read_at_once(int const volatile* place)
+{
+    return *place;
+}
+
 TEST_CASE("a program gets its arguments and input, and leaves its output and status")
 {
     cluster machines(1);
@@ -338,11 +344,12 @@ TEST_CASE("a program that crashes fails the run, and the test continues")
     CHECK(failure_of([] { throw std::runtime_error("nobody catches this"); }) %
           "nobody catches this");
     CHECK(failure_of([] { std::abort(); }) % "was ended by SIGABRT");
-    CHECK(failure_of([] {
-              *static_cast<int volatile*>(
-                  ::mmap(nullptr, 1, 0, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)) = 1;
-          }) %
-          "was ended by SIGSEGV");
+    auto const forbidden = failure_of([] {
+        return read_at_once(
+            static_cast<int*>(::mmap(nullptr, 1, 0, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0)));
+    });
+    CHECK(forbidden % "was ended by SIGSEGV");
+    CHECK(forbidden % "read_at_once");
     CHECK(failure_of([] {
               std::array<int, 2> ends{};
               return ::pipe(ends.data()) + ::close(ends[0]) + int(::write(ends[1], "x", 1));

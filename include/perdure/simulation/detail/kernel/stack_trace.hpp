@@ -4,6 +4,8 @@
 #ifndef PERDURE_SIMULATION_DETAIL_KERNEL_STACK_TRACE_HPP
 #define PERDURE_SIMULATION_DETAIL_KERNEL_STACK_TRACE_HPP
 
+#include <perdure/simulation/detail/kernel/processor.hpp>
+
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -63,9 +65,13 @@ private:
         if (!::dladdr1(frames_[i], &info, reinterpret_cast<void**>(&module), RTLD_DL_LINKMAP))
             return {"?", "", false};
         std::array<char, 24> offset{};
-        // One byte before the address of the return lies in the call.
+        // One byte before the address of a return lies in the call. But a signal gives the address
+        // of the instruction itself, and the byte before it may belong to another function.
+        bool const interrupted =
+            i != 0 && frames_[i - 1] == reinterpret_cast<void*>(&perdure_sigaction_return);
         std::snprintf(offset.data(), offset.size(), "0x%lx",
-                      reinterpret_cast<std::uintptr_t>(frames_[i]) - module->l_addr - 1);
+                      reinterpret_cast<std::uintptr_t>(frames_[i]) - module->l_addr -
+                          (interrupted ? 0 : 1));
         std::string name = info.dli_sname ? info.dli_sname : "";
         if (auto* const readable = abi::__cxa_demangle(name.c_str(), nullptr, nullptr, nullptr)) {
             name = readable;
