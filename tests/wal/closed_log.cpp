@@ -5,6 +5,7 @@
 // operation on the disk it is the whole one or the cut one, and what was cut off lies aside.
 
 #include "support/catch.hpp"
+#include "wal/damage_is_noticed.hpp"
 #include "wal/plain_log.hpp"
 #include <perdure/simulation/disk.hpp>
 #include <perdure/simulation/disk_files.hpp>
@@ -212,4 +213,39 @@ TEST_CASE("closed log: records that were written with a higher limit are put asi
     REQUIRE(aside.size() == 2);
     CHECK((aside[0].second == large));
     CHECK(aside[1] == test_log::record{3, "three"});
+}
+
+TEST_CASE("closed log: damage before its first opening does not pass for a torn write",
+          "[wal][core]")
+{
+    simulation::disk d;
+    disk_files files(d);
+    error_code ec;
+    std::string const record(1000, 'x');
+    SECTION("a log that was written whole")
+    {
+        write_log(
+            files, small(), {7, 8}, 1, 99,
+            [&](auto&& add, error_code&) {
+                for (int i = 0; i != 20; ++i)
+                    add(as_bytes(record));
+            },
+            ec);
+        REQUIRE(!ec);
+        check_damage_is_noticed(d, small(), 20);
+    }
+    SECTION("a log that was cut inside a group")
+    {
+        auto large = small();
+        large.segment_bytes = 1 << 16;
+        {
+            test_log log(files, large);
+            log.open();
+            log.append(std::vector<std::string>(30, record));
+            log.close();
+        }
+        cut_log(files, large, 20, "", 5, ec);
+        REQUIRE(!ec);
+        check_damage_is_noticed(d, large, 20);
+    }
 }

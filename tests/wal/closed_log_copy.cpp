@@ -4,6 +4,7 @@
 // Two copies of a log that mend each other, with a power cut between any two operations on the disk.
 
 #include "support/catch.hpp"
+#include "wal/damage_is_noticed.hpp"
 #include "wal/plain_log.hpp"
 #include <perdure/repair.hpp>
 #include <perdure/simulation/disk.hpp>
@@ -343,4 +344,15 @@ TEST_CASE("log copies: a fetched record may be larger than the repaired copy all
     REQUIRE(!r.error);
     CHECK(r.after.lost.empty());
     CHECK((read(d, a) == all));
+}
+
+TEST_CASE("log copies: damage to the fetched records does not pass for a torn write", "[wal][sim]")
+{
+    auto const a = in("a", 1 << 16), b = in("b", 1 << 16);
+    simulation::disk d;
+    auto const all = drawn(100, 400, 1);
+    fill(d, a, contents(all.begin(), all.begin() + 10), 2);
+    fill(d, b, all, 3);
+    REQUIRE(!mend(d, a, b).error);
+    check_damage_is_noticed(d, a, all.size());
 }

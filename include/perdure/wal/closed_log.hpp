@@ -50,7 +50,7 @@ struct given_records {
  *
  *  `records(add, ec)` calls `add(std::span<std::byte const>)` for each record, in order; they are kept in one segment. A position
  *  behind the record says where it stands, if there is a gap before it.
- *  The log is there as a whole or not at all. A file job: it blocks.
+ *  The log is there as a whole and closed, or not at all. A file job: it blocks.
  *
  *  @param id    whose log it is: that of the log that it is a copy of, so that snapshots fit both
  *  @param salt  drawn at random
@@ -64,7 +64,6 @@ void write_log(Files& files, wal_options const& options, wal_format::log_id id, 
     auto header = detail::header_for(options, id, 0);
     header.sequence = 1;
     header.salt = salt;
-    header.allocated_bytes = wal_format::page_bytes;
     header.optional_flags = wal_format::born_linked;
     if (!describe_packing(options.packing, header)) {
         ec = errc::wrong_key;
@@ -91,23 +90,25 @@ void write_log(Files& files, wal_options const& options, wal_format::log_id id, 
     auto file = files.open(draft, open_mode::create_new, ec);
     if (ec)
         return;
-    std::array<std::byte, wal_format::page_bytes> page;
-    encode(header, page);
-    file.write_at(0, page, ec);
     group_packer packer(options.packing);
     std::uint64_t at = wal_format::page_bytes;
     error_code failed;
-    if (!ec)
-        write_opening(
-            all, log, header, 0, packer,
-            [&](std::span<std::byte const> bytes) {
-                if (!failed)
-                    file.write_at(at, bytes, failed);
-                at += bytes.size();
-            },
-            ec);
-    if (!ec)
+    auto const append = [&](std::span<std::byte const> bytes) {
+        if (!failed)
+            file.write_at(at, bytes, failed);
+        at += bytes.size();
+    };
+    auto const made = write_opening(all, log, header, 0, packer, append, ec);
+    if (!ec) {
+        append(detail::footer_of(made, made.positions.last, 0, first, 0));
         ec = failed;
+    }
+    // A shorter file must have a footer. So the loss of its end cannot pass for a torn write.
+    header.allocated_bytes = at + 8;
+    std::array<std::byte, wal_format::page_bytes> page;
+    encode(header, page);
+    if (!ec)
+        file.write_at(0, page, ec);
     if (!ec)
         file.sync(sync_mode::all, ec);
     if (!ec)
@@ -210,6 +211,8 @@ position_range cut_log(Files& files, wal_options const& options, position last,
     header.salt = salt + 3;
     detail::cut_plan plan{log.chain, last, last, log.front, header, 0, false};
     disk.truncate(files, plan, ec);
+    if (!ec)
+        disk.close_unused(plan.chain.back(), log.front);
     return cut;
 }
 

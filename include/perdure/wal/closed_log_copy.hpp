@@ -162,9 +162,11 @@ public:
         auto const log = disk.open(files_, options_, {{salt_, ~salt_}, salt_ + 1}, 0, ec);
         if (!ec && log.lacks != 0)
             ec = errc::no_space;
+        if (ec)
+            return log.report;
         error_code ignored; // What stays there says nothing about the log as it is now.
-        if (!ec)
-            found_.remove(ignored);
+        found_.remove(ignored);
+        disk.close_unused(log.chain.back(), log.front);
         return log.report;
     }
 

@@ -248,6 +248,14 @@ public:
         close_all();
     }
 
+    /// Closes a log right after open() or truncate(), which made `newest`. The footer proves that its records were durable, so
+    /// damage to them cannot pass for a torn write. A failure loses only that proof.
+    void close_unused(chain_segment const& newest, position front)
+    {
+        error_code ignored;
+        close(newest.used_bytes, footer_of(newest, newest.positions.last, 0, front, 0), ignored);
+    }
+
     /// Removes segments from the front, oldest first.
     void remove(Files& fs, std::vector<std::uint64_t> const& sequences, error_code& ec)
     {

@@ -55,6 +55,18 @@ write_footer(wal_format::segment_header const& segment, wal_format::footer const
            to.data());
 }
 
+/// What ends `segment`. `next_sequence` is 0 if it closes the log.
+inline footer_bytes footer_of(chain_segment const& segment, position durable,
+                              std::uint64_t next_sequence, position front, std::uint64_t now_ms)
+{
+    footer_bytes out;
+    write_footer(segment.header,
+                 {segment.link.last + 1, segment.positions.last, segment.used_bytes, durable,
+                  segment.digest, next_sequence, front, now_ms},
+                 out);
+    return out;
+}
+
 /// The group that is being written.
 struct log_flight {
     group_builder group;
@@ -153,13 +165,7 @@ public:
     /// Of the segment in use.
     footer_bytes footer(std::uint64_t next_sequence, position front, std::uint64_t now_ms) const
     {
-        auto const& active = chain_.back();
-        footer_bytes out;
-        write_footer(active.header,
-                     {active.link.last + 1, active.positions.last, active.used_bytes, durable_,
-                      active.digest, next_sequence, front, now_ms},
-                     out);
-        return out;
+        return footer_of(chain_.back(), durable_, next_sequence, front, now_ms);
     }
 
     // -- a group
