@@ -248,6 +248,33 @@ TEST_CASE("wal: a full disk keeps nobody from reading the log, and appending wor
     CHECK(read_all(again.log) == expected);
 }
 
+TEST_CASE("wal: the kind of checksum may change when a log is opened on a full disk", "[wal][asio]")
+{
+    bool const cuts = GENERATE(false, true);
+    temporary_directory d;
+    {
+        fixture f(d);
+        f.log.open();
+        REQUIRE(!f.appended("old").ec);
+    }
+    std::map<position, std::string> const expected{{1, "old"}, {2, "new"}};
+    auto o = fixture::options(d, 64 * 1024);
+    o.checksum = wal_format::checksum_kind::xxh3;
+    {
+        fixture f(o);
+        f.faults->fail(system_call::fallocate, ENOSPC, 1, call_faults::for_ever);
+        REQUIRE(f.log.open().no_space);
+        if (cuts)
+            f.log.async_truncate(0, [](error_code ec) { CHECK(ec == errc::no_space); });
+        f.run();
+        f.faults->clear();
+        CHECK(!f.appended("new").ec);
+    }
+    fixture again(o);
+    again.log.open();
+    CHECK(read_all(again.log) == expected);
+}
+
 TEST_CASE("wal: what a crash left unwritten is given back where a new segment lacks space",
           "[wal][asio][posix]")
 {

@@ -50,9 +50,9 @@ public:
     void open(wal_format::segment_header const& segment, position next)
     {
         std::lock_guard lock(mutex_);
-        segment_ = segment;
+        collect_for(segment);
         refusal_ = {};
-        group_.begin(segment, next);
+        group_.begin(segment_, next);
         group_.reserve(reserved());
     }
 
@@ -215,8 +215,8 @@ public:
     void resume(wal_format::segment_header const& segment, position next)
     {
         std::lock_guard lock(mutex_);
-        segment_ = segment;
-        group_.begin(segment, next);
+        collect_for(segment);
+        group_.begin(segment_, next);
         ++resumes_;
     }
 
@@ -231,9 +231,9 @@ public:
     void enter(wal_format::segment_header const& segment)
     {
         std::lock_guard lock(mutex_);
-        segment_ = segment;
+        collect_for(segment);
         if (group_.empty())
-            group_.begin(segment, group_.first());
+            group_.begin(segment_, group_.first());
     }
 
     // -- failing, closing, cancelling
@@ -350,6 +350,14 @@ private:
         std::uint64_t behind;           // How many pauses.
         log_waiter waiter;
     };
+
+    // After an opening on a full disk, `segment` is an old one, perhaps with another kind of checksum.
+    // The records will go to a new one.
+    void collect_for(wal_format::segment_header const& segment)
+    {
+        segment_ = segment;
+        segment_.checksum = checksum_;
+    }
 
     // The memory of what may wait, taken at once and used as needed: a buffer that grows is copied,
     // and that takes milliseconds.
