@@ -275,6 +275,40 @@ TEST_CASE("wal: the kind of checksum may change when a log is opened on a full d
     CHECK(read_all(again.log) == expected);
 }
 
+TEST_CASE("wal: a log that was opened on a full disk fails if its end is gone when there is room", "[wal][asio]")
+{
+    temporary_directory d;
+    {
+        fixture f(d);
+        f.log.open();
+        REQUIRE(!f.appended("durable").ec);
+        f.faults->fail(system_call::fdatasync, EIO);
+        REQUIRE(f.appended("only in the cache").ec == errc::log_failed);
+    }
+    {
+        fixture f(d);
+        f.faults->fail(system_call::fallocate, ENOSPC, 1, call_faults::for_ever);
+        f.faults->fail(system_call::pwritev, ENOSPC, 1, 1); // Nor is there space to write it again in place.
+        REQUIRE(f.log.open().no_space);
+        REQUIRE(f.log.next_position() == 3);
+        {
+            // The system drops it from its cache.
+            std::fstream file(d / "log/wal-00000000000000000001.seg", std::ios::in | std::ios::out | std::ios::binary);
+            std::string const all((std::istreambuf_iterator<char>(file)), {});
+            auto const at = all.find("only in the cache");
+            REQUIRE(at != all.npos);
+            file.seekp(static_cast<std::streamoff>(at)).write(std::string(17, '\0').data(), 17);
+        }
+        f.faults->clear();
+        CHECK(f.appended("after a hole").ec == errc::log_failed);
+        CHECK(f.log.failure() == errc::checksum_mismatch);
+    }
+    fixture again(d);
+    again.log.open();
+    CHECK(again.appended("next").at == 2);
+    CHECK(read_all(again.log) == std::map<position, std::string>{{1, "durable"}, {2, "next"}});
+}
+
 TEST_CASE("wal: what a crash left unwritten is given back where a new segment lacks space",
           "[wal][asio][posix]")
 {

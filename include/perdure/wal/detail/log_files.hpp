@@ -66,7 +66,7 @@ public:
             recover(opening, ec);
         auto& out = opening.out;
         if (out.report.no_space && !ec)
-            postponed_.emplace(postponed{o, entropy});
+            postponed_.emplace(postponed{o, entropy, out.chain.back().positions.last});
         if (ec) {
             out.report.outcome = recovery_outcome::refused;
             if (out.report.detail.empty())
@@ -85,6 +85,9 @@ public:
         recover(opening, ec);
         if (!ec && opening.out.lacks != 0)
             ec = errc::no_space;
+        // Records that only the system's cache held may be gone. The positions given out since would not follow the end.
+        if (!ec && opening.out.chain.back().positions.last != postponed_->last)
+            ec = errc::checksum_mismatch;
         if (ec)
             return {};
         postponed_.reset();
@@ -322,6 +325,7 @@ private:
     struct postponed {
         wal_options options;
         opening_entropy entropy;
+        position last; // Of the log, as that opening found it.
     };
     std::optional<postponed> postponed_; // An opening that lacked space.
     std::uint64_t written_ = 0;
