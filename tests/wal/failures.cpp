@@ -354,6 +354,36 @@ TEST_CASE("wal: a log that cannot go on elsewhere keeps what the segment before 
     }
 }
 
+TEST_CASE("wal: a cut that runs out of file descriptors loses no later record", "[wal][asio]")
+{
+    for (std::uint64_t nth = 1; nth != 6; ++nth) {
+        CAPTURE(nth);
+        temporary_directory d;
+        std::map<position, std::string> acknowledged;
+        error_code cut;
+        {
+            fixture f(d);
+            f.log.open();
+            REQUIRE(!f.appended("stays").ec);
+            REQUIRE(!f.appended("is cut off").ec);
+            f.faults->fail(system_call::open, EMFILE, nth, call_faults::for_ever);
+            f.log.async_truncate(1, [&](error_code ec) { cut = ec; });
+            f.run();
+            f.faults->clear();
+            CHECK(f.appended("later").ec.failed() == (cut == errc::log_failed));
+            acknowledged = f.acknowledged;
+        }
+        fixture again(d);
+        again.log.open();
+        auto found = read_all(again.log);
+        if (cut == errc::log_failed) // It is cut or whole.
+            found.erase(2);
+        if (!cut || cut == errc::log_failed)
+            acknowledged.erase(2);
+        CHECK(found == acknowledged);
+    }
+}
+
 TEST_CASE("wal: a log is read without writing anything", "[wal][asio]")
 {
     temporary_directory d;

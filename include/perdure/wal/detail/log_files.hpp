@@ -160,9 +160,11 @@ public:
         chain_segment made;
         file f = segments_.make_with_groups(fs, plan.header, cut, log, plan.now_ms, made, ec);
         if (ec) {
-            // Under its name it counts, whether or not the directory was synced.
+            // Under its name it counts, whether or not the directory was synced. So the log is unchanged only if the
+            // name is known not to exist.
             error_code open_ec;
-            plan.failed = fs.open(segments_.path(plan.header.sequence), open_mode::read, open_ec).is_open();
+            file const named = fs.open(segments_.path(plan.header.sequence), open_mode::read, open_ec);
+            plan.failed = named.is_open() || open_ec != boost::system::errc::no_such_file_or_directory;
             return;
         }
         go_on_in(std::move(f), plan.header);
