@@ -465,6 +465,24 @@ TEST_CASE("wal: a closed log tells that its end is gone, however full its last s
     CHECK(report.proof != recovery_proof::none);
 }
 
+TEST_CASE("wal: a log that was not closed opens, whatever the size of its segments", "[wal][asio]")
+{
+    for (std::uint64_t size = 8192; size != 8200; ++size) {
+        CAPTURE(size);
+        temporary_directory d;
+        {
+            fixture f(d, size);
+            f.log.open();
+            REQUIRE(!f.appended("record").ec);
+        }
+        fixture again(d, size);
+        error_code ec;
+        CHECK(again.log.open(ec).outcome == recovery_outcome::recovered);
+        REQUIRE(!ec);
+        CHECK(read_all(again.log) == std::map<position, std::string>{{1, "record"}});
+    }
+}
+
 TEST_CASE("wal: a second directory that is the first one by another name is refused",
           "[wal][asio][posix]")
 {

@@ -263,7 +263,7 @@ constexpr std::uint64_t ended_length(segment_header const& h, std::uint64_t end)
 /// Whether a file of that length was ended, or damaged. A write beyond `allocated_bytes` that was cut short may leave such a length too.
 constexpr bool has_ended_length(segment_header const& h, std::uint64_t length) noexcept
 {
-    return length < h.allocated_bytes || length % 8 == 1;
+    return length < h.allocated_bytes || (length > h.allocated_bytes && length % 8 == 1);
 }
 
 // -- frames ----------------------------------------------------------------------------------------
