@@ -15,7 +15,10 @@
 #include <boost/asio/post.hpp>
 
 #include <algorithm>
+#include <chrono>
+#include <optional>
 #include <stdexcept>
+#include <string>
 #include <vector>
 
 using namespace perdure;
@@ -50,6 +53,21 @@ struct counted_world : simulation::disk_world {
     executor_type get_executor() const noexcept { return counting; }
 
     tracking_executor counting;
+};
+
+/// A disk that has no space for new files while `*full` is set.
+struct filling_files : simulation::disk_files {
+    filling_files(simulation::disk& d, bool const* is_full) : simulation::disk_files(d), full(is_full) {}
+
+    file open(std::string const& path, open_mode mode, error_code& ec)
+    {
+        if (!*full || mode != open_mode::create_new)
+            return simulation::disk_files::open(path, mode, ec);
+        ec = errc::no_space;
+        return {};
+    }
+
+    bool const* full;
 };
 
 } // namespace
@@ -169,6 +187,52 @@ TEST_CASE("wal: what needs no sync is written while those before it complete", "
     s.run();
     CHECK(both == 1024);
     CHECK(s.log().counters().groups == groups + 2);
+}
+
+TEST_CASE("wal: a log that waits for space is destroyed in any turn after a trim", "[wal][asio]")
+{
+    using filling_world = simulation::basic_disk_world<filling_files>;
+    for (int turns = 0; turns != 16; ++turns) {
+        CAPTURE(turns);
+        simulation::disk disk;
+        bool full = false;
+        int waiting = 0;
+        boost::asio::io_context io;
+        filling_world w(io, filling_files(disk, &full));
+        auto o = scripted_log<>::defaults();
+        o.segment_bytes = 8192;
+        o.waiting_bytes_max = 4096;
+        o.idle_seal_after = std::chrono::milliseconds(0);
+        o.waits_for_space = true;
+        std::optional<basic_wal<filling_world>> log(std::in_place, w, o);
+        log->open();
+        auto const append = [&] {
+            std::string const text(1000, '.');
+            for (int i = 0; i != 20; ++i) {
+                ++waiting;
+                log->async_append(as_bytes(text), [&](error_code, position) { --waiting; });
+            }
+            io.restart();
+            io.poll();
+        };
+        append();
+        REQUIRE(waiting == 0);
+        full = true;
+        append();
+        REQUIRE(waiting != 0);
+
+        // The next try writes the trim's seal first, and the group that waits after it.
+        ++waiting;
+        log->async_trim(20, [&](error_code) { --waiting; });
+        w.advance(std::chrono::seconds(1));
+        io.restart();
+        for (int i = 0; i != turns; ++i)
+            io.poll_one();
+        log.reset();
+        io.restart();
+        io.poll();
+        CHECK(waiting == 0);
+    }
 }
 
 TEST_CASE("wal: a group that changes segments is not gone through on the loop", "[wal][core]")

@@ -215,7 +215,8 @@ private:
             }
             if (became == outcome::again)
                 return plan();
-            if (behind_seal_ && (became == outcome::written || became == outcome::no_space)) {
+            if (behind_seal_ && core.writes() &&
+                (became == outcome::written || became == outcome::no_space)) {
                 core.flight().group = *std::exchange(behind_seal_, std::nullopt);
                 if (became == outcome::written) {
                     synced(); // The next write comes behind the removal of segments.
