@@ -267,6 +267,27 @@ TEST_CASE("wal: a cut takes away appends that waited for room before it, and non
     CHECK(!ec); // Behind the end.
 }
 
+TEST_CASE("wal: appends that wait for a cut complete, however many of them are refused", "[wal][asio]")
+{
+    temporary_directory d;
+    fixture f(d);
+    f.append("one");
+    f.append("two");
+    f.run();
+    f.log->async_truncate(1, [](error_code ec) { CHECK(!ec); });
+    auto const text = record(0);
+    std::vector<std::span<std::byte const>> const group{as_bytes(text)};
+    int refused = 0;
+    for (int i = 0; i != 100; ++i) // Position 2 is not given out again.
+        f.log->async_append_group_at(2, group, [&](error_code ec, position) {
+            refused += ec == errc::position_out_of_range;
+        });
+    f.append("after");
+    f.run();
+    CHECK(refused == 100);
+    CHECK(f.read_all() == std::map<position, std::string>{{1, "one"}, {3, "after"}});
+}
+
 TEST_CASE("wal: what was lost for lack of space is not written again behind a later failure",
           "[wal][asio]")
 {

@@ -173,8 +173,9 @@ public:
     bool take(group_builder& out, bool& sync, completion_batch& at_once)
     {
         std::lock_guard lock(mutex_);
-        if (group_.empty())
-            admit_some(at_once);
+        // All that were let in may have been refused. Nobody else comes back for the others.
+        while (group_.empty() && admit_some(at_once)) {
+        }
         if (group_.empty() && !sync_)
             return false;
         std::swap(out, group_);
