@@ -154,6 +154,27 @@ TEST_CASE("wal: who waits for an older record is told when there was no space to
     CHECK(read_all(f.log) == std::map<position, std::string>{{1, "older"}});
 }
 
+TEST_CASE("wal: who waits for a record that is being written is told if there was no space for it", "[wal][asio]")
+{
+    temporary_directory d;
+    fixture f(d);
+    f.log.open();
+    f.run();
+    f.faults->fail(system_call::pwritev, ENOSPC);
+    f.faults->hold(system_call::pwritev);
+    f.append("refused");
+    f.io.restart();
+    f.io.poll();
+    f.faults->wait_until_held();
+    std::optional<fixture::outcome> waited;
+    f.log.async_wait_durable(1, [&](error_code ec, position p) { waited = fixture::outcome{ec, p}; });
+    f.faults->release();
+    f.run();
+    CHECK(waited.value().ec == errc::no_space);
+    CHECK(waited.value().at == 0); // Another record gets its position.
+    CHECK(f.appended("another").at == 1);
+}
+
 TEST_CASE("wal: lack of space that the system tells late is a failure, if something was lost", "[wal][asio]")
 {
     // On network file systems a write may succeed, and the next one tell that there was no space for it.

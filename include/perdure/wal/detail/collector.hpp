@@ -252,7 +252,7 @@ public:
             at_once.add(std::move(w), errc::no_space, w.at < next ? w.at : 0);
         });
         flying_.clear();
-        drop_collected(errc::no_space, at_once);
+        drop_collected(errc::no_space, next, at_once);
         group_.begin(segment_, next);
         return true;
     }
@@ -262,7 +262,7 @@ public:
     {
         std::lock_guard lock(mutex_);
         refusal_ = why;
-        drop_collected(why, at_once);
+        drop_collected(why, group_.first(), at_once);
         group_.begin(segment_, group_.first());
         sync_ = false;
     }
@@ -455,12 +455,13 @@ private:
         return sync_ || last_sync_ ? duty::wake_behind : duty::wake;
     }
 
-    void drop_collected(error_code const& why, completion_batch& at_once)
+    // The records from `unwritten` on are not written.
+    void drop_collected(error_code const& why, position unwritten, completion_batch& at_once)
     {
         first_thread_ = nullptr;
         threads_ = 0;
         waiters_.for_each([&](log_waiter& w) { // Also those who wait for what was written before.
-            at_once.add(std::move(w), why, w.at < group_.first() ? w.at : 0);
+            at_once.add(std::move(w), why, w.at < unwritten ? w.at : 0);
         });
         for (auto& b : blocked_)
             at_once.add(std::move(b.waiter), why, 0);
