@@ -163,6 +163,32 @@ TEST_CASE("scenario P4: a sync that fails is told by the opening, or when the se
     }
 }
 
+TEST_CASE("wal: a sync of the directory that finds no space is a failed sync", "[wal][asio]")
+{
+    bool const continues = GENERATE(false, true);
+    temporary_directory d;
+    auto o = faulty_log::options(d, small);
+    if (continues)
+        o.after_failure = after_failure::continue_elsewhere;
+    std::map<position, std::string> acknowledged;
+    {
+        faulty_log f(o);
+        f.log.open();
+        f.run();
+        f.faults->fail(system_call::fsync, ENOSPC, 2); // The first one is that of a new segment's file.
+        append_many(f, 30);
+        REQUIRE(f.faults->all_happened());
+        if (continues) {
+            CHECK(f.acknowledged.size() == 30);
+        } else {
+            CHECK(f.results.back()->ec == errc::log_failed); // Space would not help.
+            CHECK(f.log.failure() == errc::no_space);
+        }
+        acknowledged = f.acknowledged;
+    }
+    check_reopened(d, acknowledged);
+}
+
 TEST_CASE("scenario P5: closing a file reports an error", "[wal][asio]")
 {
     CHECK(search(system_call::close, EIO, 1) > 3);

@@ -92,7 +92,7 @@ private:
             disk->move_on();
         disk->prepare(fs, *next, ec);
         if (ec) {
-            r.failed = gives_up || ec != errc::no_space;
+            r.failed = gives_up || ec != errc::no_space || disk->cannot_prepare(*next);
             return;
         }
         bool left = true;

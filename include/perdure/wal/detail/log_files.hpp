@@ -109,6 +109,13 @@ public:
         next_header_ = header;
     }
 
+    /// Whether prepare() will fail for this segment even when there is space.
+    bool cannot_prepare(wal_format::segment_header const& header)
+    {
+        std::lock_guard lock(next_mutex_);
+        return segments_.is_unproven(header.sequence);
+    }
+
     /// Ends the segment in use and begins the one that was prepared. False, with an error, if there
     /// was no space for the footer: then the segment stays in use. Any other failure is final.
     bool rotate(std::uint64_t used, std::span<std::byte const> footer, error_code& ec)

@@ -52,6 +52,8 @@ public:
     }
 
     group_packer& packer() noexcept { return packer_; }
+    /// Whether the sync of that segment's name has failed. It cannot be made again.
+    bool is_unproven(std::uint64_t sequence) const noexcept { return sequence == unproven_; }
 
     /// One that a log goes on in after it was opened or cut.
     template <class Rewriter>
