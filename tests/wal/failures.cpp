@@ -154,6 +154,27 @@ TEST_CASE("wal: who waits for an older record is told when there was no space to
     CHECK(read_all(f.log) == std::map<position, std::string>{{1, "older"}});
 }
 
+TEST_CASE("wal: who waits for a record that is being written is told if there was no space for it", "[wal][asio]")
+{
+    temporary_directory d;
+    fixture f(d);
+    f.log.open();
+    f.run();
+    f.faults->fail(system_call::pwritev, ENOSPC);
+    f.faults->hold(system_call::pwritev);
+    f.append("refused");
+    f.io.restart();
+    f.io.poll();
+    f.faults->wait_until_held();
+    std::optional<fixture::outcome> waited;
+    f.log.async_wait_durable(1, [&](error_code ec, position p) { waited = fixture::outcome{ec, p}; });
+    f.faults->release();
+    f.run();
+    CHECK(waited.value().ec == errc::no_space);
+    CHECK(waited.value().at == 0); // Another record gets its position.
+    CHECK(f.appended("another").at == 1);
+}
+
 TEST_CASE("wal: lack of space that the system tells late is a failure, if something was lost", "[wal][asio]")
 {
     // On network file systems a write may succeed, and the next one tell that there was no space for it.
@@ -248,6 +269,67 @@ TEST_CASE("wal: a full disk keeps nobody from reading the log, and appending wor
     CHECK(read_all(again.log) == expected);
 }
 
+TEST_CASE("wal: the kind of checksum may change when a log is opened on a full disk", "[wal][asio]")
+{
+    bool const cuts = GENERATE(false, true);
+    temporary_directory d;
+    {
+        fixture f(d);
+        f.log.open();
+        REQUIRE(!f.appended("old").ec);
+    }
+    std::map<position, std::string> const expected{{1, "old"}, {2, "new"}};
+    auto o = fixture::options(d, 64 * 1024);
+    o.checksum = wal_format::checksum_kind::xxh3;
+    {
+        fixture f(o);
+        f.faults->fail(system_call::fallocate, ENOSPC, 1, call_faults::for_ever);
+        REQUIRE(f.log.open().no_space);
+        if (cuts)
+            f.log.async_truncate(0, [](error_code ec) { CHECK(ec == errc::no_space); });
+        f.run();
+        f.faults->clear();
+        CHECK(!f.appended("new").ec);
+    }
+    fixture again(o);
+    again.log.open();
+    CHECK(read_all(again.log) == expected);
+}
+
+TEST_CASE("wal: a log that was opened on a full disk fails if its end is gone when there is room", "[wal][asio]")
+{
+    temporary_directory d;
+    {
+        fixture f(d);
+        f.log.open();
+        REQUIRE(!f.appended("durable").ec);
+        f.faults->fail(system_call::fdatasync, EIO);
+        REQUIRE(f.appended("only in the cache").ec == errc::log_failed);
+    }
+    {
+        fixture f(d);
+        f.faults->fail(system_call::fallocate, ENOSPC, 1, call_faults::for_ever);
+        f.faults->fail(system_call::pwritev, ENOSPC, 1, 1); // Nor is there space to write it again in place.
+        REQUIRE(f.log.open().no_space);
+        REQUIRE(f.log.next_position() == 3);
+        {
+            // The system drops it from its cache.
+            std::fstream file(d / "log/wal-00000000000000000001.seg", std::ios::in | std::ios::out | std::ios::binary);
+            std::string const all((std::istreambuf_iterator<char>(file)), {});
+            auto const at = all.find("only in the cache");
+            REQUIRE(at != all.npos);
+            file.seekp(static_cast<std::streamoff>(at)).write(std::string(17, '\0').data(), 17);
+        }
+        f.faults->clear();
+        CHECK(f.appended("after a hole").ec == errc::log_failed);
+        CHECK(f.log.failure() == errc::checksum_mismatch);
+    }
+    fixture again(d);
+    again.log.open();
+    CHECK(again.appended("next").at == 2);
+    CHECK(read_all(again.log) == std::map<position, std::string>{{1, "durable"}, {2, "next"}});
+}
+
 TEST_CASE("wal: what a crash left unwritten is given back where a new segment lacks space",
           "[wal][asio][posix]")
 {
@@ -290,6 +372,36 @@ TEST_CASE("wal: a log that cannot go on elsewhere keeps what the segment before 
         auto const all = read_all(again.log);
         for (auto const& [at, text] : expected)
             CHECK((all.contains(at) && all.at(at) == text));
+    }
+}
+
+TEST_CASE("wal: a cut that runs out of file descriptors loses no later record", "[wal][asio]")
+{
+    for (std::uint64_t nth = 1; nth != 6; ++nth) {
+        CAPTURE(nth);
+        temporary_directory d;
+        std::map<position, std::string> acknowledged;
+        error_code cut;
+        {
+            fixture f(d);
+            f.log.open();
+            REQUIRE(!f.appended("stays").ec);
+            REQUIRE(!f.appended("is cut off").ec);
+            f.faults->fail(system_call::open, EMFILE, nth, call_faults::for_ever);
+            f.log.async_truncate(1, [&](error_code ec) { cut = ec; });
+            f.run();
+            f.faults->clear();
+            CHECK(f.appended("later").ec.failed() == (cut == errc::log_failed));
+            acknowledged = f.acknowledged;
+        }
+        fixture again(d);
+        again.log.open();
+        auto found = read_all(again.log);
+        if (cut == errc::log_failed) // It is cut or whole.
+            found.erase(2);
+        if (!cut || cut == errc::log_failed)
+            acknowledged.erase(2);
+        CHECK(found == acknowledged);
     }
 }
 
@@ -372,6 +484,24 @@ TEST_CASE("wal: a closed log tells that its end is gone, however full its last s
     CHECK(ec);
     CHECK(report.outcome == recovery_outcome::refused);
     CHECK(report.proof != recovery_proof::none);
+}
+
+TEST_CASE("wal: a log that was not closed opens, whatever the size of its segments", "[wal][asio]")
+{
+    for (std::uint64_t size = 8192; size != 8200; ++size) {
+        CAPTURE(size);
+        temporary_directory d;
+        {
+            fixture f(d, size);
+            f.log.open();
+            REQUIRE(!f.appended("record").ec);
+        }
+        fixture again(d, size);
+        error_code ec;
+        CHECK(again.log.open(ec).outcome == recovery_outcome::recovered);
+        REQUIRE(!ec);
+        CHECK(read_all(again.log) == std::map<position, std::string>{{1, "record"}});
+    }
 }
 
 TEST_CASE("wal: a second directory that is the first one by another name is refused",

@@ -50,9 +50,9 @@ public:
     void open(wal_format::segment_header const& segment, position next)
     {
         std::lock_guard lock(mutex_);
-        segment_ = segment;
+        collect_for(segment);
         refusal_ = {};
-        group_.begin(segment, next);
+        group_.begin(segment_, next);
         group_.reserve(reserved());
     }
 
@@ -173,8 +173,9 @@ public:
     bool take(group_builder& out, bool& sync, completion_batch& at_once)
     {
         std::lock_guard lock(mutex_);
-        if (group_.empty())
-            admit_some(at_once);
+        // All that were let in may have been refused. Nobody else comes back for the others.
+        while (group_.empty() && admit_some(at_once)) {
+        }
         if (group_.empty() && !sync_)
             return false;
         std::swap(out, group_);
@@ -215,8 +216,8 @@ public:
     void resume(wal_format::segment_header const& segment, position next)
     {
         std::lock_guard lock(mutex_);
-        segment_ = segment;
-        group_.begin(segment, next);
+        collect_for(segment);
+        group_.begin(segment_, next);
         ++resumes_;
     }
 
@@ -231,9 +232,9 @@ public:
     void enter(wal_format::segment_header const& segment)
     {
         std::lock_guard lock(mutex_);
-        segment_ = segment;
+        collect_for(segment);
         if (group_.empty())
-            group_.begin(segment, group_.first());
+            group_.begin(segment_, group_.first());
     }
 
     // -- failing, closing, cancelling
@@ -251,7 +252,7 @@ public:
             at_once.add(std::move(w), errc::no_space, w.at < next ? w.at : 0);
         });
         flying_.clear();
-        drop_collected(errc::no_space, at_once);
+        drop_collected(errc::no_space, next, at_once);
         group_.begin(segment_, next);
         return true;
     }
@@ -261,7 +262,7 @@ public:
     {
         std::lock_guard lock(mutex_);
         refusal_ = why;
-        drop_collected(why, at_once);
+        drop_collected(why, group_.first(), at_once);
         group_.begin(segment_, group_.first());
         sync_ = false;
     }
@@ -350,6 +351,14 @@ private:
         std::uint64_t behind;           // How many pauses.
         log_waiter waiter;
     };
+
+    // After an opening on a full disk, `segment` is an old one, perhaps with another kind of checksum.
+    // The records will go to a new one.
+    void collect_for(wal_format::segment_header const& segment)
+    {
+        segment_ = segment;
+        segment_.checksum = checksum_;
+    }
 
     // The memory of what may wait, taken at once and used as needed: a buffer that grows is copied,
     // and that takes milliseconds.
@@ -446,12 +455,13 @@ private:
         return sync_ || last_sync_ ? duty::wake_behind : duty::wake;
     }
 
-    void drop_collected(error_code const& why, completion_batch& at_once)
+    // The records from `unwritten` on are not written.
+    void drop_collected(error_code const& why, position unwritten, completion_batch& at_once)
     {
         first_thread_ = nullptr;
         threads_ = 0;
         waiters_.for_each([&](log_waiter& w) { // Also those who wait for what was written before.
-            at_once.add(std::move(w), why, w.at < group_.first() ? w.at : 0);
+            at_once.add(std::move(w), why, w.at < unwritten ? w.at : 0);
         });
         for (auto& b : blocked_)
             at_once.add(std::move(b.waiter), why, 0);

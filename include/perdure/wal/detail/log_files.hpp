@@ -66,7 +66,7 @@ public:
             recover(opening, ec);
         auto& out = opening.out;
         if (out.report.no_space && !ec)
-            postponed_.emplace(postponed{o, entropy});
+            postponed_.emplace(postponed{o, entropy, out.chain.back().positions.last});
         if (ec) {
             out.report.outcome = recovery_outcome::refused;
             if (out.report.detail.empty())
@@ -85,6 +85,9 @@ public:
         recover(opening, ec);
         if (!ec && opening.out.lacks != 0)
             ec = errc::no_space;
+        // Records that only the system's cache held may be gone. The positions given out since would not follow the end.
+        if (!ec && opening.out.chain.back().positions.last != postponed_->last)
+            ec = errc::checksum_mismatch;
         if (ec)
             return {};
         postponed_.reset();
@@ -104,6 +107,13 @@ public:
             return;
         next_sequence_ = header.sequence;
         next_header_ = header;
+    }
+
+    /// Whether prepare() will fail for this segment even when there is space.
+    bool cannot_prepare(wal_format::segment_header const& header)
+    {
+        std::lock_guard lock(next_mutex_);
+        return segments_.is_unproven(header.sequence);
     }
 
     /// Ends the segment in use and begins the one that was prepared. False, with an error, if there
@@ -157,9 +167,11 @@ public:
         chain_segment made;
         file f = segments_.make_with_groups(fs, plan.header, cut, log, plan.now_ms, made, ec);
         if (ec) {
-            // Under its name it counts, whether or not the directory was synced.
+            // Under its name it counts, whether or not the directory was synced. So the log is unchanged only if the
+            // name is known not to exist.
             error_code open_ec;
-            plan.failed = fs.open(segments_.path(plan.header.sequence), open_mode::read, open_ec).is_open();
+            file const named = fs.open(segments_.path(plan.header.sequence), open_mode::read, open_ec);
+            plan.failed = named.is_open() || open_ec != boost::system::errc::no_such_file_or_directory;
             return;
         }
         go_on_in(std::move(f), plan.header);
@@ -330,6 +342,7 @@ private:
     struct postponed {
         wal_options options;
         opening_entropy entropy;
+        position last; // Of the log, as that opening found it.
     };
     std::optional<postponed> postponed_; // An opening that lacked space.
     std::uint64_t written_ = 0;
