@@ -159,7 +159,7 @@ exchange const exchanges[] = {
     {"a long header", get(), {answer("200 OK", "X: " + std::string(20'000, 'x') + "\r\n", "0")}, "0 as "},
     {"a header beyond all bounds", get(), {answer("200 OK", "X: " + std::string(100'000, 'x') + "\r\n")}, "error: header limit exceeded", {}, "header limit"},
     {"a body beyond its bound", get(), {"HTTP/1.1 200 OK\r\nContent-Length: 2000000000000\r\n\r\n"}, "error: body limit exceeded", {}, "body limit"},
-    {"a body that is compressed unasked", get(), {answer("200 OK", "Content-Encoding: gzip\r\n", "0")}, "error: a field holds", {"Accept-Encoding: identity"}, "encoded as 'gzip'"},
+    {"a body that is compressed unasked", get(), {answer("200 OK", "Content-Encoding: gzip\r\n", "0")}, "error: Protocol error", {"Accept-Encoding: identity"}, "encoded as 'gzip'"},
     {"no HTTP at all", get(), {"SSH-2.0-OpenSSH_9.2\r\n\r\n"}, "error: bad version", {}, "GET http://127.0.0.1:"},
 
     // Parts.
@@ -173,7 +173,7 @@ exchange const exchanges[] = {
     {"a part that is too long at its end", both(get_range(2, 3), get()), {answer("206 Partial Content", "Content-Range: bytes 2-9/10\r\n", "23456789"), found}, "234, 0123456789"},
     {"a part up to the end", get_range(8, 3), {answer("206 Partial Content", "Content-Range: bytes 8-9/10\r\n", "89"), answer("416 Range Not Satisfiable")}, "89"},
     {"a part that is cut where no length says so", get_range(2, 3), {{"HTTP/1.1 206 Partial Content\r\nContent-Range: bytes 2-4/10\r\n\r\n2", reply::close}, answer("206 Partial Content", "Content-Range: bytes 3-4/10\r\n", "34")}, "234"},
-    {"another part", get_range(2, 3), {answer("206 Partial Content", "Content-Range: bytes 5-7/10\r\n", "567")}, "error: ", {}, "another part: 'bytes 5-7/10'"},
+    {"another part", get_range(2, 3), {answer("206 Partial Content", "Content-Range: bytes 5-7/10\r\n", "567")}, "error: Protocol error", {}, "another part: 'bytes 5-7/10'"},
     {"behind the end", get_range(20, 3), {answer("416 Range Not Satisfiable", "Content-Range: bytes */10\r\n", "<Error>")}, ""},
 
     // Parts that are read on.

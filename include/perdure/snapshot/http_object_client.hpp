@@ -90,8 +90,9 @@ struct plain_http {
  *  Redirects are not followed: nobody but the host of the options gets a request.
  *
  *  @par Errors  errc::timed_out, errc::overloaded, errc::no_space, `permission_denied`, `no_such_file_or_directory`;
- *               `invalid_argument` for a key with a segment ".."; for other answers a code whose message names the status and
- *               that equals `io_error`; else what the system or Boost.Beast's parser says.
+ *               `invalid_argument` for a key with a segment ".."; `protocol_error` for an answer that is compressed or is another
+ *               part, which never equals condition::corruption, because the object may be intact; for other answers a code whose
+ *               message names the status and that equals `io_error`; else what the system or Boost.Beast's parser says.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 template <class Protocol>
@@ -345,7 +346,7 @@ private:
             std::string const range(answer[field::content_range]);
             first = range.empty() ? offset : detail::parse_content_range(range);
             if (first > offset) {
-                ec = errc::malformed;
+                ec = make_error_code(boost::system::errc::protocol_error);
                 tell(asked, "the answer is another part: '" + range + "'");
                 return 0;
             }
@@ -417,7 +418,7 @@ private:
         if (asked.method != verb::get || answer.result_int() >= 300 || encoding.empty() ||
             encoding == "identity")
             return;
-        ec = errc::malformed;
+        ec = make_error_code(boost::system::errc::protocol_error);
         tell(asked, "the answer is encoded as '" + encoding + "', which was not asked for");
     }
 

@@ -133,7 +133,7 @@ public:
         auto const answer = exchange(asked, {200}, ec).message;
         auto const names = detail::texts_in(answer, "UploadId");
         if (!ec && names.empty()) {
-            ec = errc::malformed;
+            ec = make_error_code(boost::system::errc::protocol_error);
             tell(asked, "the answer names no upload: " + detail::text_of(answer));
         }
         if (!ec)
