@@ -173,6 +173,7 @@ exchange const exchanges[] = {
     {"a part that is too long at its end", both(get_range(2, 3), get()), {answer("206 Partial Content", "Content-Range: bytes 2-9/10\r\n", "23456789"), found}, "234, 0123456789"},
     {"a part up to the end", get_range(8, 3), {answer("206 Partial Content", "Content-Range: bytes 8-9/10\r\n", "89"), answer("416 Range Not Satisfiable")}, "89"},
     {"a part that is cut where no length says so", get_range(2, 3), {{"HTTP/1.1 206 Partial Content\r\nContent-Range: bytes 2-4/10\r\n\r\n2", reply::close}, answer("206 Partial Content", "Content-Range: bytes 3-4/10\r\n", "34")}, "234"},
+    {"a part that is cut before its first byte", get_range(2, 3), {{"HTTP/1.1 206 Partial Content\r\nContent-Range: bytes 2-4/10\r\n\r\n", reply::close}, answer("206 Partial Content", {}, "234")}, "234", {}, "partial message; asked again"},
     {"another part", get_range(2, 3), {answer("206 Partial Content", "Content-Range: bytes 5-7/10\r\n", "567")}, "error: Protocol error", {}, "another part: 'bytes 5-7/10'"},
     {"behind the end", get_range(20, 3), {answer("416 Range Not Satisfiable", "Content-Range: bytes */10\r\n", "<Error>")}, ""},
 

@@ -409,6 +409,9 @@ private:
             co_await connection_->read_into(asked.wanted, placed_, ec);
         else
             co_await connection_->read_all(ec);
+        // A part has at least a byte. Callers would take none for the end of the object.
+        if (!ec && answer.result_int() == 206 && !connection_->has_length() && answer.body().empty())
+            ec = detail::http::error::partial_message;
     }
 
     // Proxies compress unasked.
