@@ -208,6 +208,10 @@ public:
                 ec = {};
                 return {true, std::string(there[field::etag])};
             }
+            // The object in the way may be this one, and a caller who is refused may remove it.
+            bool const seen = !unread && there.result_int() < 300;
+            if (status == 412 && !seen && (unsure || attempt != 1))
+                ec = unsure ? unsure : detail::error_of_status(500);
             if (ec || status == 412)
                 return {};
             ec = unread ? unread : detail::error_of_status(status == 200 ? 500 : status);
