@@ -215,6 +215,11 @@ TEST_CASE("S3: what the documents let a server say is understood", "[snapshot][a
         auto const tag = ec ? "" : c.publish_pieces(pieces, ec).tag;
         return text(ec, tag);
     };
+    call const drop = [&](s3_client& c) {
+        error_code ec;
+        c.drop_pieces("a%20b/k", ec);
+        return text(ec, "dropped");
+    };
     auto const answer = [](std::string const& status, std::string const& body = {},
                            std::string const& headers = {}) {
         return "HTTP/1.1 " + status + "\r\n" + headers +
@@ -312,6 +317,11 @@ TEST_CASE("S3: what the documents let a server say is understood", "[snapshot][a
           error("412 Precondition Failed", "PreconditionFailed"),
           error("403 Forbidden", "AccessDenied")},
          "the object store answered 500"},
+        {"pieces of a key with an escape",
+         drop,
+         {answer("200 OK")},
+         "dropped",
+         "?prefix=a%20b%2Fk&uploads="},
         {"a conflict that passes",
          publish,
          {begun, stored, error("409 Conflict", "OperationAborted"), published},

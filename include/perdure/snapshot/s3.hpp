@@ -228,9 +228,10 @@ public:
         // One that is stored at the same time may appear after its upload was dropped.
         for (int round = 0; round != 3; ++round) {
             std::string const bucket;
-            request const list{.method = verb::get,
-                               .key = bucket,
-                               .query = "?prefix=" + detail::signed_escape(key) + "&uploads="};
+            // Escapes in the key stay, as they do in a path.
+            auto const prefix = detail::signed_escape(detail::escaped_path(key), "%");
+            request const list{
+                .method = verb::get, .key = bucket, .query = "?prefix=" + prefix + "&uploads="};
             auto const names = detail::texts_in(exchange(list, {200}, ec).message, "UploadId");
             if (ec || names.empty())
                 return;
