@@ -323,6 +323,26 @@ TEST_CASE("object back end: what may have been published can be removed", "[snap
     CHECK(b.list(ec).empty());
 }
 
+TEST_CASE("object back end: closing frees the storage even after a change whose answer was lost",
+          "[snapshot][core]")
+{
+    auto const store = std::make_shared<object_store>();
+    error_code ec;
+    {
+        backend b(local_client(store), {});
+        b.open(ec);
+        REQUIRE(!ec);
+        store->after_effect = true;
+        store->fail_at = store->calls + 1; // Changing the catalogue and reading it again.
+        store->fail_count = 2;
+        b.create("a", ec);
+        CHECK(ec);
+    }
+    backend next(local_client(store), {});
+    next.open(ec);
+    CHECK(!ec);
+}
+
 TEST_CASE("object back end: a part size of 0 is refused", "[snapshot][core]")
 {
     auto const store = std::make_shared<object_store>();

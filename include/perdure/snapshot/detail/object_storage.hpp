@@ -233,19 +233,18 @@ public:
         if (owner == 0)
             return;
         try {
-            error_code ignored;
+            error_code ec;
             if (tag.empty()) // The store did not say it.
-                read_own(ignored);
-            if (std::exchange(owner, 0) == 0)
-                return; // It is another's by now.
-            // The condition holds only if nobody took over.
-            auto free = catalogue;
-            free.owner = 0;
-            ++free.revision;
-            client().put_if(catalogue_key(), tag, encode_object_catalogue(free), ignored);
+                read_own(ec);
+            // After a change whose answer was lost, the tag may be an old one.
+            if (!release(ec) && !ec && unsure_) {
+                read_own(ec);
+                release(ec);
+            }
         } catch (...) {
             // It stays locked; `take_over` opens it.
         }
+        owner = 0;
     }
 
     void remove_leftovers(std::vector<object_catalogue::upload> const& leftovers)
@@ -278,6 +277,18 @@ public:
     }
 
 private:
+    // Whether it is no longer ours. The condition holds only if nobody took over.
+    bool release(error_code& ec)
+    {
+        ec = {};
+        if (owner == 0)
+            return true;
+        auto free = catalogue;
+        free.owner = 0;
+        ++free.revision;
+        return client().put_if(catalogue_key(), tag, encode_object_catalogue(free), ec).stored;
+    }
+
     Client client_;
     std::uint64_t mine_ = 0; // The owner's number in every attempt to open.
     bool unsure_ = false;    // Whether the catalogue is still the one that was read last.
