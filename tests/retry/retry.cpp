@@ -358,6 +358,18 @@ TEST_CASE("retry: R7 R35 R36 only so many at the same time", "[retry][sim]")
     CHECK(s.calls() == 3);
 }
 
+TEST_CASE("retry: an attempt that has waited for a place gets its whole time", "[retry][sim]")
+{
+    service s;
+    s.replies = {{600ms}};
+    sim_retry bank(*s.here, {.attempt_longest = 1s, .running_max = 1, .waiting_max = 1});
+    call(s, bank);
+    auto const second = call(s, bank);
+    s.machines.run_for(10s);
+    CHECK(second->ec == error_code());
+    CHECK(second->at == 1200ms);
+}
+
 TEST_CASE("retry: only so many a second", "[retry][sim]")
 {
     service s;

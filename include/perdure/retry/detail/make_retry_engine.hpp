@@ -142,6 +142,7 @@ private:
         while (!waiting_.empty() && running_ < options_.running_max) {
             auto& c = *waiting_.front();
             waiting_.pop_front();
+            now_ = world_.now(); // An attempt that succeeds does not read the clock.
             start(c, true);
         }
     }
