@@ -15,6 +15,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -558,6 +559,27 @@ TEST_CASE("retry: a call ends in time although its operation does not", "[retry]
     s.machines.run_for(15s);
     CHECK(*used == static_cast<int>(attempts));
     CHECK(used.use_count() == 1); // Nothing is left.
+}
+
+TEST_CASE("retry: a caller that calls again at once does not overtake those that wait",
+          "[retry][sim]")
+{
+    service s;
+    sim_retry bank(*s.here, {.running_max = 1, .waiting_max = 1});
+    auto const used = std::make_shared<int>(0);
+    int answers = 0, place = 0;
+    std::function<void()> repeat;
+    repeat = [&] {
+        bank.async_call(deaf, &s, used)([&](error_code ec, int) {
+            if (!ec && ++answers != 5)
+                repeat();
+        });
+    };
+    repeat();
+    bank.async_call(deaf, &s, used)([&](error_code, int n) { place = n; });
+    s.machines.run_for(2min);
+    CHECK(place == 2);
+    CHECK(answers == 5);
 }
 
 TEST_CASE("retry: the longest time there is means no limit", "[retry][sim]")

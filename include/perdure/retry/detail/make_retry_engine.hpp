@@ -362,7 +362,8 @@ private:
         auto const keeps_us = std::move(c.engine);
         auto& o = c.operation();
         // An operation may end while it is cancelled, which a user's function does.
-        if (!posted || c.ends)
+        // Calls that wait for a place come before one that this handler may begin.
+        if (!posted || c.ends || !waiting_.empty())
             return post_waiter(o);
         waiting_list one;
         one.push_back(o);
