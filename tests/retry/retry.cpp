@@ -334,6 +334,22 @@ TEST_CASE("retry: R24 R25 R26 a second attempt beside a slow one", "[retry][sim]
     }
 }
 
+TEST_CASE("retry: a second attempt beside a slow one keeps to the rate", "[retry][sim]")
+{
+    service s;
+    s.replies = {{10ms}};
+    sim_retry bank(*s.here, {.idempotent = true, .hedge_after = 0.9, .per_second = 1});
+    for (int i = 0; i != 60; ++i) {
+        call(s, bank);
+        s.machines.run_for(2s);
+    }
+    s.replies = {{500ms}};
+    auto const r = call(s, bank);
+    s.machines.run_for(2s);
+    CHECK(r->ec == error_code());
+    CHECK(s.calls() == 61);
+}
+
 TEST_CASE("retry: R7 R35 R36 only so many at the same time", "[retry][sim]")
 {
     service s;

@@ -289,8 +289,9 @@ private:
     {
         c.hedges = false;
         if (!has_place() || breaker_.now_is() != circuit_breaker::state::closed ||
-            !budget_.take(verdict::unknown, now_))
+            rate_.wait(now_).count() != 0 || !budget_.take(verdict::unknown, now_))
             return plan(c);
+        rate_.take(now_);
         tell({kind::hedged, c.made, {}, {}});
         make(c, true);
     }
