@@ -598,6 +598,24 @@ TEST_CASE("retry: a caller that calls again at once does not overtake those that
     CHECK(answers == 5);
 }
 
+TEST_CASE("retry: a handler that throws does not stop the clock of other calls", "[retry][sim]")
+{
+    service s;
+    s.replies = {{1h}};
+    sim_retry bank(*s.here, {.deadline = 2s, .running_max = 1, .waiting_max = 1});
+    auto const other = call(s, bank);
+    s.machines.run_for(1ms);
+    auto hurried = bank.with({.deadline = s.here->now() + 500ms});
+    hurried.async_call(wait_a_little, &s)([](error_code ec, long) {
+        if (ec)
+            throw boost::system::system_error(ec);
+    });
+    CHECK_THROWS_AS(s.machines.run_for(1s), boost::system::system_error);
+    s.machines.run_for(5s);
+    CHECK(other->ec == errc::timed_out);
+    CHECK(other->at == 2s);
+}
+
 TEST_CASE("retry: the longest time there is means no limit", "[retry][sim]")
 {
     service s;

@@ -409,7 +409,7 @@ private:
     }
 
     void look()
-    {
+    try {
         now_ = world_.now();
         while (!due_.empty() && due_.top().at <= now_) {
             auto& c = *calls_[due_.top().slot];
@@ -427,6 +427,9 @@ private:
             }
         }
         set_timer();
+    } catch (...) { // Of a handler. The loop may run again, and the other calls need the timer.
+        set_timer();
+        throw;
     }
 
     /// One at a time, since the call may end with it.
