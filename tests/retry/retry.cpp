@@ -677,6 +677,29 @@ TEST_CASE("retry: object, calls and loop go in any order", "[retry][sim]")
     CHECK(running.use_count() == 1); // No handler stays behind.
 }
 
+TEST_CASE("retry: on_event may cancel the call, or destroy the object", "[retry][sim]")
+{
+    for (bool const destroys : {false, true}) {
+        CAPTURE(destroys);
+        service s;
+        s.replies = {{1ms, asio::error::connection_refused}};
+        asio::cancellation_signal stop;
+        std::unique_ptr<sim_retry> bank;
+        retry_options o{.backoff = {.first = 1h, .longest = 1h}};
+        o.on_event = [&](retry_event const&) {
+            if (destroys)
+                bank.reset();
+            else
+                stop.emit(asio::cancellation_type::terminal);
+        };
+        bank = std::make_unique<sim_retry>(*s.here, o);
+        auto const r = call(s, *bank, stop.slot());
+        s.machines.run_for(2h);
+        CHECK(r->ec == asio::error::operation_aborted);
+        CHECK(s.calls() == 1);
+    }
+}
+
 TEST_CASE("retry_options: what cannot be is refused by name", "[retry][sim]")
 {
     service s;

@@ -76,6 +76,9 @@ public:
 
     void cancel(std::uint32_t slot, std::uint64_t id) override
     {
+        if (telling_)
+            return run_on(executor_,
+                          [self = this->shared_from_this(), slot, id] { self->cancel(slot, id); });
         if (auto* const c = calls_[slot]; c && c->id == id)
             cancel(*c);
         set_timer();
@@ -94,6 +97,9 @@ public:
 
     void abandon() override
     {
+        abandoned_ = true;
+        if (telling_)
+            return run_on(executor_, [self = this->shared_from_this()] { self->abandon(); });
         options_.on_event = nullptr;
         for (auto* const c : std::vector(calls_))
             if (c && !c->cancelled)
@@ -471,10 +477,17 @@ private:
 
     // --
 
+    /// Callers continue with their call, so cancellations by on_event take effect later.
     void tell(retry_event const& e)
     {
-        if (options_.on_event)
-            options_.on_event(e);
+        if (!options_.on_event || abandoned_)
+            return;
+        struct restore {
+            bool& flag;
+            bool before;
+            ~restore() { flag = before; }
+        } const guard{telling_, std::exchange(telling_, true)};
+        options_.on_event(e);
     }
 
     void take_slot(retry_call& c)
@@ -519,6 +532,8 @@ private:
     std::vector<retry_call*> calls_;  ///< By slot.
     std::vector<std::uint32_t> free_;
     std::uint64_t last_id_ = 0;
+    bool telling_ = false; ///< on_event runs.
+    bool abandoned_ = false;
     deadline_heap due_;
     alarm<World> timer_;
 };
