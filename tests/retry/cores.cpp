@@ -58,6 +58,13 @@ TEST_CASE("backoff: R8 an overload is waited out, and clients do not come back t
           3s); // Never sooner than the other side asked for.
 }
 
+TEST_CASE("backoff: a pause is never negative", "[retry][core]")
+{
+    backoff_options const none{.first = 0s};
+    CHECK(backoff(none, verdict::harmless, 2000, highest) == 0s);
+    CHECK(backoff(none, verdict::harmless, 2, highest, -3s) == 0s);
+}
+
 TEST_CASE("retry_budget: R2 R3 a share of all calls, and a few more", "[retry][core]")
 {
     retry_budget some({.share = 0.2, .reserve = 3, .per_second = 0});

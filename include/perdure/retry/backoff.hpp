@@ -37,9 +37,12 @@ inline std::chrono::nanoseconds backoff(backoff_options const& o, verdict v, uns
     auto const base = v == verdict::overload ? o.after_overload : o.first;
     double const grown = static_cast<double>(base.count()) *
                          std::pow(o.factor, attempt < 2 ? 0.0 : static_cast<double>(attempt - 2));
-    double const bound = (std::min)(grown, static_cast<double>(o.longest.count()));
+    // The power may be infinite, and 0 times that is no number.
+    double const bound =
+        base.count() == 0 ? 0.0 : (std::min)(grown, static_cast<double>(o.longest.count()));
     double const share = static_cast<double>(random >> 11) * 0x1p-53;
     std::chrono::nanoseconds const drawn(static_cast<std::int64_t>(bound * share));
+    asked = (std::max)(asked, std::chrono::nanoseconds(0)); // Such as a date that has passed.
     return asked + (std::min)(drawn, (std::chrono::nanoseconds::max)() - asked);
 }
 
