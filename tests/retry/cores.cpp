@@ -190,6 +190,18 @@ TEST_CASE("circuit_breaker: a service that stays ill is asked ever more rarely",
     CHECK(b.until() - now == 1s);
 }
 
+TEST_CASE("circuit_breaker: a probe that is given back late makes no room for two", "[retry][core]")
+{
+    circuit_breaker b({.calls = 1, .probe_longest = 5s});
+    b.failed(b.allow(start), start, 0);
+    auto const slow = b.allow(start + 2s);
+    auto const next = b.allow(start + 8s);
+    b.forget(slow);
+    b.forget(next);
+    CHECK(b.allow(start + 8s));
+    CHECK_FALSE(b.allow(start + 8s));
+}
+
 TEST_CASE("rate_limit: so many a second, and some at once", "[retry][core]")
 {
     rate_limit r(10, 3);

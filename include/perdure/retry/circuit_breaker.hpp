@@ -104,7 +104,8 @@ public:
     /// Nothing came of the call that says something of the service.
     void forget(permit p) noexcept
     {
-        if (p.period == period_ && state_ == state::half_open)
+        // Probes that took too long are not counted any more.
+        if (p.period == period_ && state_ == state::half_open && out_ != 0)
             --out_;
     }
 
