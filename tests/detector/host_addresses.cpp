@@ -119,6 +119,34 @@ TEST_CASE("heartbeats: its own place by name, and addresses as text", "[detector
     two.reset();
 }
 
+TEST_CASE("heartbeats: a peer that has taken over the address of another keeps getting them",
+          "[detector][sim]")
+{
+    using node = basic_heartbeats<phi_accrual, simulation::world>;
+    simulation::cluster machines(1);
+    udp::endpoint const shared(machines.address("3"), 7100);
+    std::shared_ptr<node> one, three;
+    machines.add("1", [&](simulation::world const& w) {
+        one = std::make_shared<node>(w, node::options_type{.node = 1, .peers = {{2, shared}}});
+        one->open();
+    });
+    machines.add("3", [&](simulation::world const& w) {
+        three = std::make_shared<node>(
+            w, node::options_type{.node = 3, .peers = {{3, {udp::v4(), 7100}}}});
+        three->open();
+    });
+    three->add_peer(1);
+    CHECK(one->add_peer({.node = 3, .at = shared}));
+    CHECK(one->remove_peer(2));
+    machines.run_for(5s);
+    CHECK(three->status(1) == peer_status::up);
+    CHECK(one->remove_peer(3));
+    machines.run_for(5s);
+    CHECK(three->status(1) == peer_status::down);
+    one.reset();
+    three.reset();
+}
+
 TEST_CASE("heartbeats: peers by name", "[detector][asio]")
 {
     asio::io_context io;

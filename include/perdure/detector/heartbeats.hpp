@@ -18,6 +18,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -136,14 +137,14 @@ public:
             return true;
         }
         at_[p.node] = at;
-        sender_->add_listener(at);
+        listeners_->add(at);
         return true;
     }
     /// Neither sends to it nor watches it any more. @returns false if it was not watched
     bool remove_peer(node_id node)
     {
         if (auto const found = at_.extract(node))
-            sender_->remove_listener(found.mapped());
+            listeners_->remove(found.mapped());
         if (hosts_)
             hosts_->remove(node);
         work_->monitor.forget(node);
@@ -161,6 +162,29 @@ public:
     basic_heartbeat_sender<World> const& sender() const noexcept { return *sender_; }
 
 private:
+    // Two peers may have one address for a while, such as when they swap theirs. Heartbeats go there until neither has it.
+    struct listener_list {
+        explicit listener_list(std::shared_ptr<basic_heartbeat_sender<World>> s) : to(std::move(s))
+        {
+        }
+
+        void add(asio::ip::udp::endpoint const& at)
+        {
+            all.insert(at);
+            to->add_listener(at);
+        }
+        void remove(asio::ip::udp::endpoint const& at)
+        {
+            if (auto const found = all.find(at); found != all.end())
+                all.erase(found);
+            if (!all.contains(at))
+                to->remove_listener(at);
+        }
+
+        std::shared_ptr<basic_heartbeat_sender<World>> to;
+        std::multiset<asio::ip::udp::endpoint> all;
+    };
+
     // Shared with the detector's engine, which passes it the heartbeats.
     struct work_watch {
         explicit work_watch(options_type const& o)
@@ -194,6 +218,7 @@ private:
     basic_heartbeats(Source& source, options_type const& o, std::shared_ptr<work_watch> const& work)
         : detector(source, for_detector(o, work)),
           sender_(std::make_shared<basic_heartbeat_sender<World>>(source, for_sender(o))),
+          listeners_(std::make_shared<listener_list>(sender_)),
           hosts_(make_hosts(source)),
           work_(work)
     {
@@ -235,8 +260,8 @@ private:
                     auto const e = engine->monitor->evidence(node, engine->now());
                     return e && engine->monitor->status(node) == peer_status::up ? e->boot : 0;
                 },
-                [s = sender_](asio::ip::udp::endpoint const& at) { s->add_listener(at); },
-                [s = sender_](asio::ip::udp::endpoint const& at) { s->remove_listener(at); });
+                [l = listeners_](asio::ip::udp::endpoint const& at) { l->add(at); },
+                [l = listeners_](asio::ip::udp::endpoint const& at) { l->remove(at); });
         else
             return nullptr;
     }
@@ -270,6 +295,7 @@ private:
     }
 
     std::shared_ptr<basic_heartbeat_sender<World>> sender_;
+    std::shared_ptr<listener_list> listeners_;
     std::shared_ptr<detail::host_addresses> hosts_;
     std::shared_ptr<work_watch> work_;
     std::map<node_id, asio::ip::udp::endpoint> at_;

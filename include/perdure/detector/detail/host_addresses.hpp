@@ -117,7 +117,9 @@ private:
         std::vector<endpoint> now;
         now.reserve(found.size());
         for (auto const& f : found)
-            now.emplace_back(f.address(), f.port());
+            if (endpoint const e(f.address(), f.port());
+                std::find(now.begin(), now.end(), e) == now.end())
+                now.push_back(e);
         auto const tell_missing = [](auto const& of, auto const& in, auto const& tell) {
             for (auto const& e : of)
                 if (std::find(in.begin(), in.end(), e) == in.end())
