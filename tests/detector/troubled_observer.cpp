@@ -18,6 +18,7 @@
 #include <array>
 #include <chrono>
 #include <csignal>
+#include <cstdint>
 #include <cstdlib>
 #include <fcntl.h>
 #include <functional>
@@ -307,4 +308,41 @@ TEST_CASE("detector: a machine that is frozen or sleeps blames no other, and jud
         CHECK(observer.lock()->status(2) == peer_status::up);
         CHECK(observer.lock()->status(3) == peer_status::down);
     }
+}
+
+TEST_CASE("detector: `heard` may add peers, even while heartbeats have piled up", "[detector][sim]")
+{
+    using world = simulation::world;
+    using watcher = basic_detector<phi_accrual, world>;
+    simulation::cluster machines(1);
+    std::unique_ptr<watcher> d;
+    std::vector<std::uint64_t> numbers;
+    machines.add("watcher", [&](world const& w) {
+        watcher::options_type o;
+        o.listener.listen = {asio::ip::udp::v4(), 7100};
+        o.listener.heard = [&](heartbeat const& h, time_point) {
+            d->add_peer(h.node);
+            numbers.push_back(h.sequence);
+        };
+        d = std::make_unique<watcher>(w, o);
+        d->open();
+    });
+    machines.add("sender", [&](world const& w) {
+        heartbeat_sender_options o;
+        o.node = 2;
+        o.listeners.emplace_back(machines.address("watcher"), std::uint16_t{7100});
+        auto sender = std::make_shared<basic_heartbeat_sender<world>>(w, o);
+        sender->open();
+        return sender;
+    });
+    machines.run_for(1s);
+    machines.freeze("watcher");
+    machines.run_for(10s); // More heartbeats than one receive takes.
+    machines.thaw("watcher");
+    machines.run_for(1s);
+    CHECK(numbers.size() > 100);
+    CHECK(std::is_sorted(numbers.begin(), numbers.end()));
+    CHECK(d->counters().accepted == numbers.size());
+    CHECK(d->status(2) == peer_status::up);
+    d.reset();
 }

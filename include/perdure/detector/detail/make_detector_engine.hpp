@@ -65,7 +65,8 @@ public:
 
     void settle() override
     {
-        if (!opened_)
+        // `heard` may call the detector. The function that reads settles afterwards.
+        if (!opened_ || reading_)
             return;
         for (int turn = 0; turn != 4 && monitor->wants_drain(); ++turn) {
             read(datagrams_in_drain);
@@ -113,20 +114,23 @@ private:
     // Reads until nothing is waiting or so many datagrams have come.
     void read(std::size_t datagrams_max)
     {
+        struct lower {
+            bool& flag;
+            ~lower() { flag = false; }
+        } const guard{reading_};
+        reading_ = true;
         for (std::size_t count = 0; count < datagrams_max;) {
             error_code ec;
             auto const at = now();
-            auto heartbeats = std::exchange(heard_, {}); // `heard` may come back to here
-            heartbeats.clear();
+            heard_.clear();
             auto const batch = listener_.receive(
                 [&](heartbeat const& h, asio::ip::udp::endpoint const&) {
                     if (auto const& heard = listener_.options().heard)
                         heard(h, at);
-                    heartbeats.push_back(h);
+                    heard_.push_back(h);
                 },
                 ec);
-            monitor->handle_heartbeats(heartbeats, at);
-            heard_ = std::move(heartbeats);
+            monitor->handle_heartbeats(heard_, at);
             count += batch;
             if (ec || batch < listener_.batch_size)
                 return;
@@ -167,6 +171,7 @@ private:
     bool opened_ = false;
     bool closed_ = false; // and not opened again
     bool listening_ = false;
+    bool reading_ = false;
 };
 
 template <class World>
