@@ -23,10 +23,12 @@
 #include <boost/asio/write.hpp>
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <signal.h>
 #include <sstream>
+#include <stdexcept>
 #include <string>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -273,6 +275,22 @@ TEST_CASE("check: a server is alive if it is at one of its name's addresses", "[
     CHECK(ask({"empty", "empty"}).found == health::refused);
     CHECK(ask({"silent", "empty"}).found == health::silent);
     here.reset();
+}
+
+TEST_CASE("check: a function that throws before it returns its operation", "[detector][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("client", [](sim const&) {});
+    auto const here = machines.world_of("client");
+    std::function<asio::awaitable<void>()> const f = []() -> asio::awaitable<void> {
+        throw std::runtime_error("no connection");
+    };
+    std::optional<check_result> r;
+    async_check(here, f, {3, 200ms}, [&](error_code, check_result found) { r = found; });
+    machines.run_for(5s);
+    REQUIRE(r);
+    CHECK(r->found == health::unreachable);
+    CHECK(r->attempts == 3);
 }
 
 TEST_CASE("check: whoever answers is asked in time, however many do not", "[detector][sim]")

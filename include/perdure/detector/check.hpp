@@ -96,7 +96,9 @@ template <class Source,
     auto world = detail::world_for_checks(where);
     detail::check_target t{.what = detail::check_target::kind::call};
     t.call = [f = std::move(f), on = world.get_executor()](std::function<void(error_code)> done) {
-        asio::co_spawn(on, f(), [done = std::move(done)](std::exception_ptr const& e) {
+        // Inside the coroutine, because f may throw before it returns one. `done` keeps it alive.
+        auto const begin = [&f] { return f(); };
+        asio::co_spawn(on, begin, [done = std::move(done)](std::exception_ptr const& e) {
             try {
                 if (e)
                     std::rethrow_exception(e);
