@@ -293,6 +293,28 @@ TEST_CASE("check: a function that throws before it returns its operation", "[det
     CHECK(r->attempts == 3);
 }
 
+TEST_CASE("check: one that was cancelled begins no further attempt", "[detector][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("client", [](sim const&) {});
+    auto const here = machines.world_of("client");
+    int calls = 0;
+    std::function<asio::awaitable<void>()> const f = [&]() -> asio::awaitable<void> {
+        ++calls;
+        throw std::runtime_error("no connection");
+    };
+    asio::cancellation_signal stop;
+    std::optional<error_code> ended;
+    async_check(here, f, {3, 200ms},
+                asio::bind_cancellation_slot(stop.slot(),
+                                             [&](error_code ec, check_result) { ended = ec; }));
+    machines.run_for(100ms);
+    stop.emit(asio::cancellation_type::terminal);
+    machines.run_for(5s);
+    CHECK(ended == asio::error::operation_aborted);
+    CHECK(calls == 1);
+}
+
 TEST_CASE("check: whoever answers is asked in time, however many do not", "[detector][sim]")
 {
     simulation::cluster machines(1);

@@ -54,7 +54,8 @@ auto start_check(any_world const& w, check_target target, check_options const& o
             auto waiting = make_waiting<check_result>(std::move(handler), world.get_executor());
             std::make_shared<check_run>(
                 world, std::move(t), options,
-                [waiting](check_result const& r) { waiting->complete_all({}, r); })
+                [waiting](check_result const& r) { waiting->complete_all({}, r); },
+                [waiting] { return waiting->empty(); })
                 ->start();
         },
         token, w, std::move(target), o);
@@ -73,7 +74,7 @@ auto start_check(any_world const& w, check_target target, check_options const& o
  *  @throws std::invalid_argument if the target has another form, or an option is out of range
  *  @par Completion signature        void(error_code, check_result)
  *  @par Errors                      operation_aborted: cancelled. What is wrong with the target is the result.
- *  @par Per-operation cancellation  terminal, partial, total.
+ *  @par Per-operation cancellation  terminal, partial, total: no further attempt begins.
  *  @par Executor                    the handler's associated executor, else that of `where`; never inline.
  */
 template <class Source,

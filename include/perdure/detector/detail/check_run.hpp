@@ -78,8 +78,15 @@ class check_run : public std::enable_shared_from_this<check_run> {
 public:
     using done = std::function<void(check_result)>;
 
-    check_run(any_world const& w, check_target t, check_options const& o, done f)
-        : world_(w), target_(std::move(t)), options_(o), done_(std::move(f)), limit_(w)
+    /// @param cancelled  returns whether the caller has stopped waiting; may be empty
+    check_run(any_world const& w, check_target t, check_options const& o, done f,
+              std::function<bool()> cancelled = {})
+        : world_(w),
+          target_(std::move(t)),
+          options_(o),
+          done_(std::move(f)),
+          cancelled_(std::move(cancelled)),
+          limit_(w)
     {
     }
 
@@ -104,6 +111,8 @@ private:
         limit_.async_wait([self = shared_from_this(), number](error_code ec) {
             if (ec || !self->lasts(number))
                 return;
+            if (self->cancelled_ && self->cancelled_())
+                return self->drop();
             self->stop_asking();
             self->result_.attempts < self->options_.attempts ? self->attempt(self->world_.now())
                                                              : self->end();
@@ -150,8 +159,8 @@ private:
         };
         std::vector<std::shared_ptr<check_run>> runs; // None ends before all are there.
         for (auto const& a : addresses) {
-            auto const& run =
-                runs.emplace_back(std::make_shared<check_run>(world_, target_, options_, hear));
+            auto const& run = runs.emplace_back(
+                std::make_shared<check_run>(world_, target_, options_, hear, cancelled_));
             run->address_ = a;
             run->begun_ = begun_;
             run->result_.attempts = result_.attempts - 1;
@@ -292,6 +301,7 @@ private:
     check_target target_;
     check_options options_;
     done done_;
+    std::function<bool()> cancelled_;
     any_world::timer limit_;
     std::optional<asio::ip::tcp::endpoint> address_;
     std::shared_ptr<http_transport> stream_;
