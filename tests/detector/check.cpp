@@ -149,6 +149,13 @@ TEST_CASE("check: datagrams, and an operation of the user's", "[detector][asio]"
           }) == health::refused);
 }
 
+TEST_CASE("check: an IPv6 address in a URL needs no port", "[detector][asio]")
+{
+    auto const target = detail::check_target::parse("http://[::1]/health");
+    CHECK(to_string(target.at) == "[::1]:80");
+    CHECK(target.path == "/health");
+}
+
 TEST_CASE("check: what is no target", "[detector][asio]")
 {
     asio::io_context io;

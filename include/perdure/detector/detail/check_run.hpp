@@ -62,7 +62,7 @@ struct check_target {
             auto const slash = (std::min)(rest.find('/'), rest.size());
             t.path = slash == rest.size() ? "/" : rest.substr(slash);
             rest.erase(slash);
-            if (rest.find(':') == rest.npos)
+            if (rest.find(':') == rest.npos || rest.ends_with(']'))
                 rest += ":80";
         }
         if (!t.at.parse(rest) || t.path.find_first_of(" \r\n") != t.path.npos)
