@@ -11,6 +11,8 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <future>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <sstream>
@@ -120,6 +122,31 @@ TEST_CASE("watchdog: a loop and a thread that hang are named, once each time",
     io.stop();
     loop.join();
     CHECK_THROWS_AS(watchdog({.limit = 1s}), std::invalid_argument);
+}
+
+TEST_CASE("watchdog: a loop that was removed is not used any more", "[detector][threads]")
+{
+    asio::io_context io;
+    std::promise<void> removed;
+    auto const done = removed.get_future();
+    std::unique_ptr<watchdog> dog;
+    watchdog_options o{.limit = 10ms};
+    o.on_stuck = [&](std::string const& name, std::chrono::nanoseconds) {
+        if (name == "start") { // From here, so that both begin in the same round.
+            dog->watch("thread");
+            dog->watch("loop", io.get_executor());
+        } else if (name == "thread") {
+            io.poll();
+            dog->remove("loop");
+            removed.set_value();
+        }
+    };
+    dog = std::make_unique<watchdog>(o);
+    dog->watch("start");
+    done.wait();
+    dog.reset();
+    io.restart();
+    CHECK(io.poll() == 0);
 }
 
 TEST_CASE("work: heartbeats that have waited for the listener do not make their sender hung",

@@ -114,15 +114,32 @@ private:
             // Longer than two steps we were stopped, and so were they.
             auto const passed = (std::min<std::chrono::nanoseconds>)(now - last, 2 * step);
             last = now;
-            auto const all = all_;
-            lock.unlock();
-            for (auto const& w : all)
+            // Under the lock, because a loop may be destroyed as soon as remove() returns.
+            for (auto const& w : all_)
                 look(w, passed);
-            lock.lock();
+            while (report_one(lock)) {
+            }
         }
     }
 
-    void look(std::shared_ptr<watched> const& w, std::chrono::nanoseconds passed)
+    /// False if none is left to report. on_stuck runs without the lock, so it may watch and remove.
+    bool report_one(std::unique_lock<std::mutex>& lock)
+    {
+        auto const found = std::find_if(all_.begin(), all_.end(), [this](auto const& w) {
+            return w->silent >= options_.limit && !w->reported;
+        });
+        if (found == all_.end())
+            return false;
+        (*found)->reported = true;
+        auto const name = (*found)->name;
+        auto const silent = (*found)->silent;
+        lock.unlock();
+        options_.on_stuck(name, silent);
+        lock.lock();
+        return true;
+    }
+
+    static void look(std::shared_ptr<watched> const& w, std::chrono::nanoseconds passed)
     {
         if (w->said.exchange(false)) {
             w->silent = {};
@@ -132,8 +149,6 @@ private:
             return;
         }
         w->silent += passed;
-        if (w->silent >= options_.limit && !std::exchange(w->reported, true))
-            options_.on_stuck(w->name, w->silent);
     }
 
     watchdog_options options_;
