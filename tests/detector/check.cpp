@@ -23,10 +23,12 @@
 #include <boost/asio/write.hpp>
 
 #include <chrono>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <signal.h>
 #include <sstream>
+#include <stdexcept>
 #include <string>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -145,6 +147,13 @@ TEST_CASE("check: datagrams, and an operation of the user's", "[detector][asio]"
               throw boost::system::system_error(asio::error::connection_refused);
               co_return;
           }) == health::refused);
+}
+
+TEST_CASE("check: an IPv6 address in a URL needs no port", "[detector][asio]")
+{
+    auto const target = detail::check_target::parse("http://[::1]/health");
+    CHECK(to_string(target.at) == "[::1]:80");
+    CHECK(target.path == "/health");
 }
 
 TEST_CASE("check: what is no target", "[detector][asio]")
@@ -273,6 +282,44 @@ TEST_CASE("check: a server is alive if it is at one of its name's addresses", "[
     CHECK(ask({"empty", "empty"}).found == health::refused);
     CHECK(ask({"silent", "empty"}).found == health::silent);
     here.reset();
+}
+
+TEST_CASE("check: a function that throws before it returns its operation", "[detector][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("client", [](sim const&) {});
+    auto const here = machines.world_of("client");
+    std::function<asio::awaitable<void>()> const f = []() -> asio::awaitable<void> {
+        throw std::runtime_error("no connection");
+    };
+    std::optional<check_result> r;
+    async_check(here, f, {3, 200ms}, [&](error_code, check_result found) { r = found; });
+    machines.run_for(5s);
+    REQUIRE(r);
+    CHECK(r->found == health::unreachable);
+    CHECK(r->attempts == 3);
+}
+
+TEST_CASE("check: one that was cancelled begins no further attempt", "[detector][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("client", [](sim const&) {});
+    auto const here = machines.world_of("client");
+    int calls = 0;
+    std::function<asio::awaitable<void>()> const f = [&]() -> asio::awaitable<void> {
+        ++calls;
+        throw std::runtime_error("no connection");
+    };
+    asio::cancellation_signal stop;
+    std::optional<error_code> ended;
+    async_check(here, f, {3, 200ms},
+                asio::bind_cancellation_slot(stop.slot(),
+                                             [&](error_code ec, check_result) { ended = ec; }));
+    machines.run_for(100ms);
+    stop.emit(asio::cancellation_type::terminal);
+    machines.run_for(5s);
+    CHECK(ended == asio::error::operation_aborted);
+    CHECK(calls == 1);
 }
 
 TEST_CASE("check: whoever answers is asked in time, however many do not", "[detector][sim]")

@@ -58,6 +58,13 @@ TEST_CASE("backoff: R8 an overload is waited out, and clients do not come back t
           3s); // Never sooner than the other side asked for.
 }
 
+TEST_CASE("backoff: a pause is never negative", "[retry][core]")
+{
+    backoff_options const none{.first = 0s};
+    CHECK(backoff(none, verdict::harmless, 2000, highest) == 0s);
+    CHECK(backoff(none, verdict::harmless, 2, highest, -3s) == 0s);
+}
+
 TEST_CASE("retry_budget: R2 R3 a share of all calls, and a few more", "[retry][core]")
 {
     retry_budget some({.share = 0.2, .reserve = 3, .per_second = 0});
@@ -181,6 +188,18 @@ TEST_CASE("circuit_breaker: a service that stays ill is asked ever more rarely",
     b.succeeded(b.allow(now), now);
     b.failed(b.allow(now), now, 0);
     CHECK(b.until() - now == 1s);
+}
+
+TEST_CASE("circuit_breaker: a probe that is given back late makes no room for two", "[retry][core]")
+{
+    circuit_breaker b({.calls = 1, .probe_longest = 5s});
+    b.failed(b.allow(start), start, 0);
+    auto const slow = b.allow(start + 2s);
+    auto const next = b.allow(start + 8s);
+    b.forget(slow);
+    b.forget(next);
+    CHECK(b.allow(start + 8s));
+    CHECK_FALSE(b.allow(start + 8s));
 }
 
 TEST_CASE("rate_limit: so many a second, and some at once", "[retry][core]")

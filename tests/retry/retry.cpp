@@ -15,6 +15,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -333,6 +334,22 @@ TEST_CASE("retry: R24 R25 R26 a second attempt beside a slow one", "[retry][sim]
     }
 }
 
+TEST_CASE("retry: a second attempt beside a slow one keeps to the rate", "[retry][sim]")
+{
+    service s;
+    s.replies = {{10ms}};
+    sim_retry bank(*s.here, {.idempotent = true, .hedge_after = 0.9, .per_second = 1});
+    for (int i = 0; i != 60; ++i) {
+        call(s, bank);
+        s.machines.run_for(2s);
+    }
+    s.replies = {{500ms}};
+    auto const r = call(s, bank);
+    s.machines.run_for(2s);
+    CHECK(r->ec == error_code());
+    CHECK(s.calls() == 61);
+}
+
 TEST_CASE("retry: R7 R35 R36 only so many at the same time", "[retry][sim]")
 {
     service s;
@@ -356,6 +373,18 @@ TEST_CASE("retry: R7 R35 R36 only so many at the same time", "[retry][sim]")
     s.machines.run_for(1100ms);
     CHECK(d->ec == error_code());
     CHECK(s.calls() == 3);
+}
+
+TEST_CASE("retry: an attempt that has waited for a place gets its whole time", "[retry][sim]")
+{
+    service s;
+    s.replies = {{600ms}};
+    sim_retry bank(*s.here, {.attempt_longest = 1s, .running_max = 1, .waiting_max = 1});
+    call(s, bank);
+    auto const second = call(s, bank);
+    s.machines.run_for(10s);
+    CHECK(second->ec == error_code());
+    CHECK(second->at == 1200ms);
 }
 
 TEST_CASE("retry: only so many a second", "[retry][sim]")
@@ -548,6 +577,45 @@ TEST_CASE("retry: a call ends in time although its operation does not", "[retry]
     CHECK(used.use_count() == 1); // Nothing is left.
 }
 
+TEST_CASE("retry: a caller that calls again at once does not overtake those that wait",
+          "[retry][sim]")
+{
+    service s;
+    sim_retry bank(*s.here, {.running_max = 1, .waiting_max = 1});
+    auto const used = std::make_shared<int>(0);
+    int answers = 0, place = 0;
+    std::function<void()> repeat;
+    repeat = [&] {
+        bank.async_call(deaf, &s, used)([&](error_code ec, int) {
+            if (!ec && ++answers != 5)
+                repeat();
+        });
+    };
+    repeat();
+    bank.async_call(deaf, &s, used)([&](error_code, int n) { place = n; });
+    s.machines.run_for(2min);
+    CHECK(place == 2);
+    CHECK(answers == 5);
+}
+
+TEST_CASE("retry: a handler that throws does not stop the clock of other calls", "[retry][sim]")
+{
+    service s;
+    s.replies = {{1h}};
+    sim_retry bank(*s.here, {.deadline = 2s, .running_max = 1, .waiting_max = 1});
+    auto const other = call(s, bank);
+    s.machines.run_for(1ms);
+    auto hurried = bank.with({.deadline = s.here->now() + 500ms});
+    hurried.async_call(wait_a_little, &s)([](error_code ec, long) {
+        if (ec)
+            throw boost::system::system_error(ec);
+    });
+    CHECK_THROWS_AS(s.machines.run_for(1s), boost::system::system_error);
+    s.machines.run_for(5s);
+    CHECK(other->ec == errc::timed_out);
+    CHECK(other->at == 2s);
+}
+
 TEST_CASE("retry: the longest time there is means no limit", "[retry][sim]")
 {
     service s;
@@ -607,6 +675,29 @@ TEST_CASE("retry: object, calls and loop go in any order", "[retry][sim]")
         }
     }
     CHECK(running.use_count() == 1); // No handler stays behind.
+}
+
+TEST_CASE("retry: on_event may cancel the call, or destroy the object", "[retry][sim]")
+{
+    for (bool const destroys : {false, true}) {
+        CAPTURE(destroys);
+        service s;
+        s.replies = {{1ms, asio::error::connection_refused}};
+        asio::cancellation_signal stop;
+        std::unique_ptr<sim_retry> bank;
+        retry_options o{.backoff = {.first = 1h, .longest = 1h}};
+        o.on_event = [&](retry_event const&) {
+            if (destroys)
+                bank.reset();
+            else
+                stop.emit(asio::cancellation_type::terminal);
+        };
+        bank = std::make_unique<sim_retry>(*s.here, o);
+        auto const r = call(s, *bank, stop.slot());
+        s.machines.run_for(2h);
+        CHECK(r->ec == asio::error::operation_aborted);
+        CHECK(s.calls() == 1);
+    }
 }
 
 TEST_CASE("retry_options: what cannot be is refused by name", "[retry][sim]")

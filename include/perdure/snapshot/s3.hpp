@@ -133,7 +133,7 @@ public:
         auto const answer = exchange(asked, {200}, ec).message;
         auto const names = detail::texts_in(answer, "UploadId");
         if (!ec && names.empty()) {
-            ec = errc::malformed;
+            ec = make_error_code(boost::system::errc::protocol_error);
             tell(asked, "the answer names no upload: " + detail::text_of(answer));
         }
         if (!ec)
@@ -208,6 +208,10 @@ public:
                 ec = {};
                 return {true, std::string(there[field::etag])};
             }
+            // The object in the way may be this one, and a caller who is refused may remove it.
+            bool const seen = !unread && there.result_int() < 300;
+            if (status == 412 && !seen && (unsure || attempt != 1))
+                ec = unsure ? unsure : detail::error_of_status(500);
             if (ec || status == 412)
                 return {};
             ec = unread ? unread : detail::error_of_status(status == 200 ? 500 : status);
@@ -224,9 +228,10 @@ public:
         // One that is stored at the same time may appear after its upload was dropped.
         for (int round = 0; round != 3; ++round) {
             std::string const bucket;
-            request const list{.method = verb::get,
-                               .key = bucket,
-                               .query = "?prefix=" + detail::signed_escape(key) + "&uploads="};
+            // Escapes in the key stay, as they do in a path.
+            auto const prefix = detail::signed_escape(detail::escaped_path(key), "%");
+            request const list{
+                .method = verb::get, .key = bucket, .query = "?prefix=" + prefix + "&uploads="};
             auto const names = detail::texts_in(exchange(list, {200}, ec).message, "UploadId");
             if (ec || names.empty())
                 return;

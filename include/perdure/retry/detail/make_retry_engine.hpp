@@ -76,6 +76,9 @@ public:
 
     void cancel(std::uint32_t slot, std::uint64_t id) override
     {
+        if (telling_)
+            return run_on(executor_,
+                          [self = this->shared_from_this(), slot, id] { self->cancel(slot, id); });
         if (auto* const c = calls_[slot]; c && c->id == id)
             cancel(*c);
         set_timer();
@@ -94,6 +97,9 @@ public:
 
     void abandon() override
     {
+        abandoned_ = true;
+        if (telling_)
+            return run_on(executor_, [self = this->shared_from_this()] { self->abandon(); });
         options_.on_event = nullptr;
         for (auto* const c : std::vector(calls_))
             if (c && !c->cancelled)
@@ -142,6 +148,7 @@ private:
         while (!waiting_.empty() && running_ < options_.running_max) {
             auto& c = *waiting_.front();
             waiting_.pop_front();
+            now_ = world_.now(); // An attempt that succeeds does not read the clock.
             start(c, true);
         }
     }
@@ -288,8 +295,9 @@ private:
     {
         c.hedges = false;
         if (!has_place() || breaker_.now_is() != circuit_breaker::state::closed ||
-            !budget_.take(verdict::unknown, now_))
+            rate_.wait(now_).count() != 0 || !budget_.take(verdict::unknown, now_))
             return plan(c);
+        rate_.take(now_);
         tell({kind::hedged, c.made, {}, {}});
         make(c, true);
     }
@@ -361,7 +369,8 @@ private:
         auto const keeps_us = std::move(c.engine);
         auto& o = c.operation();
         // An operation may end while it is cancelled, which a user's function does.
-        if (!posted || c.ends)
+        // Calls that wait for a place come before one that this handler may begin.
+        if (!posted || c.ends || !waiting_.empty())
             return post_waiter(o);
         waiting_list one;
         one.push_back(o);
@@ -406,7 +415,7 @@ private:
     }
 
     void look()
-    {
+    try {
         now_ = world_.now();
         while (!due_.empty() && due_.top().at <= now_) {
             auto& c = *calls_[due_.top().slot];
@@ -424,6 +433,9 @@ private:
             }
         }
         set_timer();
+    } catch (...) { // Of a handler. The loop may run again, and the other calls need the timer.
+        set_timer();
+        throw;
     }
 
     /// One at a time, since the call may end with it.
@@ -465,10 +477,17 @@ private:
 
     // --
 
+    /// Callers continue with their call, so cancellations by on_event take effect later.
     void tell(retry_event const& e)
     {
-        if (options_.on_event)
-            options_.on_event(e);
+        if (!options_.on_event || abandoned_)
+            return;
+        struct restore {
+            bool& flag;
+            bool before;
+            ~restore() { flag = before; }
+        } const guard{telling_, std::exchange(telling_, true)};
+        options_.on_event(e);
     }
 
     void take_slot(retry_call& c)
@@ -513,6 +532,8 @@ private:
     std::vector<retry_call*> calls_;  ///< By slot.
     std::vector<std::uint32_t> free_;
     std::uint64_t last_id_ = 0;
+    bool telling_ = false; ///< on_event runs.
+    bool abandoned_ = false;
     deadline_heap due_;
     alarm<World> timer_;
 };
