@@ -278,9 +278,16 @@ TEST_CASE("scenario P8: a sync hangs: the loop goes on, appends wait for room, a
     f.run();
     CHECK(ticks == 100);
     CHECK(f.acknowledged.size() == 40);
-    REQUIRE(f.events.size() == 2);
+    REQUIRE(f.events.size() >= 2);
     CHECK(f.events[1].kind == wal_event_kind::disk_answered);
     CHECK(f.events[1].took >= 100ms);
+    // The real disk may stall on later groups. Each of those stalls is reported once, too.
+    CHECK(f.events.size() % 2 == 0);
+    for (std::size_t i = 2; i != f.events.size(); ++i) {
+        CHECK(f.events[i].kind ==
+              (i % 2 == 0 ? wal_event_kind::disk_stalled : wal_event_kind::disk_answered));
+        CHECK(f.events[i].took >= 20ms);
+    }
     CHECK(filesystem::is_empty(d / "second"));
 }
 
