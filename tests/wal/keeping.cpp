@@ -528,10 +528,11 @@ TEST_CASE("follower: cancellation loses nothing, and destroying it ends its wait
             signal.slot(), [&](error_code ec) { result = ec; }));
         f.run_a_while();
     };
+    auto const has_ended = [&] { return result != asio::error::would_block; };
     next();
     CHECK(result == asio::error::would_block);
     signal.emit(asio::cancellation_type::total);
-    f.run_a_while();
+    f.run_until(has_ended);
     CHECK(result == asio::error::operation_aborted);
     next();
     f.append(1);
@@ -540,18 +541,19 @@ TEST_CASE("follower: cancellation loses nothing, and destroying it ends its wait
     next();
     CHECK(f.log->holds().size() == 1);
     follower.reset();
-    f.run_a_while();
+    f.run_until([&] { return has_ended() && f.log->holds().empty(); });
     CHECK(result == asio::error::operation_aborted);
-    CHECK(f.log->holds().empty());
 
     // What is durable is read before a follower is told that the log was closed.
     follower.emplace(*f.log, position{1}, "replica");
     f.log->async_close([](error_code ec) { CHECK(!ec); });
     f.run();
     next();
+    f.run_until(has_ended);
     CHECK(!result);
     CHECK(follower->next_position() == 5);
     next();
+    f.run_until(has_ended);
     CHECK(result == errc::closed);
     follower.reset();
     follower.reset();
