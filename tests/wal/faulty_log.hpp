@@ -46,6 +46,7 @@ struct faulty_log {
         o.segment_bytes = segment_bytes;
         o.record_bytes_max = 1 << 20;
         o.idle_seal_after = std::chrono::milliseconds(0);
+        o.stall_after = std::chrono::milliseconds(0); // A slow disk must not add to `events`.
         return o;
     }
 
