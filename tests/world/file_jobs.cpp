@@ -37,7 +37,6 @@ using namespace std::chrono_literals;
 using perdure::error_code;
 using perdure::system_world;
 using files = system_world::files;
-using steady = std::chrono::steady_clock;
 
 namespace {
 
@@ -120,29 +119,25 @@ TEST_CASE("file jobs: a disk that stalls does not stall the loop", "[world][asio
 {
     asio::io_context io;
     system_world const world(io);
+    gate g;
     bool done = false;
-    auto const begin = steady::now();
-    world.async_file_job([](files&, error_code&) { std::this_thread::sleep_for(1s); },
-                         [&](error_code) { done = true; });
+    world.async_file_job(g.job(), [&](error_code) { done = true; });
+    g.wait_until_entered();
     system_world::timer tick(world);
     int ticks = 0;
-    std::chrono::nanoseconds longest{0};
     std::function<void()> next = [&] {
-        auto const set = steady::now();
         tick.expires_after(1ms);
-        tick.async_wait([&, set](error_code) {
-            longest = std::max<std::chrono::nanoseconds>(longest, steady::now() - set - 1ms);
-            ++ticks;
-            if (!done)
-                next();
+        tick.async_wait([&](error_code) {
+            if (++ticks != 100)
+                return next();
+            CHECK(!done);
+            g.open(); // The disk stalls until here, so a loop that waits for it never ends.
         });
     };
     next();
     io.run();
+    CHECK(ticks == 100);
     CHECK(done);
-    CHECK(steady::now() - begin >= 1s);
-    CHECK(ticks > 100);
-    CHECK(longest < 500ms); // Generous: the machine may be busy. A blocked loop would show 1 s.
 }
 
 TEST_CASE("file jobs: a job owns what it needs, and is gone before its handler runs",
