@@ -156,7 +156,7 @@ void write(std::string const& directory)
         }
         if (k.first != 1) {
             log.async_trim(k.first - 1, [](perdure::error_code ec) { expect(!ec, "trimming"); });
-            io.run_for(std::chrono::seconds(1));
+            io.run();
         }
         if (k.closed)
             close(log, io);
