@@ -225,11 +225,14 @@ TEST_CASE("etcd, real: who watches from a compacted revision is told what there 
 TEST_CASE("etcd, real: a value that is too large is refused")
 {
     group g;
+    // A member needs long to read such a value. Asking the next one meanwhile would slow both.
+    g.processes[0].emplace(g.io,
+                           etcd_options{.members = g.members, .silence_max = 60s, .patience = 60s});
     for (std::size_t const bytes : {1'700'000, 2'500'000}) { // It has two limits.
         auto const o = g.begin<std::uint64_t>(1, [&](any_coordination& m, auto done) {
             m.async_set("large", std::string(bytes, 'x'), {}, done);
         });
-        REQUIRE(g.ends(o));
+        REQUIRE(g.ends(o, 60s));
         CHECK(*o->ec == errc::too_large);
     }
 }

@@ -12,6 +12,8 @@ cd "$work"
 trap 'etcd_stop; cd tls && etcd_stop; rm -rf "$work"' EXIT
 PERDURE_ETCD_PORT=$((20000 + $$ % 1000 * 10)) # Another one for who runs this at the same time.
 export PERDURE_ETCD PERDURE_ETCD_PORT
+# Leases of 2 s must not depend on the disk's speed. The test kills only processes, and those lose nothing without syncs.
+export ETCD_UNSAFE_NO_FSYNC=true
 etcd_start $PERDURE_ETCD_PORT 3
 
 # One more etcd, which takes TLS alone, for the name localhost. Its authority has signed for a client too.
