@@ -173,6 +173,34 @@ objects with_damage(objects const& sound, std::vector<std::string> const& damage
     return copy;
 }
 
+/// Runs until the storage has two snapshots and a record after the newer one.
+restored with_two_snapshots(machine& m)
+{
+    m.run_for(1s);
+    auto all = restore(m.objects_);
+    for (int i = 0;
+         i != 100 && (all.report.snapshots.size() != 2 || all.report.snapshots[1] > m.safe());
+         ++i) {
+        m.run_for(10ms);
+        all = restore(m.objects_);
+    }
+    REQUIRE(all.report.snapshots.size() == 2);
+    return all;
+}
+
+/// A copy of the storage in which an object has this major version, with or without a checksum that fits.
+objects with_version(objects const& sound, std::string const& name, std::uint8_t major, bool fits)
+{
+    auto copy = std::make_shared<memory_objects>(*sound);
+    auto& bytes = copy->objects.at(name).bytes;
+    bytes = std::make_shared<std::vector<std::byte>>(*bytes);
+    (*bytes)[8] = std::byte{major};
+    auto const end = (name.ends_with(".snap") ? snapshot_format::header_size : bytes->size()) - 4;
+    if (fits)
+        store_little(bytes->data() + end, crc32c(std::span(*bytes).first(end)));
+    return copy;
+}
+
 } // namespace
 
 TEST_CASE("backup: what it says is there can be restored, whatever fails", "[standby][sim]")
@@ -318,15 +346,7 @@ TEST_CASE("backup: damage fails a restore only if it needs the object", "[standb
 {
     bool const incremental = GENERATE(false, true);
     machine m(1, 3000, incremental);
-    m.run_for(1s);
-    auto all = restore(m.objects_);
-    for (int i = 0;
-         i != 100 && (all.report.snapshots.size() != 2 || all.report.snapshots[1] > m.safe());
-         ++i) {
-        m.run_for(10ms);
-        all = restore(m.objects_);
-    }
-    REQUIRE(all.report.snapshots.size() == 2);
+    auto const all = with_two_snapshots(m);
     CHECK(all.report.damaged.empty());
     auto const parts = names(m.objects_, "log-"), snapshots = names(m.objects_, ".snap");
     REQUIRE(backup_format::range_of(parts.front())->last < all.report.snapshots.back());
@@ -367,6 +387,30 @@ TEST_CASE("backup: damage after the wanted point does not fail a restore", "[sta
     CHECK_FALSE(early.error);
     CHECK(early.values == restore(m.objects_, {.unix_ms = 200}).values);
     CHECK(restore(damaged, {.unix_ms = 300}).error == errc::checksum_mismatch);
+}
+
+TEST_CASE("backup: a newer format fails a restore, unlike a damaged version", "[standby][sim]")
+{
+    machine m(1, 3000);
+    auto const all = with_two_snapshots(m);
+    for (auto const& name :
+         {names(m.objects_, "log-").front(), names(m.objects_, ".snap").back()}) {
+        CAPTURE(name);
+        auto const newer = restore(with_version(m.objects_, name, 2, true));
+        CHECK(newer.error == errc::unsupported_version);
+        CHECK(newer.report.unreadable == std::vector{name});
+        CHECK(newer.report.damaged.empty());
+        for (std::uint8_t const major : {std::uint8_t{0}, std::uint8_t{2}}) {
+            auto const r = restore(with_version(m.objects_, name, major, false));
+            CHECK_FALSE(r.error);
+            CHECK(r.values == all.values);
+            CHECK(r.report.damaged == std::vector{name});
+        }
+    }
+    // A newer format may have another checksum.
+    auto const part = names(m.objects_, "log-").front();
+    CHECK(restore(with_damage(with_version(m.objects_, part, 2, true), {part})).error ==
+          errc::unsupported_version);
 }
 
 TEST_CASE("backup: what lies before it is not given in its place", "[standby][sim]")

@@ -85,6 +85,8 @@ perdure::error_code restore_from_s3(std::string const& url, std::string const& d
     auto const done = perdure::restore_backup(from, directory, to,
                                               (std::uint64_t{random()} << 32) + random(), ec);
     damaged = done.damaged;
+    for (auto const& name : done.unreadable)
+        std::cerr << "perdure-inspect: " << name << " could not be read\n";
     if (!ec)
         out.item("copy", {{"from", "s3://" + bucket + '/' + found.front()},
                           {"records", done.records.last + 1 - done.records.first},

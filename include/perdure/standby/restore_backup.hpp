@@ -37,6 +37,8 @@ struct restored_backup {
     std::vector<position>
         snapshots{}; ///< That are there: which record is the first that each does not have.
     std::vector<std::string> damaged{}; ///< The objects that were left out because of damage.
+    /// The objects that this program could not read because their format is newer.
+    std::vector<std::string> unreadable{};
 };
 
 namespace detail {
@@ -193,7 +195,8 @@ restored_backup restore_draft(Backend& from, std::vector<stored_object> const& o
  *  @param from       the storage, as basic_backup got it
  *  @param directory  where there is none, or an empty one; in case of an error what is in `directory`.unfinished can be removed
  *  @param salt       drawn at random
- *  @par Errors       file_exists. no_snapshot: there is no state as of there. checksum_mismatch and others: an object that it needs is damaged. What storage and system report.
+ *  @par Errors       file_exists. no_snapshot: there is no state as of there. checksum_mismatch and others: an object that it needs is damaged.
+ *                    unsupported_version: an object has a newer format; restored_backup::unreadable names it. What storage and system report.
  */
 template <snapshot_backend Backend, world_file_operations Files = posix_files<>>
 restored_backup restore_backup(Backend& from, std::string const& directory, restore_point to,
@@ -212,8 +215,9 @@ restored_backup restore_backup(Backend& from, std::string const& directory, rest
     error_code damage;
     while (!ec) { // Again without each object that turns out to be damaged.
         done = detail::restore_draft(from, objects, files, draft, to, salt, progress, ec);
-        // A damaged version field looks like a newer format.
-        if ((ec != condition::corruption && ec != errc::unsupported_version) ||
+        if (ec == errc::unsupported_version)
+            done.unreadable.push_back(progress.object);
+        if (ec != condition::corruption ||
             std::erase_if(objects, [&](auto const& o) { return o.name == progress.object; }) == 0)
             break;
         damage = std::exchange(ec, {});

@@ -122,6 +122,18 @@ inline void finish(std::vector<std::byte>& bytes, wal_format::log_id log, positi
     finish(bytes, front);
 }
 
+/// Whether the checksum fits if the major version is ours, whatever that field holds.
+inline bool fits_checksum(std::span<std::byte const> bytes)
+{
+    if (bytes.size() < header_bytes + 4)
+        return false;
+    auto const known = magic.size() + sizeof major_version;
+    auto const front = header_of(0, {}, 0);
+    return byte_reader(bytes.last(4)).u32() ==
+           crc32c(bytes.subspan(known, bytes.size() - known - 4),
+                  crc32c(std::span(front).first(known)));
+}
+
 /** Calls f(position, unix_ms, std::span<std::byte const>) for each record, and gives the log's id.
  *
  *  @par Errors  bad_magic, unsupported_version, checksum_mismatch, malformed: f was not called.
@@ -133,10 +145,9 @@ wal_format::log_id read(std::span<std::byte const> bytes, F&& f, error_code& ec)
     ec = {};
     if (as_text(r.bytes(magic.size())) != magic)
         ec = errc::bad_magic;
-    else if (r.u16() != major_version)
-        ec = errc::unsupported_version;
-    else if (bytes.size() < header_bytes + 4 ||
-             byte_reader(bytes.last(4)).u32() != crc32c(bytes.first(bytes.size() - 4)))
+    else if (auto const major = r.u16(); major > major_version && !fits_checksum(bytes))
+        ec = errc::unsupported_version; // If it fits, only the version field is damaged.
+    else if (major != major_version || !fits_checksum(bytes))
         ec = errc::checksum_mismatch;
     if (ec)
         return {};
