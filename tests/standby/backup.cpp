@@ -413,6 +413,40 @@ TEST_CASE("backup: a newer format fails a restore, unlike a damaged version", "[
           errc::unsupported_version);
 }
 
+TEST_CASE("backup: a damaged part is reported, and the others are merged", "[standby][sim]")
+{
+    enum fate : std::uint8_t { lasts, passes, replaced_by_snapshot };
+    auto const damage = GENERATE(lasts, passes, replaced_by_snapshot);
+    CAPTURE(int{damage});
+    machine m(1, damage == replaced_by_snapshot ? 40'000 : 0);
+    m.backup_.part_bytes = 100'000;
+    m.run_for(500ms);
+    auto const name = names(m.objects_, "log-").at(15); // In each choice for the first merge.
+    auto const bytes = m.objects_->objects.at(name).bytes;
+    bytes->back() ^= std::byte{1};
+    for (int i = 0; i != 1000 && !m.status().cause; ++i)
+        m.run_for(1ms);
+    REQUIRE(m.status().cause == errc::checksum_mismatch);
+    if (damage == passes)
+        bytes->back() ^= std::byte{1};
+    m.run_for(5s); // 250 parts
+    CHECK(m.objects_->objects.size() < 100);
+    CHECK(m.status().age < 100ms);
+    CHECK(m.objects_->objects.contains(name) == (damage == lasts));
+    if (damage == lasts) {
+        CHECK(m.status().cause == errc::checksum_mismatch);
+        CHECK(m.safe() == 0);
+        CHECK(restore(m.objects_).error == errc::checksum_mismatch);
+        bytes->back() ^= std::byte{1}; // Nothing else is missing.
+    } else {
+        CHECK_FALSE(m.status().cause);
+        CHECK(m.safe() > 2500);
+    }
+    auto const r = restore(m.objects_);
+    CHECK(counts(r.values));
+    CHECK(r.values.size() > 2500);
+}
+
 TEST_CASE("backup: what lies before it is not given in its place", "[standby][sim]")
 {
     machine m(1, 2000);

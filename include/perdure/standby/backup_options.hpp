@@ -39,7 +39,7 @@ struct backup_status {
     std::chrono::nanoseconds age{0}; ///< The oldest command that is missing waits for so long.
     std::uint64_t bytes = 0;         ///< Sent by this object.
     error_code cause{};              ///< Why the last attempt failed; it is tried again.
-    std::uint64_t failures = 0;      ///< Attempts that failed, or that left out a damaged snapshot.
+    std::uint64_t failures = 0;      ///< Attempts that failed, or that left out a damaged object.
 
     /// On one line.
     friend std::ostream& operator<<(std::ostream& out, backup_status const& s)

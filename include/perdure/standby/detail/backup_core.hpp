@@ -224,7 +224,7 @@ private:
         struct result {
             bool sent = false, more = false, whole = false;
             std::uint64_t bytes = 0;
-            error_code damage{};
+            error_code damage{}, stored_damage{};
         };
         job(
             [p = outgoing_, id = log->id(), max = options_.part_bytes, last = last_,
@@ -244,11 +244,14 @@ private:
                 r.whole = m.whole(reached);
                 r.bytes = m.bytes();
                 r.damage = m.damage();
+                r.stored_damage = m.stored_damage();
                 return r;
             },
             [this](error_code ec, result r) {
                 busy_ = false;
                 cause_ = ec ? ec : r.damage;
+                if (!cause_)
+                    cause_ = r.stored_damage;
                 if (r.damage)
                     state_->distrust_snapshots();
                 failures_ += cause_.failed();

@@ -145,7 +145,7 @@ public:
     {
         position from = last + 1;
         for (auto const& [first, part] : parts_ | std::views::reverse) {
-            if (part.last + 1 != from)
+            if (part.last + 1 != from || damaged_parts_.contains(first))
                 break;
             from = first;
         }
@@ -156,6 +156,11 @@ public:
     std::uint64_t bytes() const { return bytes_; }
     /// Why a file of the directory is not sent. Older snapshots and records stay in the storage while that one is there.
     error_code damage() const { return damage_; }
+    /// Why a part in the storage cannot be read. It stays there until snapshots have taken its place.
+    error_code stored_damage() const
+    {
+        return damaged_parts_.empty() ? error_code() : damaged_parts_.begin()->second;
+    }
 
 private:
     static constexpr std::size_t known_bytes = 4096;
@@ -318,7 +323,27 @@ private:
     log_parts::iterator drop(log_parts::iterator at)
     {
         redundant_.push_back(backup_format::name_of({at->first, at->second.last}));
+        damaged_parts_.erase(at->first);
         return parts_.erase(at);
+    }
+
+    /// Reads and verifies a part. If that fails twice in a row because of the part itself, it counts as damaged.
+    std::vector<std::byte> read(log_parts::const_iterator at, error_code& ec)
+    {
+        auto const name = backup_format::name_of({at->first, at->second.last});
+        std::vector<std::byte> bytes(static_cast<std::size_t>(at->second.size));
+        if (storage_->read(name, bytes, ec) != bytes.size() && !ec)
+            ec = errc::truncated;
+        if (!ec)
+            backup_format::read(
+                bytes, [](auto&&...) {}, ec);
+        bool const bad = ec == condition::corruption || ec == errc::unsupported_version ||
+                         ec == boost::system::errc::no_such_file_or_directory;
+        if (bad && std::exchange(suspect_, name) == name)
+            damaged_parts_[at->first] = ec;
+        else if (!ec && suspect_ == name)
+            suspect_.clear();
+        return bytes;
     }
 
     /// Makes one of several small parts, where a state that changes little leaves many.
@@ -333,9 +358,10 @@ private:
         for (auto from = parts_.begin(); from != std::prev(parts_.end(), together); ++from) {
             std::uint64_t size = 0;
             auto at = from;
-            for (std::size_t i = 0; i != together; ++i, ++at)
-                size +=
-                    i != 0 && std::prev(at)->second.last + 1 != at->first ? least : at->second.size;
+            for (std::size_t i = 0; i != together; ++i, ++at) {
+                bool const gap = i != 0 && std::prev(at)->second.last + 1 != at->first;
+                size += gap || damaged_parts_.contains(at->first) ? least : at->second.size;
+            }
             if (size < least) {
                 least = size;
                 best = from;
@@ -347,12 +373,8 @@ private:
         position_range range{best->first, 0};
         auto const end = std::next(best, together);
         for (auto at = best; at != end && !ec; ++at) {
-            all.emplace_back(static_cast<std::size_t>(at->second.size));
+            all.push_back(read(at, ec));
             range.last = at->second.last;
-            if (storage_->read(backup_format::name_of({at->first, range.last}), all.back(), ec) !=
-                    all.back().size() &&
-                !ec)
-                ec = errc::truncated;
         }
         auto const bytes = ec ? std::vector<std::byte>() : backup_format::merged(all, ec);
         if (!ec) {
@@ -369,9 +391,11 @@ private:
     }
 
     std::unique_ptr<backup_storage> storage_;
-    std::string state_, directory_;      ///< Of the state, and of its snapshots.
-    log_parts parts_;                    ///< By their first positions.
-    std::vector<std::string> redundant_; ///< Parts that are not needed any more.
+    std::string state_, directory_;                ///< Of the state, and of its snapshots.
+    log_parts parts_;                              ///< By their first positions.
+    std::vector<std::string> redundant_;           ///< Parts that are not needed any more.
+    std::map<position, error_code> damaged_parts_; ///< Those of `parts_` that are never merged.
+    std::string suspect_;                          ///< The part that was last found bad.
     std::map<std::string, position>
         files_; ///< Of snapshots, which are of that position, and packs: 0.
     std::map<std::string, position> seen_; ///< Those that are not there: what has to be before.
