@@ -41,17 +41,20 @@ struct restored {
     std::vector<std::uint64_t> values;
     error_code error{};
     restored_backup report{};
+    std::uint64_t calls = 0; ///< Of the storage.
 };
 
-restored restore(objects const& from, restore_point to = {})
+restored restore(objects const& from, restore_point to = {}, backend_faults faults = {})
 {
     restored r;
     temporary_directory const place;
     auto const copy = std::make_shared<memory_objects>(*from);
     copy->locked = false; // The machine may still run.
-    memory_backend backend(copy);
+    auto const counted = std::make_shared<backend_faults>(faults);
+    faulty_backend backend(memory_backend(copy), counted);
     auto const directory = place.path() + "/state";
     r.report = restore_backup(backend, directory, to, 7, r.error);
+    r.calls = counted->calls;
     if (r.error)
         return r;
     boost::asio::io_context io;
@@ -445,6 +448,51 @@ TEST_CASE("backup: a damaged part is reported, and the others are merged", "[sta
     auto const r = restore(m.objects_);
     CHECK(counts(r.values));
     CHECK(r.values.size() > 2500);
+}
+
+TEST_CASE("backup: damage does not make a restore read objects again", "[standby][sim]")
+{
+    SECTION("parts")
+    {
+        machine m(1, 0);
+        m.backup_.part_bytes = 500; // Too small for merging.
+        m.run_for(1s);
+        auto const parts = names(m.objects_, "log-");
+        std::vector<std::string> damaged;
+        for (auto i = parts.size() / 2; i < parts.size(); i += 2)
+            damaged.push_back(parts[i]);
+        REQUIRE(damaged.size() > 10);
+        auto const sound = restore(m.objects_, {.unix_ms = 200});
+        auto const r = restore(with_damage(m.objects_, damaged), {.unix_ms = 200});
+        CHECK_FALSE(r.error);
+        CHECK(r.values == sound.values);
+        CHECK(r.report.damaged.size() == damaged.size());
+        CHECK(r.calls <= sound.calls);
+    }
+    SECTION("a pack")
+    {
+        machine m(1, 3000, true);
+        auto const sound = with_two_snapshots(m);
+        auto const r = restore(with_damage(m.objects_, {names(m.objects_, ".pack").back()}));
+        CHECK(r.values == sound.values);
+        CHECK(r.calls <= sound.calls);
+    }
+}
+
+TEST_CASE("backup: parts that were not removed yet stand in for their merged one", "[standby][sim]")
+{
+    machine m(1, 0);
+    m.run_for(300ms);
+    auto const all = restore(m.objects_);
+    auto const parts = names(m.objects_, "log-");
+    auto const i = GENERATE_COPY(std::size_t{0}, std::size_t{3}, parts.size() - 2);
+    auto const name = backup_format::name_of(
+        {backup_format::range_of(parts[i])->first, backup_format::range_of(parts[i + 1])->last});
+    m.objects_->objects[name].bytes = std::make_shared<std::vector<std::byte>>(100);
+    auto const r = restore(m.objects_);
+    CHECK_FALSE(r.error);
+    CHECK(r.values == all.values);
+    CHECK(r.report.damaged == std::vector{name});
 }
 
 TEST_CASE("backup: what lies before it is not given in its place", "[standby][sim]")

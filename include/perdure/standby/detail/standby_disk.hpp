@@ -89,24 +89,6 @@ void verify_chunks(snapshot_frame const& frame, FileOf file_of, error_code& ec)
     }
 }
 
-/// The same for a snapshot in a directory, with its packs.
-template <class Files>
-void verify_snapshot(Files& files, std::string const& directory, std::string const& name,
-                     std::uint64_t size, error_code& ec)
-{
-    auto snapshot = files.open(directory + '/' + name, open_mode::read, ec);
-    decltype(snapshot) pack;
-    auto const file_of = [&](snapshot_chunk const& c) {
-        if (c.pack != 0)
-            pack = files.open(directory + '/' + name_of({c.pack, true}), open_mode::read, ec);
-        if (ec == boost::system::errc::no_such_file_or_directory)
-            ec = errc::truncated;
-        return c.pack != 0 ? &pack : &snapshot;
-    };
-    if (!ec)
-        verify_chunks(read_frame(snapshot, size, ec), file_of, ec);
-}
-
 template <class Files>
 bool exists(Files& files, std::string const& path)
 {
