@@ -495,6 +495,38 @@ TEST_CASE("backup: parts that were not removed yet stand in for their merged one
     CHECK(r.report.damaged == std::vector{name});
 }
 
+TEST_CASE("backup: a read error fails a restore or leaves its state the same", "[standby][sim]")
+{
+    bool const incremental = GENERATE(false, true);
+    bool const lasting = GENERATE(false, true);
+    bool const limited = GENERATE(false, true);
+    machine m(1, 3000, incremental);
+    with_two_snapshots(m);
+    auto const to = limited ? restore_point{.last = m.safe()} : restore_point{};
+    auto const sound = restore(m.objects_, to);
+    REQUIRE_FALSE(sound.error);
+    std::vector<std::string> spared;
+    for (std::uint64_t call = 1; call <= sound.calls; ++call) {
+        CAPTURE(incremental, lasting, limited, call);
+        auto const r = restore(m.objects_, to, {.fail_at = call, .from_there_on = lasting});
+        CHECK(r.report.damaged.empty());
+        if (lasting) // Each call may take as long as a timeout.
+            CHECK(r.calls <= call + 2);
+        if (r.error) {
+            CHECK(r.error == boost::system::errc::io_error);
+            continue;
+        }
+        CHECK(r.values == sound.values);
+        CHECK(r.report.snapshots.back() == sound.report.snapshots.back());
+        REQUIRE(r.report.unreadable.size() == 1);
+        spared.push_back(r.report.unreadable.front());
+    }
+    if (!lasting && !limited) {
+        CHECK(std::ranges::count(spared, names(m.objects_, "log-").front()) != 0);
+        CHECK(std::ranges::count(spared, names(m.objects_, ".snap").front()) != 0);
+    }
+}
+
 TEST_CASE("backup: what lies before it is not given in its place", "[standby][sim]")
 {
     machine m(1, 2000);

@@ -40,7 +40,7 @@ struct restored_backup {
     std::vector<position>
         snapshots{}; ///< That are there: which record is the first that each does not have.
     std::vector<std::string> damaged{}; ///< The objects that were left out because of damage.
-    /// The objects that this program could not read because their format is newer.
+    /// The objects that this program could not read: their format is newer, or the storage reported an error.
     std::vector<std::string> unreadable{};
 };
 
@@ -90,10 +90,37 @@ public:
 private:
     using log_parts = std::map<position, backup_format::log_part>;
 
-    /// An object of the storage.
-    typename Backend::object find(std::string const& name, error_code& ec)
+    /// An object of the storage. It notes its errors, to tell them from those of the directory.
+    struct source {
+        typename Backend::object object;
+        std::string name;
+        std::string* failed;
+
+        std::size_t read_at(std::uint64_t offset, std::span<std::byte> bytes, error_code& ec)
+        {
+            auto const n = object.read_at(offset, bytes, ec);
+            if (ec)
+                *failed = name;
+            return n;
+        }
+    };
+
+    source find(std::string const& name, error_code& ec)
     {
-        return from_.find(name, ec);
+        source s{from_.find(name, ec), name, &failed_};
+        if (ec)
+            failed_ = name;
+        return s;
+    }
+
+    /// Clears an error of the storage, for an object that is older than a verified snapshot. False for other errors.
+    bool do_without(error_code& ec)
+    {
+        if (!ec || ec == errc::unsupported_version || failed_.empty())
+            return false;
+        failed_.clear();
+        ec = {};
+        return true;
     }
 
     /// Judges `ec` after an object was read. Damage is noted and cleared, and other errors stay.
@@ -104,8 +131,11 @@ private:
         if (ec == condition::corruption) {
             done_.damaged.push_back(name);
             damage_ = std::exchange(ec, {});
+            failed_.clear();
         } else if (ec == errc::unsupported_version) {
             done_.unreadable.push_back(name);
+        } else if (!failed_.empty()) {
+            done_.unreadable.push_back(failed_);
         }
         return false;
     }
@@ -191,6 +221,9 @@ private:
                     copy_snapshot(at, o, ec);
             }
             sound(o.name, ec);
+            // Older ones are not tried, because the whole storage may be away.
+            if (!whole_.empty() && do_without(ec))
+                break;
         }
     }
 
@@ -268,8 +301,10 @@ private:
     {
         error_code failed;
         files_.remove(snapshots_ + '/' + name, failed);
-        if (failed && failed != boost::system::errc::no_such_file_or_directory)
+        if (failed && failed != boost::system::errc::no_such_file_or_directory) {
             ec = failed;
+            failed_.clear();
+        }
     }
 
     /// Keeps the snapshots that the records reach back to. Fails if no state leads to the last wanted record.
@@ -326,8 +361,14 @@ private:
             if (part == parts_.end())
                 return next;
             auto const last = part->second.last;
-            if (read_part(part, each, ec))
+            if (read_part(part, each, ec)) {
                 next = last + 1;
+            } else if (!whole_.empty() && last < whole_.rbegin()->first && do_without(ec)) {
+                // Only the parts that the newest snapshot needs are tried from here on.
+                auto const start = whole_.rbegin()->first;
+                while (!parts_.empty() && parts_.begin()->second.last < start)
+                    parts_.erase(parts_.begin());
+            }
         }
         return 0;
     }
@@ -347,6 +388,7 @@ private:
     std::map<std::string, std::uint64_t> uncopied_packs_;        ///< With their sizes.
     std::set<std::pair<std::uint64_t, std::uint64_t>> verified_; ///< Chunks, by pack and offset.
     position needed_ = 0; ///< A restore that ends before this record has lost some to damage.
+    std::string failed_;  ///< The object for which the storage has just reported an error.
     error_code damage_;
 };
 
@@ -355,6 +397,7 @@ private:
 /** Makes a directory of what basic_backup has sent, in which the durable state can be opened. Blocks.
  *
  *  Damaged objects are left out, if the others still lead to the last wanted record. restored_backup::damaged names them.
+ *  So are objects for which the storage reports an error, if they are older than the snapshot that the state begins with. restored_backup::unreadable names them.
  *
  *  @param from       the storage, as basic_backup got it
  *  @param directory  where there is none, or an empty one; in case of an error what is in `directory`.unfinished can be removed
