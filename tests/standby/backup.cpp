@@ -41,17 +41,20 @@ struct restored {
     std::vector<std::uint64_t> values;
     error_code error{};
     restored_backup report{};
+    std::uint64_t calls = 0; ///< Of the storage.
 };
 
-restored restore(objects const& from, restore_point to = {})
+restored restore(objects const& from, restore_point to = {}, backend_faults faults = {})
 {
     restored r;
     temporary_directory const place;
     auto const copy = std::make_shared<memory_objects>(*from);
     copy->locked = false; // The machine may still run.
-    memory_backend backend(copy);
+    auto const counted = std::make_shared<backend_faults>(faults);
+    faulty_backend backend(memory_backend(copy), counted);
     auto const directory = place.path() + "/state";
     r.report = restore_backup(backend, directory, to, 7, r.error);
+    r.calls = counted->calls;
     if (r.error)
         return r;
     boost::asio::io_context io;
@@ -170,6 +173,34 @@ objects with_damage(objects const& sound, std::vector<std::string> const& damage
         bytes = std::make_shared<std::vector<std::byte>>(*bytes);
         (*bytes)[bytes->size() / 2] ^= std::byte{1};
     }
+    return copy;
+}
+
+/// Runs until the storage has two snapshots and a record after the newer one.
+restored with_two_snapshots(machine& m)
+{
+    m.run_for(1s);
+    auto all = restore(m.objects_);
+    for (int i = 0;
+         i != 100 && (all.report.snapshots.size() != 2 || all.report.snapshots[1] > m.safe());
+         ++i) {
+        m.run_for(10ms);
+        all = restore(m.objects_);
+    }
+    REQUIRE(all.report.snapshots.size() == 2);
+    return all;
+}
+
+/// A copy of the storage in which an object has this major version, with or without a checksum that fits.
+objects with_version(objects const& sound, std::string const& name, std::uint8_t major, bool fits)
+{
+    auto copy = std::make_shared<memory_objects>(*sound);
+    auto& bytes = copy->objects.at(name).bytes;
+    bytes = std::make_shared<std::vector<std::byte>>(*bytes);
+    (*bytes)[8] = std::byte{major};
+    auto const end = (name.ends_with(".snap") ? snapshot_format::header_size : bytes->size()) - 4;
+    if (fits)
+        store_little(bytes->data() + end, crc32c(std::span(*bytes).first(end)));
     return copy;
 }
 
@@ -318,15 +349,7 @@ TEST_CASE("backup: damage fails a restore only if it needs the object", "[standb
 {
     bool const incremental = GENERATE(false, true);
     machine m(1, 3000, incremental);
-    m.run_for(1s);
-    auto all = restore(m.objects_);
-    for (int i = 0;
-         i != 100 && (all.report.snapshots.size() != 2 || all.report.snapshots[1] > m.safe());
-         ++i) {
-        m.run_for(10ms);
-        all = restore(m.objects_);
-    }
-    REQUIRE(all.report.snapshots.size() == 2);
+    auto const all = with_two_snapshots(m);
     CHECK(all.report.damaged.empty());
     auto const parts = names(m.objects_, "log-"), snapshots = names(m.objects_, ".snap");
     REQUIRE(backup_format::range_of(parts.front())->last < all.report.snapshots.back());
@@ -367,6 +390,141 @@ TEST_CASE("backup: damage after the wanted point does not fail a restore", "[sta
     CHECK_FALSE(early.error);
     CHECK(early.values == restore(m.objects_, {.unix_ms = 200}).values);
     CHECK(restore(damaged, {.unix_ms = 300}).error == errc::checksum_mismatch);
+}
+
+TEST_CASE("backup: a newer format fails a restore, unlike a damaged version", "[standby][sim]")
+{
+    machine m(1, 3000);
+    auto const all = with_two_snapshots(m);
+    for (auto const& name :
+         {names(m.objects_, "log-").front(), names(m.objects_, ".snap").back()}) {
+        CAPTURE(name);
+        auto const newer = restore(with_version(m.objects_, name, 2, true));
+        CHECK(newer.error == errc::unsupported_version);
+        CHECK(newer.report.unreadable == std::vector{name});
+        CHECK(newer.report.damaged.empty());
+        for (std::uint8_t const major : {std::uint8_t{0}, std::uint8_t{2}}) {
+            auto const r = restore(with_version(m.objects_, name, major, false));
+            CHECK_FALSE(r.error);
+            CHECK(r.values == all.values);
+            CHECK(r.report.damaged == std::vector{name});
+        }
+    }
+    // A newer format may have another checksum.
+    auto const part = names(m.objects_, "log-").front();
+    CHECK(restore(with_damage(with_version(m.objects_, part, 2, true), {part})).error ==
+          errc::unsupported_version);
+}
+
+TEST_CASE("backup: a damaged part is reported, and the others are merged", "[standby][sim]")
+{
+    enum fate : std::uint8_t { lasts, passes, replaced_by_snapshot };
+    auto const damage = GENERATE(lasts, passes, replaced_by_snapshot);
+    CAPTURE(int{damage});
+    machine m(1, damage == replaced_by_snapshot ? 40'000 : 0);
+    m.backup_.part_bytes = 100'000;
+    m.run_for(500ms);
+    auto const name = names(m.objects_, "log-").at(15); // In each choice for the first merge.
+    auto const bytes = m.objects_->objects.at(name).bytes;
+    bytes->back() ^= std::byte{1};
+    for (int i = 0; i != 1000 && !m.status().cause; ++i)
+        m.run_for(1ms);
+    REQUIRE(m.status().cause == errc::checksum_mismatch);
+    if (damage == passes)
+        bytes->back() ^= std::byte{1};
+    m.run_for(5s); // 250 parts
+    CHECK(m.objects_->objects.size() < 100);
+    CHECK(m.status().age < 100ms);
+    CHECK(m.objects_->objects.contains(name) == (damage == lasts));
+    if (damage == lasts) {
+        CHECK(m.status().cause == errc::checksum_mismatch);
+        CHECK(m.safe() == 0);
+        CHECK(restore(m.objects_).error == errc::checksum_mismatch);
+        bytes->back() ^= std::byte{1}; // Nothing else is missing.
+    } else {
+        CHECK_FALSE(m.status().cause);
+        CHECK(m.safe() > 2500);
+    }
+    auto const r = restore(m.objects_);
+    CHECK(counts(r.values));
+    CHECK(r.values.size() > 2500);
+}
+
+TEST_CASE("backup: damage does not make a restore read objects again", "[standby][sim]")
+{
+    SECTION("parts")
+    {
+        machine m(1, 0);
+        m.backup_.part_bytes = 500; // Too small for merging.
+        m.run_for(1s);
+        auto const parts = names(m.objects_, "log-");
+        std::vector<std::string> damaged;
+        for (auto i = parts.size() / 2; i < parts.size(); i += 2)
+            damaged.push_back(parts[i]);
+        REQUIRE(damaged.size() > 10);
+        auto const sound = restore(m.objects_, {.unix_ms = 200});
+        auto const r = restore(with_damage(m.objects_, damaged), {.unix_ms = 200});
+        CHECK_FALSE(r.error);
+        CHECK(r.values == sound.values);
+        CHECK(r.report.damaged.size() == damaged.size());
+        CHECK(r.calls <= sound.calls);
+    }
+    SECTION("a pack")
+    {
+        machine m(1, 3000, true);
+        auto const sound = with_two_snapshots(m);
+        auto const r = restore(with_damage(m.objects_, {names(m.objects_, ".pack").back()}));
+        CHECK(r.values == sound.values);
+        CHECK(r.calls <= sound.calls);
+    }
+}
+
+TEST_CASE("backup: parts that were not removed yet stand in for their merged one", "[standby][sim]")
+{
+    machine m(1, 0);
+    m.run_for(300ms);
+    auto const all = restore(m.objects_);
+    auto const parts = names(m.objects_, "log-");
+    auto const i = GENERATE_COPY(std::size_t{0}, std::size_t{3}, parts.size() - 2);
+    auto const name = backup_format::name_of(
+        {backup_format::range_of(parts[i])->first, backup_format::range_of(parts[i + 1])->last});
+    m.objects_->objects[name].bytes = std::make_shared<std::vector<std::byte>>(100);
+    auto const r = restore(m.objects_);
+    CHECK_FALSE(r.error);
+    CHECK(r.values == all.values);
+    CHECK(r.report.damaged == std::vector{name});
+}
+
+TEST_CASE("backup: a read error fails a restore or leaves its state the same", "[standby][sim]")
+{
+    bool const incremental = GENERATE(false, true);
+    bool const lasting = GENERATE(false, true);
+    bool const limited = GENERATE(false, true);
+    machine m(1, 3000, incremental);
+    with_two_snapshots(m);
+    auto const to = limited ? restore_point{.last = m.safe()} : restore_point{};
+    auto const sound = restore(m.objects_, to);
+    REQUIRE_FALSE(sound.error);
+    std::vector<std::string> spared;
+    for (std::uint64_t call = 1; call <= sound.calls; ++call) {
+        CAPTURE(incremental, lasting, limited, call);
+        auto const r = restore(m.objects_, to, {.fail_at = call, .from_there_on = lasting});
+        CHECK(r.report.damaged.empty());
+        if (lasting) // Each call may take as long as a timeout.
+            CHECK(r.calls <= call + 2);
+        if (r.error) {
+            CHECK(r.error == boost::system::errc::io_error);
+            continue;
+        }
+        CHECK(r.values == sound.values);
+        CHECK(r.report.snapshots.back() == sound.report.snapshots.back());
+        REQUIRE(r.report.unreadable.size() == 1);
+        spared.push_back(r.report.unreadable.front());
+    }
+    if (!lasting && !limited) {
+        CHECK(std::ranges::count(spared, names(m.objects_, "log-").front()) != 0);
+        CHECK(std::ranges::count(spared, names(m.objects_, ".snap").front()) != 0);
+    }
 }
 
 TEST_CASE("backup: what lies before it is not given in its place", "[standby][sim]")
