@@ -9,7 +9,7 @@ command -v initdb >/dev/null || { echo "skipped: PostgreSQL is not installed"; e
 work=$(mktemp -d)
 cd "$work"
 trap 'postgresql_stop immediate || true; rm -rf "$work"' EXIT
-port=$((30000 + $$ % 10000)) # Another one for who runs this at the same time.
+port=$((10000 + $$ % 10000)) # Another one for who runs this at the same time.
 
 start() { postgresql_start $port max_prepared_transactions=32 restart_after_crash=off; }
 ask() { psql -h 127.0.0.1 -p $port -U postgres -At -d "$1" -c "$2"; }
