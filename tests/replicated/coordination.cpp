@@ -436,6 +436,25 @@ TEST_CASE("coordination: whoever holds a lock stops, freezes or is cut off", "[r
     who_is_cut_off_knows_it_first(cutting);
 }
 
+TEST_CASE("coordination: watches end if the opening fails", "[replicated][sim]")
+{
+    group g(1);
+    member twin(g.machines.world_of(g.name(1)),
+                {.directory = "shared", .self = 1, .members = g.listed});
+    std::optional<error_code> opened;
+    std::vector<error_code> ends;
+    auto const watch = [&] {
+        twin.async_watch("", 1)([&](error_code ec, auto const&) { ends.push_back(ec); });
+    };
+    twin.async_open([&](error_code ec, replicated_report const&) { opened = ec; });
+    watch();
+    REQUIRE(g.machines.run_until([&] { return opened.has_value(); }, 1min));
+    REQUIRE(opened->failed()); // The directory is in use.
+    watch();
+    g.machines.run_for(1s);
+    CHECK(ends == std::vector<error_code>(2, errc::closed));
+}
+
 TEST_CASE("coordination: whatever happens, a lock has one holder, and epochs grow",
           "[replicated][sim]")
 {

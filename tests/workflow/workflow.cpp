@@ -291,6 +291,66 @@ TEST_CASE("workflow: a write error reaches all callers, and the next opening res
     CHECK(s.result("asleep", 4h).get<int>() >= 180);
 }
 
+TEST_CASE("workflow: a result that is asked for during the replay comes, or fails with the opening",
+          "[workflow][sim]")
+{
+    bool const fails = GENERATE(false, true);
+    shop s([](sim_workflows&) {});
+    std::optional<sim_workflows> flows;
+    std::vector<error_code> ends;
+    auto const note = [&](error_code ec, auto const&...) { ends.push_back(ec); };
+    workflow_options o{.directory = "other"};
+    o.wall_clock = [&] { return (s.machines.now() + 1s).count(); };
+    o.storage.snapshot_every_bytes = 100'000;
+    auto const open = [&] {
+        std::optional<error_code> opened;
+        flows.emplace(*out->here, o);
+        flows->add("pages", 1, read_pages);
+        flows->add("sleep", 1, long_sleep);
+        flows->async_open([&](error_code ec, workflow_report const&) { opened = ec; });
+        s.until([&] { return opened.has_value(); });
+        return *opened;
+    };
+    REQUIRE(!open());
+    flows->async_start("asleep", long_sleep)(ignore);
+    flows->async_start("book", read_pages)(ignore);
+    s.machines.run_for(1min);
+    flows->async_cancel("asleep", ignore); // It lives in the snapshot, and ends in the log.
+    s.machines.run_for(1s);
+    flows->async_close([](error_code) {});
+    s.machines.run_for(1s);
+
+    bool asked = false;
+    o.storage.on_progress = [&](durable_progress const& p) {
+        if (p.at != durable_progress::stage::replaying || std::exchange(asked, true))
+            return;
+        flows->async_result("asleep", note);
+        const_cast<simulation::disk_options&>(s.machines.options().disk).read_error = fails ? 1 : 0;
+    };
+    CHECK(open().failed() == fails);
+    s.machines.run_for(1s);
+    CHECK(ends.size() == 1);
+    flows->async_result("asleep", note);
+    s.machines.run_for(1s);
+    CHECK(ends == std::vector<error_code>(2, fails ? errc::closed : error_code()));
+}
+
+TEST_CASE("workflow: a second opening changes nothing, before or after closing", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("sleep", 1, long_sleep); });
+    std::vector<error_code> ends;
+    auto const note = [&](error_code ec, auto const&...) { ends.push_back(ec); };
+    s.now()->async_start("1", long_sleep)(ignore);
+    s.now()->async_open(note);
+    s.machines.run_for(1s);
+    CHECK(s.result("1", 4h).get<int>() == 180);
+    s.now()->async_close(note);
+    s.machines.run_for(1s);
+    s.now()->async_open(note);
+    s.machines.run_for(1s);
+    CHECK(ends == std::vector<error_code>{errc::already_open, {}, errc::closed});
+}
+
 TEST_CASE("workflow: no restart moves a sleep", "[workflow][sim]")
 {
     shop s([](sim_workflows& f) { f.add("sleep", 1, long_sleep); });

@@ -406,8 +406,7 @@ private:
         auto const& report = opening_->conclude(ec, in);
         opening_for_.complete_all(opening_error(ec, options_.directory, report.log, report.detail),
                                   report);
-        if (!ec)
-            this->tell_change({});
+        this->tell_change(ec ? errc::closed : error_code());
     }
 
     bool progress(durable_progress::stage at, position until) override

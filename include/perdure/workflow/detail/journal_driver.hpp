@@ -292,7 +292,7 @@ protected:
             stop_running();
     }
 
-    /// The journals take no more commands: their log or state has failed, or their group is being closed or was destroyed.
+    /// The journals take no more commands: their opening, log or state has failed, or their group is being closed or was destroyed.
     void stop(error_code ec)
     {
         if (ec == errc::closed && runs_here_)
@@ -312,6 +312,13 @@ protected:
                 who.mapped()->complete_all(errc::result_forgotten, {});
             else
                 who.mapped()->complete_all({}, workflow_result(end->second));
+    }
+
+    /// A caller may have begun to wait for a workflow whose end was not replayed yet.
+    void tell_replayed_results()
+    {
+        for (auto const& [id, who] : std::exchange(results_, {}))
+            wait_for_end(id, who);
     }
 
     workflow_options options_;

@@ -45,14 +45,19 @@ public:
 
     void open(waiting<workflow_report> who) override
     {
+        if (!journals_)
+            return who->complete_all(errc::closed, {});
         if (!journals_->alone())
             journals_->on_change(
                 on_loop([this](error_code ec) { ec ? this->stop(ec) : changed(); }));
         journals_->open(
             [this, self = this->shared_from_this(), who](error_code ec, workflow_report r) {
+                if (ec && ec != errc::already_open && !has_ended() && !this->stopped_by_)
+                    this->stop(errc::closed);
                 if (ec || !journals_)
                     return who->complete_all(ec, r);
                 seen_ = state().revision();
+                this->tell_replayed_results();
                 if (auto const* const ids = journal_of(ended_ids::journal_id()))
                     ended_ids_.read(*ids);
                 if (journals_->alone()) {
