@@ -139,6 +139,54 @@ TEST_CASE("transaction: a disk that fails leaves no half of a transaction", "[tr
     CHECK(failures > 40);
 }
 
+TEST_CASE("transaction: closing after a disk error releases the directory", "[transaction][sim]")
+{
+    bank city;
+    auto& t = *city.now();
+    client_of_elsewhere near(*city.here, city.there);
+    auto const wait = [&](auto operation) {
+        std::optional<error_code> end;
+        std::move(operation)([&](error_code ec, auto const&...) { end = ec; });
+        city.until([&] { return end.has_value(); });
+        return *end;
+    };
+    basic_transactions<world> first(*city.here, {.directory = "other"});
+    first.add("far", t.far);
+    first.add("near", near);
+    REQUIRE(!wait(first.async_open()));
+
+    auto& disk = const_cast<simulation::disk_options&>(city.machines.options().disk);
+    disk.sync_error = 1;
+    REQUIRE(wait(first.async_commit("1", {{t.far, {}}, {near, {}}})) == errc::log_failed);
+    disk = {};
+    CHECK(wait(first.async_close()) == errc::log_failed);
+    CHECK(wait(first.async_close()) == errc::closed);
+
+    basic_transactions<world> second(*city.here, {.directory = "other"});
+    CHECK(wait(second.async_open()) == error_code());
+}
+
+TEST_CASE("transaction: closed while it opens, it does not become open", "[transaction][sim]")
+{
+    int aborted = 0;
+    for (int moment = 0; moment != 100; ++moment) {
+        CAPTURE(moment);
+        bank city;
+        basic_transactions<world> late(*city.here, {.directory = "other"});
+        std::optional<error_code> opened, closed, committed;
+        late.async_open([&](error_code ec, transaction_report const&) { opened = ec; });
+        city.machines.run_for(moment * 250us);
+        late.async_close([&](error_code ec) { closed = ec; });
+        city.until([&] { return opened && closed; });
+        late.async_commit("1")([&](error_code ec, transaction_result const&) { committed = ec; });
+        city.until([&] { return committed.has_value(); });
+        // Before its log is open there is nothing to close.
+        CHECK(*committed == (*closed == errc::closed ? error_code() : errc::closed));
+        aborted += *opened == asio::error::operation_aborted;
+    }
+    CHECK(aborted != 0);
+}
+
 TEST_CASE("transaction: G1 and G2 who refuses or is silent stops it everywhere",
           "[transaction][sim]")
 {

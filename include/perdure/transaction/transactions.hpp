@@ -126,7 +126,7 @@ public:
             std::forward<Token>(token));
     }
 
-    /** Takes no more transactions, and closes the log. Those under way are settled by the next opening.
+    /** Takes no more transactions, and closes the log, even after a disk error. Those under way are settled by the next opening.
      *
      *  @par Completion signature  void(error_code)
      */

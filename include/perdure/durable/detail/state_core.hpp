@@ -801,6 +801,7 @@ private:
             if (self->phase_ == phase::closed)
                 return;
             self->phase_ = phase::closed;
+            self->snapshots_.reset(); // Their directory has its own lock.
             self->closing_for_.complete_all(ec);
         });
     }

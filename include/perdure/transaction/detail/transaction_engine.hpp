@@ -70,6 +70,7 @@ public:
             if (ec || !self->log_)
                 return who->complete_all(ec ? ec : asio::error::operation_aborted,
                                          {.storage = self->opened_});
+            self->log_open_ = true;
             self->begin(who);
         });
     }
@@ -166,7 +167,7 @@ public:
 
     void close(waiting<> const& who)
     {
-        if (!open_)
+        if (!std::exchange(log_open_, false))
             return who->complete_all(errc::closed);
         stop();
         log_->close([who, self = shared_from_this()](error_code ec) { who->complete_all(ec); });
@@ -175,6 +176,7 @@ public:
     void abandon()
     {
         stop();
+        log_open_ = false;
         log_.reset();
     }
 
@@ -236,7 +238,7 @@ private:
     {
         log_->execute({commit_command::kind::begin, name_, {}, world_.entropy()},
                       [self = shared_from_this(), who](error_code ec, commit_answer const& a) {
-                          if (!self->log_)
+                          if (!self->log_open_)
                               ec = asio::error::operation_aborted;
                           if (ec == errc::unavailable || ec == errc::timed_out)
                               return self->begin(who); // Until there is a majority.
@@ -539,7 +541,8 @@ private:
     alarm<any_world> again_;
     std::uint64_t life_ = 0, last_number_ = 0;
     transaction_counters counters_;
-    bool open_ = false;
+    bool open_ = false;     // it takes transactions
+    bool log_open_ = false; // even before that, and after an error, until close()
     durable_report opened_{};
 };
 
