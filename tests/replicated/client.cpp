@@ -279,6 +279,36 @@ TEST_CASE("client: it asks again for answers that found no room", "[replicated][
     CHECK(sizes == std::vector<std::size_t>(40, 50'000));
 }
 
+TEST_CASE("client: it asks its only member again, even if the refusal found no room",
+          "[replicated][sim]")
+{
+    bool const shared = GENERATE(false, true);
+    auto const port = [shared] {
+        return shared ? std::make_shared<shared_connections>() : nullptr;
+    };
+    served s(1, [&](replicated_options& o) {
+        o.network.message_bytes_max = 65'536;
+        o.network.waiting_bytes_max = 4096;
+        o.consensus.command_bytes_max = o.consensus.bytes_under_way = 16'384;
+        o.consensus.message_bytes = 16'384;
+        o.connections = port();
+    });
+    s.machines.block("client", "b");
+    s.machines.block("client", "c");
+    auto o = s.options();
+    o.under_way_max = 4000;
+    o.connections = port();
+    client c(s.outside(), o);
+    int ended = 0, answered = 0;
+    for (int i = 0; i != 4000; ++i)
+        c.async_query(&ledger::text, 500)([&](error_code, std::string const& text) {
+            ++ended;
+            answered += text.size() == 500;
+        });
+    REQUIRE(s.machines.run_until([&] { return ended == 4000; }, 1min));
+    CHECK(answered == 4000);
+}
+
 TEST_CASE("client: it repeats its hello until a member welcomes it", "[replicated][sim]")
 {
     namespace message = perdure::detail::client_message;

@@ -19,7 +19,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <exception>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -58,7 +60,25 @@ public:
                                                 : execute(client, *r, *state);
     }
 
+    /// The connection may have room for refusals that it did not take before.
+    void written(member_id client)
+    {
+        auto const at = unsent_.find(client);
+        if (at == unsent_.end())
+            return;
+        auto& all = at->second;
+        while (!all.empty() && peers_->send(client, 0, all.front()) != errc::overloaded)
+            all.pop_front();
+        if (all.empty())
+            unsent_.erase(at);
+    }
+    /// The client asks again.
+    void disconnected(member_id client) { unsent_.erase(client); }
+
 private:
+    /// As many calls as a client can have under way; see replicated_client_options::under_way_max.
+    static constexpr std::size_t unsent_max = 4096;
+
     void welcome(member_id client, state_engine const& state)
     {
         client_message::welcome w{.leader = replica_->leader(world_.now()),
@@ -151,13 +171,19 @@ private:
         else
             return; // If it is lost with the connection, the client asks again.
         a.result = {};
-        peers_->send(client, 0, client_message::encode(a));
+        auto& refusals = unsent_[client];
+        if (refusals.size() == unsent_max)
+            refusals.pop_front();
+        refusals.push_back(client_message::encode(a));
+        written(client);
     }
 
     World world_;
     std::weak_ptr<state_engine> state_;
     std::shared_ptr<replica const> replica_;
     std::shared_ptr<peer_engine> peers_;
+    /// Refusals that wait for room in their connection, by client.
+    std::map<member_id, std::deque<std::vector<std::byte>>> unsent_;
 };
 
 } // namespace perdure::detail

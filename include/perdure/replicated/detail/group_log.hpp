@@ -589,7 +589,12 @@ private:
         peers_->send(who, 0, forms);
         reachable(who, true);
     }
-    void peer_disconnected(member_id who) override { forms_.disconnected(who); }
+    void peer_disconnected(member_id who) override
+    {
+        forms_.disconnected(who);
+        clients_->disconnected(who);
+    }
+    void peer_written(member_id who) override { clients_->written(who); }
     void peer_unreachable(member_id who) override { reachable(who, false); }
     void reachable(member_id who, bool yes)
     {

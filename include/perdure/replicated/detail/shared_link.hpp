@@ -20,6 +20,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -147,7 +148,11 @@ public:
         if (channel == group_message::log_channel) // A long entry then holds up only some groups.
             channel =
                 static_cast<std::uint8_t>(channel + g.number % (peer_format::channels - channel));
-        return engine_->send(to, channel, buffer_);
+        auto const ec = engine_->send(to, channel, buffer_);
+        if (auto const p = ec == errc::overloaded ? peers_.find(to) : peers_.end();
+            p != peers_.end())
+            p->second.without_room.insert(g.number);
+        return ec;
     }
 
 private:
@@ -157,6 +162,8 @@ private:
         bool knows_list = false;                           ///< Ours, as it is now.
         std::uint32_t told_up_to = 0;                      ///< The newest number that it was sent.
         std::optional<group_message::group_list> groups{}; ///< Once it has told them.
+        /// The numbers of our groups that found its connection full. Only they hear peer_written().
+        std::set<std::uint32_t> without_room{};
     };
 
     bool has(linked_group const& g) const
@@ -262,8 +269,15 @@ private:
     }
     void peer_written(member_id id) override
     {
-        if (auto const p = peers_.find(id); p != peers_.end() && !p->second.knows_list)
+        auto const p = peers_.find(id);
+        if (p == peers_.end())
+            return;
+        if (!p->second.knows_list)
             look_soon();
+        auto const self = this->shared_from_this();
+        for (auto const number : std::exchange(p->second.without_room, {}))
+            if (auto const g = listening_.find(number); g != listening_.end())
+                g->second->listener->peer_written(id);
     }
     void message_received(member_id from, std::span<std::byte const> message) override
     {
