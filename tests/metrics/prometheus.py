@@ -31,6 +31,7 @@ expected = {
     'perdure_log_records_total{name="total"}': 5,
     'perdure_state_applied_position{name="total"}': 5,
     'perdure_state_applied_position{name="copy"}': 5,
+    'sum(perdure_state_disk_full)': 0,
     'count(perdure_log_records_total)': 9,  # The four states in the group "shop" share a log.
     'perdure_primary_standby_following{name="total",standby="2"}': 1,
     'perdure_primary_standby_lag_records{name="total",standby="2"}': 0,

@@ -3,6 +3,7 @@
 
 #include "standby/machines.hpp"
 #include <perdure/simulation/disk_files.hpp>
+#include <perdure/standby/metrics.hpp>
 #include <perdure/wal/basic_wal.hpp>
 
 #include <algorithm>
@@ -11,6 +12,7 @@
 #include <numeric>
 #include <optional>
 #include <span>
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -40,6 +42,13 @@ std::vector<std::uint64_t> up_to(std::uint64_t last)
 std::vector<std::uint64_t> const& values(journals& m, unsigned i)
 {
     return m.at(i)->state()->state().values;
+}
+
+std::string metrics_of(auto const& part)
+{
+    std::ostringstream text;
+    write_metrics(text, part);
+    return text.str();
 }
 
 } // namespace
@@ -360,12 +369,41 @@ TEST_CASE("standby: it waits for space on its disk, and follows again", "[standb
             give(10);
             return m.at(1)->copy->status().cause == errc::no_space;
         }));
+        CHECK_THAT(metrics_of(*m.at(1)->copy),
+                   Catch::Contains("perdure_standby_disk_full{name=\"state\"} 1\n"));
         error_code ec;
         simulation::disk_files(disk).remove("others", ec);
         give(10);
         CHECK(m.wait([&] { return acknowledged == given; }));
         CHECK(values(m, 1) == up_to(given));
+        CHECK_THAT(metrics_of(*m.at(1)->copy),
+                   Catch::Contains("perdure_standby_disk_full{name=\"state\"} 0\n"));
     }
+}
+
+TEST_CASE("standby: a metric shows that the primary's state waits for disk space", "[standby][sim]")
+{
+    simulation::options small;
+    small.disk.capacity = 300'000;
+    journals m(16, 2, small);
+    m.storage.log.segment_bytes = 8192;
+    m.storage.log.waits_for_space = true;
+    m.start();
+    REQUIRE(m.opened(0));
+    REQUIRE(m.opened(1));
+    auto& disk = m.cluster.disk("a");
+    disk.put("others", std::vector<std::byte>(small.disk.capacity - disk.taken()));
+    int acknowledged = 0;
+    for (std::uint64_t n = 1; n <= 2000; ++n)
+        m.execute(0, n, [&](error_code ec) { acknowledged += !ec; });
+    m.cluster.run_for(1s);
+    CHECK_THAT(metrics_of(*m.at(0)->own),
+               Catch::Contains("perdure_state_disk_full{name=\"state\"} 1\n"));
+    error_code ec;
+    simulation::disk_files(disk).remove("others", ec);
+    CHECK(m.wait([&] { return acknowledged == 2000; }));
+    CHECK_THAT(metrics_of(*m.at(0)->own),
+               Catch::Contains("perdure_state_disk_full{name=\"state\"} 0\n"));
 }
 
 TEST_CASE("standby: it also waits for space if its primary begins a new life", "[standby][sim]")

@@ -3,6 +3,8 @@
 
 #include "support/catch.hpp"
 #include "transaction/bank.hpp"
+#include <perdure/simulation/disk_files.hpp>
+#include <perdure/transaction/metrics.hpp>
 
 #include <boost/asio/error.hpp>
 
@@ -185,6 +187,37 @@ TEST_CASE("transaction: closed while it opens, it does not become open", "[trans
         aborted += *opened == asio::error::operation_aborted;
     }
     CHECK(aborted != 0);
+}
+
+TEST_CASE("transaction: a metric shows that the coordinator waits for disk space",
+          "[transaction][sim]")
+{
+    simulation::options small;
+    small.disk.capacity = 1'000'000;
+    bank city(small);
+    auto& t = *city.now();
+    client_of_elsewhere near(*city.here, city.there);
+    transaction_options o{.directory = "other"};
+    o.storage.log.segment_bytes = 8192;
+    basic_transactions<world> money(*city.here, o);
+    money.add("far", t.far);
+    money.add("near", near);
+    money.async_open([](error_code ec, transaction_report const&) { CHECK(!ec); });
+    city.machines.run_for(1s);
+    auto const metrics = [&] { return text(metric_set().add(money)); };
+
+    auto& disk = city.machines.disk("bank");
+    disk.put("others", std::vector<std::byte>(small.disk.capacity - disk.taken()));
+    int committed = 0;
+    for (int id = 0; id != 1000; ++id)
+        money.async_commit(std::to_string(id), {{t.far, {}}, {near, {}}})(
+            [&](error_code, transaction_result const& r) { committed += r.committed; });
+    city.machines.run_for(1s);
+    CHECK_THAT(metrics(), Catch::Contains("perdure_state_disk_full{name=\"other\"} 1\n"));
+    error_code ec;
+    simulation::disk_files(disk).remove("others", ec);
+    city.until([&] { return committed == 1000; });
+    CHECK_THAT(metrics(), Catch::Contains("perdure_state_disk_full{name=\"other\"} 0\n"));
 }
 
 TEST_CASE("transaction: G1 and G2 who refuses or is silent stops it everywhere",

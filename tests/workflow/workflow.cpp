@@ -4,6 +4,7 @@
 #include "support/catch.hpp"
 #include "workflow/shop.hpp"
 #include <perdure/simulation/disk_files.hpp>
+#include <perdure/workflow/metrics.hpp>
 #include <perdure/workflow/workflows.hpp>
 
 #include <boost/asio/awaitable.hpp>
@@ -11,6 +12,7 @@
 #include <chrono>
 #include <cstddef>
 #include <optional>
+#include <sstream>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -231,11 +233,18 @@ TEST_CASE("workflow: it waits while its disk is full, and goes on", "[workflow][
     s.machines.run_for(20s);
     CHECK(s.disk_was_full == 1);
     REQUIRE(s.now()->list().size() == 1);
+    auto const metrics = [&] {
+        std::ostringstream text;
+        write_metrics(text, *s.now());
+        return text.str();
+    };
+    CHECK_THAT(metrics(), Catch::Contains("perdure_state_disk_full{name=\"orders\"} 1\n"));
     SECTION("until there is space")
     {
         error_code ec;
         simulation::disk_files(disk).remove("others", ec);
         CHECK(s.result("book", 20s).get<int>() == 360'000);
+        CHECK_THAT(metrics(), Catch::Contains("perdure_state_disk_full{name=\"orders\"} 0\n"));
     }
     SECTION("until it is closed")
     {

@@ -36,6 +36,7 @@ void collect_state(metric_set& m, auto const& e, std::string const& name)
     m.gauge("perdure_state_clients", "Remembered clients of async_execute_once.", e.clients(), l);
     m.gauge("perdure_state_snapshot_failed", "1 if the last background snapshot failed.",
             e.snapshot_error().failed(), l);
+    m.gauge("perdure_state_disk_full", "1 if the log waits for disk space.", e.log_is_full(), l);
 }
 
 } // namespace detail

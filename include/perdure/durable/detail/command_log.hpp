@@ -112,6 +112,8 @@ public:
     /// Of what is on this disk.
     virtual wal_format::log_id id() const = 0;
     virtual wal_counters counters() const = 0;
+    /// Whether it waits for space on this disk.
+    virtual bool is_full() const = 0;
 };
 
 } // namespace perdure::detail

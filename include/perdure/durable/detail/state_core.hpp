@@ -93,6 +93,7 @@ public:
     std::size_t clients() const noexcept override { return applied_.sessions().size(); }
     error_code snapshot_error() const noexcept override { return snapshot_error_; }
     wal_counters log_counters() const override { return log_ ? log_->counters() : wal_counters(); }
+    bool log_is_full() const override { return log_ && log_->is_full(); }
     std::optional<std::chrono::duration<double>> snapshot_interval() const override
     {
         return schedule_.interval(world_.now());

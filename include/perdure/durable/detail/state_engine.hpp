@@ -70,6 +70,8 @@ public:
     virtual error_code snapshot_error() const noexcept = 0;
     virtual std::optional<std::chrono::duration<double>> snapshot_interval() const = 0;
     virtual wal_counters log_counters() const = 0;
+    /// Whether its log waits for disk space.
+    virtual bool log_is_full() const = 0;
 
     // -- for states that stand beside this one, in the same log
 

@@ -96,6 +96,7 @@ public:
     /// Snapshots are of the group, and not of one log.
     wal_format::log_id id() const override { return {}; }
     wal_counters counters() const override { return log_->counters(); }
+    bool is_full() const override { return log_ && log_->is_full(); }
 
     // -- what members and operators ask
 
@@ -141,7 +142,7 @@ public:
                 m.differs = d->second;
             m.older = m.id != options_.self && forms_.is_older(m.id);
         }
-        s.no_space = log_ && log_->is_full();
+        s.no_space = is_full();
         return s;
     }
 

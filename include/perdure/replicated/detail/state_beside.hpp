@@ -111,6 +111,7 @@ public:
         return group_->snapshot_interval();
     }
     wal_counters log_counters() const override { return group_->log_counters(); }
+    bool log_is_full() const override { return group_->log_is_full(); }
     durable_options const& options() const noexcept override { return group_->options(); }
     durable_types const& types() const noexcept override { return group_->types(); }
     std::shared_ptr<command_log> const& log() const noexcept override { return group_->log(); }

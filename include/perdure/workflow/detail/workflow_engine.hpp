@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_ENGINE_HPP
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_ENGINE_HPP
 
+#include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/workflow/detail/workflow_run.hpp>
 #include <perdure/workflow/options.hpp>
 #include <perdure/workflow/result.hpp>
@@ -25,7 +26,6 @@ struct replicated_options;
 
 namespace perdure::detail {
 
-class state_engine;
 struct replicated_engine;
 
 /// A function that runs as a workflow.
