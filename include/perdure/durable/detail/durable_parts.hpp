@@ -33,9 +33,7 @@ struct durable_image_of : durable_image {
     State const* state = nullptr; ///< What is saved.
 
     void save_state(portable_oarchive& ar) const { ar << *state; }
-    static constexpr bool always_sliced =
-        viewable_state<State> ||
-        (fuzzy_state<State> && !(exactly_once_state<State> && strong_apply<State>));
+    static constexpr bool always_sliced = saved_in_slices<State>;
     static constexpr bool never_sliced = !always_sliced;
 
     durable_image_of() = default;

@@ -104,6 +104,8 @@ struct durable_types {
     /// Of the state as it is when that is called, or as it changes. May throw. Null: it is saved as a whole.
     state_slices* (*new_slices)(any_state const&) = nullptr;
     bool slices_own_a_view = false; ///< They do not see changes.
+    /// Stored snapshots may hold effects of later commands. Even without `new_slices`, because an older release may have saved them.
+    bool snapshots_may_be_ahead = false;
 
     std::uint16_t state_version = 1;
     std::uint16_t command_version = 1;

@@ -256,6 +256,16 @@ durable_types command_types_of()
     return t;
 }
 
+/** Whether a state is saved in slices, of a view or of the changing state. Otherwise it is saved whole.
+ *
+ *  A replay on a state that is ahead may throw where the first time did not, or the reverse. Commands that throw are not remembered. So with
+ *  exactly_once and a strong apply, the replay would refuse commands that took effect, or apply repeated ones.
+ */
+template <class State>
+inline constexpr bool saved_in_slices =
+    viewable_state<State> ||
+    (fuzzy_state<State> && !(exactly_once_state<State> && strong_apply<State>));
+
 template <class State, class Command, class Codec>
 durable_types types_of()
 {
@@ -267,11 +277,12 @@ durable_types types_of()
         t.new_slices = [](any_state const& s) -> state_slices* {
             return new state_slices_of(static_cast<state_of<State> const&>(s).value.view());
         };
-    } else if constexpr (fuzzy_state<State>) {
+    } else if constexpr (saved_in_slices<State>) {
         t.new_slices = [](any_state const& s) -> state_slices* {
             return new state_slices_of(static_cast<state_of<State> const&>(s).value.slices());
         };
     }
+    t.snapshots_may_be_ahead = fuzzy_state<State> && !viewable_state<State>;
     t.state_version = version_of<State>();
     t.strong_apply = strong_apply<State>;
     if constexpr (has_queries<State>)

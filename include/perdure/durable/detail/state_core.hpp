@@ -677,14 +677,6 @@ private:
     void save_to(durable_snapshots& to, std::vector<std::byte> resume, durable_types const& types,
                  std::function<void(error_code, snapshot_info)> done)
     {
-        // A replay on a state that is ahead may throw where the first time did not, or the reverse. Commands that throw are not
-        // remembered, so the replay would then refuse commands that took effect, or apply repeated ones. Save such a state whole.
-        if (types.new_slices && !types.slices_own_a_view && types.exactly_once &&
-            types.strong_apply) {
-            auto whole = types;
-            whole.new_slices = nullptr;
-            return save_to(to, std::move(resume), whole, std::move(done));
-        }
         durable_image image;
         image.resume = std::move(resume);
         image.history = schedule_.history(world_.now());

@@ -192,8 +192,7 @@ private:
 
     bool will_do(opened const& s, group_message::snapshot_ask const& a) const
     {
-        bool const may_be_ahead =
-            codec_.types.new_slices != nullptr && !codec_.types.slices_own_a_view;
+        bool const may_be_ahead = codec_.types.snapshots_may_be_ahead;
         return s.info().position >= a.reaching &&
                (a.may_be_ahead || !may_be_ahead || s.info().position == whole_);
     }

@@ -39,7 +39,7 @@ public:
     position last_logged() const { return disk().records().next_position() - 1; }
     wal_format::log_id log() const noexcept { return open_ ? log_ : wal_format::log_id(); }
     /// Whether its snapshots may hold effects of later records.
-    bool is_fuzzy() const noexcept { return types_.new_slices && !types_.slices_own_a_view; }
+    bool is_fuzzy() const noexcept { return types_.snapshots_may_be_ahead; }
 
     /// Makes the directory absolute. The working directory may have changed since construction.
     void fix_directory()
