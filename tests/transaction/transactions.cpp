@@ -3,6 +3,8 @@
 
 #include "support/catch.hpp"
 #include "transaction/bank.hpp"
+#include <perdure/simulation/disk_files.hpp>
+#include <perdure/transaction/metrics.hpp>
 
 #include <boost/asio/error.hpp>
 
@@ -137,6 +139,85 @@ TEST_CASE("transaction: a disk that fails leaves no half of a transaction", "[tr
         CHECK(t.b.state().cents == 20);
     }
     CHECK(failures > 40);
+}
+
+TEST_CASE("transaction: closing after a disk error releases the directory", "[transaction][sim]")
+{
+    bank city;
+    auto& t = *city.now();
+    client_of_elsewhere near(*city.here, city.there);
+    auto const wait = [&](auto operation) {
+        std::optional<error_code> end;
+        std::move(operation)([&](error_code ec, auto const&...) { end = ec; });
+        city.until([&] { return end.has_value(); });
+        return *end;
+    };
+    basic_transactions<world> first(*city.here, {.directory = "other"});
+    first.add("far", t.far);
+    first.add("near", near);
+    REQUIRE(!wait(first.async_open()));
+
+    auto& disk = const_cast<simulation::disk_options&>(city.machines.options().disk);
+    disk.sync_error = 1;
+    REQUIRE(wait(first.async_commit("1", {{t.far, {}}, {near, {}}})) == errc::log_failed);
+    disk = {};
+    CHECK(wait(first.async_close()) == errc::log_failed);
+    CHECK(wait(first.async_close()) == errc::closed);
+
+    basic_transactions<world> second(*city.here, {.directory = "other"});
+    CHECK(wait(second.async_open()) == error_code());
+}
+
+TEST_CASE("transaction: closed while it opens, it does not become open", "[transaction][sim]")
+{
+    int aborted = 0;
+    for (int moment = 0; moment != 100; ++moment) {
+        CAPTURE(moment);
+        bank city;
+        basic_transactions<world> late(*city.here, {.directory = "other"});
+        std::optional<error_code> opened, closed, committed;
+        late.async_open([&](error_code ec, transaction_report const&) { opened = ec; });
+        city.machines.run_for(moment * 250us);
+        late.async_close([&](error_code ec) { closed = ec; });
+        city.until([&] { return opened && closed; });
+        late.async_commit("1")([&](error_code ec, transaction_result const&) { committed = ec; });
+        city.until([&] { return committed.has_value(); });
+        // Before its log is open there is nothing to close.
+        CHECK(*committed == (*closed == errc::closed ? error_code() : errc::closed));
+        aborted += *opened == asio::error::operation_aborted;
+    }
+    CHECK(aborted != 0);
+}
+
+TEST_CASE("transaction: a metric shows that the coordinator waits for disk space",
+          "[transaction][sim]")
+{
+    simulation::options small;
+    small.disk.capacity = 1'000'000;
+    bank city(small);
+    auto& t = *city.now();
+    client_of_elsewhere near(*city.here, city.there);
+    transaction_options o{.directory = "other"};
+    o.storage.log.segment_bytes = 8192;
+    basic_transactions<world> money(*city.here, o);
+    money.add("far", t.far);
+    money.add("near", near);
+    money.async_open([](error_code ec, transaction_report const&) { CHECK(!ec); });
+    city.machines.run_for(1s);
+    auto const metrics = [&] { return text(metric_set().add(money)); };
+
+    auto& disk = city.machines.disk("bank");
+    disk.put("others", std::vector<std::byte>(small.disk.capacity - disk.taken()));
+    int committed = 0;
+    for (int id = 0; id != 1000; ++id)
+        money.async_commit(std::to_string(id), {{t.far, {}}, {near, {}}})(
+            [&](error_code, transaction_result const& r) { committed += r.committed; });
+    city.machines.run_for(1s);
+    CHECK_THAT(metrics(), Catch::Contains("perdure_state_disk_full{name=\"other\"} 1\n"));
+    error_code ec;
+    simulation::disk_files(disk).remove("others", ec);
+    city.until([&] { return committed == 1000; });
+    CHECK_THAT(metrics(), Catch::Contains("perdure_state_disk_full{name=\"other\"} 0\n"));
 }
 
 TEST_CASE("transaction: G1 and G2 who refuses or is silent stops it everywhere",

@@ -93,6 +93,7 @@ public:
     std::size_t clients() const noexcept override { return applied_.sessions().size(); }
     error_code snapshot_error() const noexcept override { return snapshot_error_; }
     wal_counters log_counters() const override { return log_ ? log_->counters() : wal_counters(); }
+    bool log_is_full() const override { return log_ && log_->is_full(); }
     std::optional<std::chrono::duration<double>> snapshot_interval() const override
     {
         return schedule_.interval(world_.now());
@@ -406,8 +407,7 @@ private:
         auto const& report = opening_->conclude(ec, in);
         opening_for_.complete_all(opening_error(ec, options_.directory, report.log, report.detail),
                                   report);
-        if (!ec)
-            this->tell_change({});
+        this->tell_change(ec ? errc::closed : error_code());
     }
 
     bool progress(durable_progress::stage at, position until) override
@@ -677,14 +677,6 @@ private:
     void save_to(durable_snapshots& to, std::vector<std::byte> resume, durable_types const& types,
                  std::function<void(error_code, snapshot_info)> done)
     {
-        // A replay on a state that is ahead may throw where the first time did not, or the reverse. Commands that throw are not
-        // remembered, so the replay would then refuse commands that took effect, or apply repeated ones. Save such a state whole.
-        if (types.new_slices && !types.slices_own_a_view && types.exactly_once &&
-            types.strong_apply) {
-            auto whole = types;
-            whole.new_slices = nullptr;
-            return save_to(to, std::move(resume), whole, std::move(done));
-        }
         durable_image image;
         image.resume = std::move(resume);
         image.history = schedule_.history(world_.now());
@@ -802,6 +794,7 @@ private:
             if (self->phase_ == phase::closed)
                 return;
             self->phase_ = phase::closed;
+            self->snapshots_.reset(); // Their directory has its own lock.
             self->closing_for_.complete_all(ec);
         });
     }
