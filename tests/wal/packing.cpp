@@ -5,6 +5,7 @@
 
 #include "wal/damage_search.hpp"
 #include <perdure/wal/aes_gcm.hpp>
+#include <perdure/wal/closed_log.hpp>
 #include <perdure/wal/lz4.hpp>
 
 #include <algorithm>
@@ -550,4 +551,24 @@ TEST_CASE("packing: no damage of a packed log is believed", "[wal][core]")
         for (auto const& [mode, tally] : search.tallies())
             std::cout << v.name << ", " << to_string(mode) << ": " << tally << '\n';
     }
+}
+
+TEST_CASE("packing: an encrypted log opens after cut_log", "[wal][core]")
+{
+    memory_files files(std::make_shared<memory_files::disk>());
+    auto const options = with(false, keys());
+    {
+        test_log log(files, options);
+        log.open();
+        log.append({std::string("one"), std::string("two")});
+        REQUIRE(!log.error);
+    }
+    error_code ec;
+    cut_log(files, options, 1, "", 5, ec);
+    REQUIRE(!ec);
+    test_log log(files, options);
+    log.open(recovery_mode::strict, 2);
+    REQUIRE(!log.error);
+    std::vector<test_log::record> const expected{test_log::record(1, "one")};
+    CHECK(log.read(ec) == expected);
 }

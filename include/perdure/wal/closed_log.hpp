@@ -209,6 +209,10 @@ position_range cut_log(Files& files, wal_options const& options, position last,
     auto header = log.chain.back().header;
     header.after = header.sequence++;
     header.salt = salt + 3;
+    if (!describe_packing(options.packing, header)) { // The key check depends on sequence and salt.
+        ec = errc::wrong_key;
+        return {};
+    }
     detail::cut_plan plan{log.chain, last, last, log.front, header, 0, false};
     disk.truncate(files, plan, ec);
     if (!ec)
