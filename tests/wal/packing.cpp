@@ -6,6 +6,7 @@
 #include "wal/damage_search.hpp"
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/wal/closed_log.hpp>
+#include <perdure/wal/closed_log_copy.hpp>
 #include <perdure/wal/lz4.hpp>
 
 #include <algorithm>
@@ -571,4 +572,32 @@ TEST_CASE("packing: an encrypted log opens after cut_log", "[wal][core]")
     REQUIRE(!log.error);
     std::vector<test_log::record> const expected{test_log::record(1, "one")};
     CHECK(log.read(ec) == expected);
+}
+
+TEST_CASE("packing: a repair into an empty directory does not use a segment's key twice",
+          "[wal][core]")
+{
+    auto const disk = std::make_shared<memory_files::disk>();
+    memory_files const files(disk);
+    auto const options = with(false, keys());
+    // Equal only if the keys are.
+    auto const key_check_in = [&](std::string const& directory) {
+        auto const& content = disk->files.at(directory + wal_format::segment_name(1))->content;
+        bool damaged = false;
+        error_code bad;
+        auto const header = wal_format::decode_header(content, damaged, bad);
+        REQUIRE(!bad);
+        return hex(header.key_check);
+    };
+    error_code ec;
+    closed_log_copy<memory_files> mine(files, options, 11);
+    mine.open(ec);
+    REQUIRE(!ec);
+    std::string const key = perdure::detail::log_keys::of(1);
+    repair_item const item{key, 0, as_bytes(std::string_view("one"))};
+    REQUIRE(mine.keep(item, ec));
+    auto const of_found = key_check_in("log/found/");
+    mine.finish(ec);
+    REQUIRE(!ec);
+    CHECK(key_check_in("log/") != of_found);
 }

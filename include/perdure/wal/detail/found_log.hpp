@@ -190,8 +190,9 @@ private:
             (std::max)(std::size_t{options_.record_bytes_max}, record_bytes));
         disk_.close_all();
         opened_log log;
+        // Not the id that a repaired log gets if it has none. Both would use one key and the same nonces.
         if (!ec)
-            log = disk_.open(files_, options_, {{salt_, ~salt_}, ++salt_}, 0, ec);
+            log = disk_.open(files_, options_, {{~salt_, salt_}, ++salt_}, 0, ec);
         if (!ec && log.lacks != 0)
             ec = errc::no_space;
         if (ec)
