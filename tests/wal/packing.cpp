@@ -45,6 +45,22 @@ std::shared_ptr<aes_gcm_encryption> keys(std::uint32_t id = 1, int seed = 1)
     return std::make_shared<aes_gcm_encryption>(id, make_key(seed));
 }
 
+// Keys from a service that does not always answer.
+struct unsteady_keys final : log_encryption {
+    aes_gcm_encryption inner{1, make_key(1)};
+    std::uint64_t refused = 0; // The segment for which it has no key now.
+
+    wal_format::encryption_kind kind() const noexcept override { return inner.kind(); }
+    std::uint32_t key_id() const noexcept override { return inner.key_id(); }
+    std::unique_ptr<segment_cipher>
+    cipher_for(wal_format::segment_header const& segment) const override
+    {
+        if (segment.sequence == refused)
+            return nullptr;
+        return inner.cipher_for(segment);
+    }
+};
+
 // Compressible and not, empty and long.
 std::string text(std::mt19937& random)
 {
@@ -600,4 +616,27 @@ TEST_CASE("packing: a repair into an empty directory does not use a segment's ke
     mine.finish(ec);
     REQUIRE(!ec);
     CHECK(key_check_in("log/") != of_found);
+}
+
+TEST_CASE("packing: a key that is missing for a moment leaves no segment that cannot be opened",
+          "[wal][core]")
+{
+    memory_files const files(std::make_shared<memory_files::disk>());
+    auto const secret = std::make_shared<unsteady_keys>();
+    auto const options = with(false, secret);
+    {
+        test_log log(files, options);
+        secret->refused = 2; // The segment that is made ahead.
+        log.open();
+        CHECK(log.error == errc::wrong_key);
+        secret->refused = 0;
+        log.append({std::string("one")});
+        REQUIRE(!log.error);
+    }
+    test_log log(files, options);
+    log.open(recovery_mode::strict, 2);
+    REQUIRE(!log.error);
+    std::vector<test_log::record> const expected{test_log::record(1, "one")};
+    error_code ec;
+    CHECK(log.read(ec) == expected);
 }

@@ -346,7 +346,7 @@ public:
         h.sequence = ++sequence_max_;
         h.after = after;
         h.salt = salt;
-        // If the key cannot be used now, it cannot when the first group is written, and fails then.
+        // If the key cannot be used now, making the segment fails.
         (void)describe_packing(options_->packing, h);
         return h;
     }

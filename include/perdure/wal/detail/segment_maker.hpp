@@ -85,6 +85,11 @@ public:
             ec = unproven_cause_;
             return {};
         }
+        // The key was not available when the header was made. No key would open this segment.
+        if (header.encryption != wal_format::encryption_kind::none && all_zero(header.key_check)) {
+            ec = errc::wrong_key;
+            return {};
+        }
         auto const unfinished = path(header.sequence, wal_format::unfinished_suffix);
         file f = fs.open(unfinished, open_mode::create_new, ec);
         if (ec == boost::system::errc::file_exists) { // Left by a failed attempt of this object.
