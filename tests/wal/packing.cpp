@@ -640,3 +640,35 @@ TEST_CASE("packing: a key that is missing for a moment leaves no segment that ca
     error_code ec;
     CHECK(log.read(ec) == expected);
 }
+
+TEST_CASE("packing: a reader that is asked again skips no group that it could not unpack",
+          "[wal][core]")
+{
+    memory_files files(std::make_shared<memory_files::disk>());
+    auto const secret = std::make_shared<unsteady_keys>();
+    auto const options = with(false, secret);
+    test_log log(files, options);
+    log.open();
+    std::mt19937 random(5);
+    auto const expected = append_some(log, random, 3);
+    REQUIRE(!log.error);
+
+    log_reader reader(log.chain, 1, options.packing);
+    perdure::detail::directory_source<memory_files> source(files, options.directory);
+    std::vector<test_log::record> seen;
+    auto const read_on = [&] {
+        error_code ec;
+        while (reader.advance(source, ec))
+            reader.visit([&](position p, std::span<std::byte const> b) {
+                seen.emplace_back(p, std::string(as_text(b)));
+            });
+        return ec;
+    };
+    secret->refused = 1;
+    CHECK(read_on() == errc::acknowledged_data_lost);
+    CHECK(read_on() == errc::acknowledged_data_lost);
+    CHECK(reader.next_position() == 1);
+    secret->refused = 0;
+    CHECK(!read_on());
+    CHECK(seen == expected);
+}

@@ -66,19 +66,25 @@ public:
             std::size_t used = 0;
             bool const at_end = window_at_ + buffered_ >= segment.used_bytes;
             for (;;) {
+                log_mark const before{scanner_->offset(), scanner_->next_position() - 1,
+                                      scanner_->digest()};
                 auto const status = scanner_->next({data_.get() + used, buffered_ - used}, at_end);
                 if (status == segment_scanner::status::group) {
-                    auto const& g = scanner_->group();
+                    auto& g = groups_.emplace_back(scanner_->group());
                     // A file of another history of this log is whole in itself, and says so here.
-                    if (g.last > segment.positions.last || (g.link && *g.link != segment.link)) {
+                    bool const foreign =
+                        g.last > segment.positions.last || (g.link && *g.link != segment.link);
+                    if (foreign || !unpacker_.unpack(segment.header, g)) {
+                        // The next call must meet this group again, and not skip it.
+                        if (g.link)
+                            scanner_.emplace(segment.header);
+                        else
+                            scanner_.emplace(segment.header, before.offset, before.last,
+                                             before.digest);
+                        groups_.pop_back();
                         if (!groups_.empty())
                             break;
-                        return fail(wal_damage::link, ec);
-                    }
-                    groups_.push_back(g);
-                    if (!unpacker_.unpack(segment.header, groups_.back())) {
-                        groups_.clear();
-                        return fail(wal_damage::packed, ec);
+                        return fail(foreign ? wal_damage::link : wal_damage::packed, ec);
                     }
                     next_ = (std::max)(next_, scanner_->group().last + 1);
                     used += scanner_->group().size();
