@@ -513,6 +513,47 @@ TEST_CASE("follower: is told when what it read was cut off", "[wal][asio]")
     CHECK(seen.front() == 5);
 }
 
+TEST_CASE("follower: a read that waits behind a cut finds the log as the cut left it", "[wal][asio]")
+{
+    // The cut goes through the segment of the first one, and removes that of the second.
+    position const from = GENERATE(position{1}, position{25});
+    bool too_late = false;
+    for (int turns = 0; !too_late; ++turns) {
+        INFO("from " << from << ", after " << turns << " turns");
+        fixture f;
+        f.open();
+        f.append(30);
+        f.run();
+        basic_log_follower follower(*f.log, from, "replica");
+        auto const segments = f.log->counters().segments;
+        bool truncated = false, was_cut = false;
+        f.log->async_truncate(5, [&](error_code ec) {
+            CHECK(!ec);
+            truncated = true;
+        });
+        f.io.restart();
+        for (int i = 0; i != turns && !truncated; ++i)
+            REQUIRE(f.io.run_one() == 1);
+        too_late = truncated;
+        error_code result = asio::error::would_block;
+        follower.async_next([&](error_code ec) {
+            result = ec;
+            was_cut = f.log->counters().segments != segments;
+        });
+        f.run();
+        REQUIRE(truncated);
+        if (was_cut && from != 1) {
+            CHECK(result == errc::log_truncated);
+            continue;
+        }
+        REQUIRE(!result);
+        std::vector<position> seen;
+        follower.visit([&](position p, auto) { seen.push_back(p); });
+        if (was_cut)
+            CHECK(seen == from_to(1, 5));
+    }
+}
+
 TEST_CASE("follower: cancellation loses nothing, and destroying it ends its wait", "[wal][asio]")
 {
     fixture f;

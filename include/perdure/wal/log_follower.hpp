@@ -128,6 +128,7 @@ private:
         basic_log_hold<World> hold;
         std::size_t cuts;
         position cut_at = 0;
+        position read_from = 0; // Where the read began that is under way.
         bool busy = false;
         bool stopped = false;
 
@@ -178,6 +179,7 @@ private:
                 return this->finish(ec);
             if (!me->refresh())
                 return this->finish(errc::log_truncated);
+            me->read_from = me->reader.next_position();
             auto& world = me->log->world();
             // This step owns the reader, and outlives the job.
             auto job = [reader = &me->reader, directory = me->log->directories()](
@@ -195,6 +197,11 @@ private:
         void operator()(error_code ec, bool found)
         {
             ec = this->unless_stopped(ec);
+            // The read waited behind a cut: it may have missed a file, or read what was cut off.
+            if (ec != asio::error::operation_aborted && me->cuts != me->log->keeping().cuts()) {
+                me->reader = log_reader({}, me->read_from, me->log->packing());
+                return (*this)(error_code());
+            }
             if (ec || found)
                 return this->finish(ec);
             auto& log = *me->log;
