@@ -375,3 +375,33 @@ TEST_CASE("recovery: what only the system's cache holds may go at any moment, an
     CHECK(log.read(ec) == shown);
     CHECK(!ec);
 }
+
+TEST_CASE("recovery: salvage takes no records from a segment of another log", "[wal][core]")
+{
+    auto const mine = std::make_shared<memory_files::disk>();
+    auto const other = std::make_shared<memory_files::disk>();
+    auto const write = [](std::shared_ptr<memory_files::disk> const& disk, std::uint64_t seed,
+                          char letter) {
+        test_log writer{memory_files(disk)};
+        writer.open(recovery_mode::tail, seed);
+        for (int i = 0; i != 30; ++i)
+            writer.append({std::string(1000, letter)});
+        REQUIRE(writer.chain.size() > 3);
+        return writer.chain[1].positions;
+    };
+    position_range const replaced = write(mine, 1, 'm');
+    write(other, 2, 'o');
+    auto const name = "log/" + wal_format::segment_name(2);
+    mine->files.at(name)->content = other->files.at(name)->content;
+
+    test_log log{memory_files(mine)};
+    auto const report = log.open(recovery_mode::salvage, 3);
+    REQUIRE(!log.error);
+    CHECK(report.lost == ranges(1, replaced));
+    error_code ec;
+    auto const found = log.read(ec);
+    CHECK(!ec);
+    CHECK(found.size() + replaced.count() == 30u);
+    for (auto const& record : found)
+        CHECK(record.second.front() == 'm');
+}

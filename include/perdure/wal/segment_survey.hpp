@@ -62,6 +62,8 @@ public:
     void load(std::optional<wal_format::log_id>& log, error_code& ec)
     {
         std::vector<std::byte> page(wal_format::page_bytes);
+        std::vector<std::size_t> foreign; // Segments whose header and frames are another log's.
+        bool has_own = false;
         for (stored_segment const& file : source_->segments()) {
             surveyed_segment& i = all_.emplace_back();
             i.file = file;
@@ -75,12 +77,20 @@ public:
             if (ec || i.header.sequence != file.sequence || (log && i.header.log != *log)) {
                 i.damage = wal_damage::segment_header;
                 i.blank = is_blank(i);
+                auto const stated = i.header;
                 guess_header(i);
+                if (!ec && log && stated.log != *log && stated.epoch() == i.header.epoch())
+                    foreign.push_back(all_.size() - 1);
             } else {
+                has_own = true;
                 log = i.header.log;
                 read_first_group(i);
             }
         }
+        // Salvage must not mix two logs. If no segment fits the lock file, that may be the stranger.
+        if (has_own)
+            for (auto const n : foreign)
+                all_[n].guessed = false;
         ec = {};
     }
 
