@@ -70,6 +70,7 @@ struct wal_options {
     /// What happens when a write or sync fails.
     perdure::after_failure after_failure = perdure::after_failure::stop;
     /// On another disk, for continue_elsewhere. Once segments may be there, every opening needs it.
+    /// Mount it first: if it is empty, the log may open without its newest records, and report no loss.
     std::string second_directory{};
     /// After that long a write or sync that has not come back is an event. Zero: never.
     std::chrono::milliseconds stall_after{1000};
