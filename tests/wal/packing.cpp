@@ -5,6 +5,8 @@
 
 #include "wal/damage_search.hpp"
 #include <perdure/wal/aes_gcm.hpp>
+#include <perdure/wal/closed_log.hpp>
+#include <perdure/wal/closed_log_copy.hpp>
 #include <perdure/wal/lz4.hpp>
 
 #include <algorithm>
@@ -42,6 +44,22 @@ std::shared_ptr<aes_gcm_encryption> keys(std::uint32_t id = 1, int seed = 1)
 {
     return std::make_shared<aes_gcm_encryption>(id, make_key(seed));
 }
+
+// Keys from a service that does not always answer.
+struct unsteady_keys final : log_encryption {
+    aes_gcm_encryption inner{1, make_key(1)};
+    std::uint64_t refused = 0; // The segment for which it has no key now.
+
+    wal_format::encryption_kind kind() const noexcept override { return inner.kind(); }
+    std::uint32_t key_id() const noexcept override { return inner.key_id(); }
+    std::unique_ptr<segment_cipher>
+    cipher_for(wal_format::segment_header const& segment) const override
+    {
+        if (segment.sequence == refused)
+            return nullptr;
+        return inner.cipher_for(segment);
+    }
+};
 
 // Compressible and not, empty and long.
 std::string text(std::mt19937& random)
@@ -550,4 +568,107 @@ TEST_CASE("packing: no damage of a packed log is believed", "[wal][core]")
         for (auto const& [mode, tally] : search.tallies())
             std::cout << v.name << ", " << to_string(mode) << ": " << tally << '\n';
     }
+}
+
+TEST_CASE("packing: an encrypted log opens after cut_log", "[wal][core]")
+{
+    memory_files files(std::make_shared<memory_files::disk>());
+    auto const options = with(false, keys());
+    {
+        test_log log(files, options);
+        log.open();
+        log.append({std::string("one"), std::string("two")});
+        REQUIRE(!log.error);
+    }
+    error_code ec;
+    cut_log(files, options, 1, "", 5, ec);
+    REQUIRE(!ec);
+    test_log log(files, options);
+    log.open(recovery_mode::strict, 2);
+    REQUIRE(!log.error);
+    std::vector<test_log::record> const expected{test_log::record(1, "one")};
+    CHECK(log.read(ec) == expected);
+}
+
+TEST_CASE("packing: a repair into an empty directory does not use a segment's key twice",
+          "[wal][core]")
+{
+    auto const disk = std::make_shared<memory_files::disk>();
+    memory_files const files(disk);
+    auto const options = with(false, keys());
+    // Equal only if the keys are.
+    auto const key_check_in = [&](std::string const& directory) {
+        auto const& content = disk->files.at(directory + wal_format::segment_name(1))->content;
+        bool damaged = false;
+        error_code bad;
+        auto const header = wal_format::decode_header(content, damaged, bad);
+        REQUIRE(!bad);
+        return hex(header.key_check);
+    };
+    error_code ec;
+    closed_log_copy<memory_files> mine(files, options, 11);
+    mine.open(ec);
+    REQUIRE(!ec);
+    std::string const key = perdure::detail::log_keys::of(1);
+    repair_item const item{key, 0, as_bytes(std::string_view("one"))};
+    REQUIRE(mine.keep(item, ec));
+    auto const of_found = key_check_in("log/found/");
+    mine.finish(ec);
+    REQUIRE(!ec);
+    CHECK(key_check_in("log/") != of_found);
+}
+
+TEST_CASE("packing: a key that is missing for a moment leaves no segment that cannot be opened",
+          "[wal][core]")
+{
+    memory_files const files(std::make_shared<memory_files::disk>());
+    auto const secret = std::make_shared<unsteady_keys>();
+    auto const options = with(false, secret);
+    {
+        test_log log(files, options);
+        secret->refused = 2; // The segment that is made ahead.
+        log.open();
+        CHECK(log.error == errc::wrong_key);
+        secret->refused = 0;
+        log.append({std::string("one")});
+        REQUIRE(!log.error);
+    }
+    test_log log(files, options);
+    log.open(recovery_mode::strict, 2);
+    REQUIRE(!log.error);
+    std::vector<test_log::record> const expected{test_log::record(1, "one")};
+    error_code ec;
+    CHECK(log.read(ec) == expected);
+}
+
+TEST_CASE("packing: a reader that is asked again skips no group that it could not unpack",
+          "[wal][core]")
+{
+    memory_files files(std::make_shared<memory_files::disk>());
+    auto const secret = std::make_shared<unsteady_keys>();
+    auto const options = with(false, secret);
+    test_log log(files, options);
+    log.open();
+    std::mt19937 random(5);
+    auto const expected = append_some(log, random, 3);
+    REQUIRE(!log.error);
+
+    log_reader reader(log.chain, 1, options.packing);
+    perdure::detail::directory_source<memory_files> source(files, options.directory);
+    std::vector<test_log::record> seen;
+    auto const read_on = [&] {
+        error_code ec;
+        while (reader.advance(source, ec))
+            reader.visit([&](position p, std::span<std::byte const> b) {
+                seen.emplace_back(p, std::string(as_text(b)));
+            });
+        return ec;
+    };
+    secret->refused = 1;
+    CHECK(read_on() == errc::acknowledged_data_lost);
+    CHECK(read_on() == errc::acknowledged_data_lost);
+    CHECK(reader.next_position() == 1);
+    secret->refused = 0;
+    CHECK(!read_on());
+    CHECK(seen == expected);
 }
