@@ -253,6 +253,25 @@ TEST_CASE("snapshot format: a newer major version and unknown required flags are
     }
 }
 
+TEST_CASE("snapshot format: an unknown compression is a newer version, not damage",
+          "[snapshot][core][format]")
+{
+    perdure::compressor newer;
+    newer.kind = static_cast<perdure::chunk_compression>(3);
+    newer.compress = [](std::span<std::byte const>, std::span<std::byte> out, int) {
+        out[0] = std::byte{7};
+        return std::size_t{1};
+    };
+    bytes file;
+    perdure::snapshot_writer<memory_upload> writer(memory_upload{&file}, sample_header(), newer);
+    error_code ec;
+    writer.append(bytes(1000, std::byte{7}), ec);
+    writer.commit(ec);
+    REQUIRE(!ec);
+    read(file, ec);
+    CHECK(ec == errc::unsupported_version);
+}
+
 TEST_CASE("snapshot format: lengths that lie are refused before memory is reserved",
           "[snapshot][core][format]")
 {

@@ -399,7 +399,7 @@ inline footer decode_footer(std::span<std::byte const, footer_size> bytes, std::
  *  Afterwards the chunks are known to fill the file between header and index without a gap (or to be
  *  in packs, and the file to hold nothing but their index), and to keep the bounds of the format.
  *
- *  @par Errors  errc::checksum_mismatch, errc::malformed.
+ *  @par Errors  errc::checksum_mismatch, errc::malformed, errc::unsupported_version (an unknown compression).
  */
 PERDURE_DECL std::vector<snapshot_chunk> decode_index(std::span<std::byte const> header,
                                                       std::span<std::byte const> index, footer const& f,
@@ -434,6 +434,10 @@ PERDURE_DECL std::vector<snapshot_chunk> decode_index(std::span<std::byte const>
         c.raw_hash.high = r.u64();
         if (shared)
             c.pack = r.u64();
+        if (c.compression > chunk_compression::zstd) {
+            ec = errc::unsupported_version; // The digest is right, so a newer program wrote it.
+            return {};
+        }
         bool const placed = shared ? c.pack != 0 && c.offset >= pack_header_size : c.offset == offset;
         if (!placed || c.partition >= f.partitions || !plausible(c)) {
             ec = errc::malformed;
