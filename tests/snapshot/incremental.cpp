@@ -254,6 +254,26 @@ TEST_CASE("incremental snapshots: a changed byte anywhere is found, and the olde
     CHECK(lost > 500);
 }
 
+TEST_CASE("incremental snapshots: a pack of a newer version is not damage", "[snapshot][core]")
+{
+    // The major version, the minor version, and bytes that a minor version may use.
+    for (std::size_t const at : {std::size_t{8}, std::size_t{10}, std::size_t{24}}) {
+        CAPTURE(at);
+        using catalogue = perdure::snapshot_catalogue<perdure::memory_backend>;
+        auto const objects = std::make_shared<perdure::memory_objects>();
+        catalogue c(perdure::memory_backend{objects}, options());
+        bytes const state(1000, std::byte{7});
+        REQUIRE(save(c, state, 1));
+        auto& pack = *objects->objects.at(catalogue::pack_of(1)).bytes;
+        pack[at] = std::byte{2};
+        perdure::store_little(pack.data() + 28, perdure::crc32c(std::span(pack).first(28)));
+        auto const f = load(c);
+        CHECK(f.ec == (at == 8 ? error_code(errc::unsupported_version) : error_code()));
+        CHECK(f.state == (at == 8 ? bytes() : state));
+        CHECK(!objects->objects.at(catalogue::name_of(1)).put_aside);
+    }
+}
+
 TEST_CASE("incremental snapshots: every so many ids one stands for itself", "[snapshot][core]")
 {
     auto const objects = std::make_shared<perdure::memory_objects>();

@@ -295,6 +295,28 @@ inline std::array<std::byte, pack_header_size> encode_pack_header(std::uint64_t 
     return bytes;
 }
 
+/** Checks the header of the pack with that id. It may be of any minor version.
+ *
+ *  @par Errors  errc::malformed, errc::unsupported_version (another major version).
+ */
+inline void check_pack_header(std::span<std::byte const, pack_header_size> bytes, std::uint64_t id,
+                              error_code& ec)
+{
+    ec = {};
+    if (!std::equal(pack_magic.begin(), pack_magic.end(),
+                    reinterpret_cast<std::uint8_t const*>(bytes.data())) ||
+        crc32c(bytes.first(pack_header_size - 4)) !=
+            load_little<std::uint32_t>(bytes.data() + pack_header_size - 4)) {
+        ec = errc::malformed;
+        return;
+    }
+    if (load_little<std::uint16_t>(bytes.data() + 8) != major_version)
+        ec = errc::unsupported_version;
+    else if (load_little<std::uint32_t>(bytes.data() + 12) != pack_header_size ||
+             load_little<std::uint64_t>(bytes.data() + 16) != id)
+        ec = errc::malformed;
+}
+
 /// The index and the footer, which end the file. `header` is the file's header as written.
 PERDURE_DECL std::vector<std::byte> encode_end(std::span<snapshot_chunk const> chunks,
                                                std::span<std::byte const> header, std::uint64_t id,

@@ -37,8 +37,8 @@ public:
             return nullptr;
         std::array<std::byte, snapshot_format::pack_header_size> header;
         read_exactly(object, 0, header, ec);
-        if (!ec && header != snapshot_format::encode_pack_header(id))
-            ec = errc::malformed;
+        if (!ec)
+            snapshot_format::check_pack_header(header, id, ec);
         if (ec)
             return nullptr;
         return &open_.emplace(id, std::move(object)).first->second;
