@@ -103,3 +103,20 @@ TEST_CASE("snapshot compression: damaged stored bytes are refused, also with a m
         CHECK(how.compress(raw, std::span(stored).first(3), how.level) == 0);
     }
 }
+
+TEST_CASE("snapshot compression: lack of memory is not damage", "[snapshot][core]")
+{
+    temporary_directory const directory;
+    auto how = perdure::zstd_compression();
+    perdure::save(directory / "s", words(), {.compression = how});
+    how.decompress = [](std::span<std::byte const>, std::span<std::byte> out) {
+        // Zstandard returns its errors negated.
+        auto const result = std::size_t{0} - static_cast<std::size_t>(ZSTD_error_memory_allocation);
+        return perdure::detail::zstd_gave(result, out.size());
+    };
+    auto const file = test::read_file(directory / "s");
+    perdure::memory_object object(file);
+    error_code ec;
+    perdure::read_snapshot(object, std::span<perdure::compressor const>(&how, 1), ec);
+    CHECK(ec == boost::system::errc::not_enough_memory);
+}

@@ -28,6 +28,7 @@ struct compressor {
                             int level) = nullptr;
 
     /// Decompresses `stored` into exactly `out`; false if the bytes do not give that. Any bytes are safe.
+    /// Throws std::bad_alloc if it lacks memory.
     bool (*decompress)(std::span<std::byte const> stored, std::span<std::byte> out) = nullptr;
 };
 

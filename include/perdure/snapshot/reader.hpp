@@ -18,6 +18,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <new>
 #include <span>
 #include <string>
 #include <string_view>
@@ -129,9 +130,13 @@ public:
         read_stored(number, stored, ec);
         if (ec)
             return;
-        if (how != nullptr && !how->decompress(stored, raw))
-            ec = errc::malformed;
-        else if (xxh3_128(raw.data(), raw.size()) != c.raw_hash)
+        try {
+            if (how != nullptr && !how->decompress(stored, raw))
+                ec = errc::malformed;
+        } catch (std::bad_alloc const&) {
+            ec = make_error_code(boost::system::errc::not_enough_memory);
+        }
+        if (!ec && xxh3_128(raw.data(), raw.size()) != c.raw_hash)
             ec = errc::checksum_mismatch;
     }
 

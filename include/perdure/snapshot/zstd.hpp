@@ -7,8 +7,23 @@
 #include <perdure/snapshot/compression.hpp>
 
 #include <zstd.h>
+#include <zstd_errors.h>
+
+#include <new>
 
 namespace perdure {
+
+namespace detail {
+
+/// Whether a result of ZSTD_decompress means `size` bytes. Lack of memory throws, because false means damage.
+inline bool zstd_gave(std::size_t result, std::size_t size)
+{
+    if (ZSTD_getErrorCode(result) == ZSTD_error_memory_allocation)
+        throw std::bad_alloc();
+    return !ZSTD_isError(result) && result == size;
+}
+
+} // namespace detail
 
 /** Chunks as Zstandard frames: `snapshot_options{.compression = zstd_compression()}`. Needs libzstd.
  *
@@ -27,7 +42,7 @@ inline compressor zstd_compression(int level = 1) noexcept
     c.decompress = [](std::span<std::byte const> stored, std::span<std::byte> out) {
         std::size_t const n =
             ZSTD_decompress(out.data(), out.size(), stored.data(), stored.size());
-        return !ZSTD_isError(n) && n == out.size();
+        return detail::zstd_gave(n, out.size());
     };
     return c;
 }
