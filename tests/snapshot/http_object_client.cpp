@@ -183,6 +183,7 @@ exchange const exchanges[] = {
     {"something else meanwhile", read_on(get()), {answer("206 Partial Content", {}, "012"), answer("206 Partial Content", {}, "3456789"), found, answer("206 Partial Content", {}, "6789")}, "012,345,0123456789 as \"1\",6789,", {"=0-2\r\n", "=3-9\r\n", "GET /b/k", "=6-9\r\n"}},
     {"parts in chunks are asked for one by one", read_on(), {chunked_part("012"), chunked_part("345"), chunked_part("6789")}, "012,345,6789,", {"=0-2\r\n", "=3-5\r\n", "=6-9\r\n"}},
     {"a server that knows no parts", read_on(), {found, found, found}, "012,345,6789,"},
+    {"a whole object without a length may be cut on the way", read_on(), {found, found, {"HTTP/1.1 200 OK\r\n\r\n0123", reply::close}}, "012,345,partial message", {}, "ends before the part"},
 
     // Connections.
     {"the server closes between two requests", both(get(), put_new()), {{found, reply::close}, stored}, "0123456789 as \"1\", stored as \"2\""},

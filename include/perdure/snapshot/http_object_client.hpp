@@ -354,8 +354,14 @@ private:
         if (streams_)
             return placed_;
         auto const& body = answer.body();
-        if (offset - first >= body.size())
+        if (offset - first >= body.size()) {
+            // Only read_on sets `ahead`, and it knows that the object is longer. The connection may have been cut.
+            if (ahead != 0 && !answer.has_content_length() && !answer.chunked()) {
+                ec = detail::http::error::partial_message;
+                tell(asked, "the answer has no length, and ends before the part");
+            }
             return 0;
+        }
         auto const sent = std::span(body).subspan(static_cast<std::size_t>(offset - first));
         auto const n = (std::min)(out.size(), sent.size());
         std::copy_n(sent.begin(), n, out.begin());
