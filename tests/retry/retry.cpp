@@ -649,6 +649,44 @@ TEST_CASE("retry: R15 a judge that throws", "[retry][sim]")
     CHECK(s.calls() == 1);
 }
 
+namespace {
+
+/// The service refuses each attempt, but the initiation of attempt number `throws` throws.
+auto cannot_start(service* s, std::size_t throws)
+{
+    s->begun.push_back(s->now());
+    auto const t = std::make_shared<world::timer>(*s->here);
+    t->expires_after(1ms);
+    return asio::async_initiate<asio::deferred_t const, void(error_code, long)>(
+        [t, fails = s->calls() == throws](auto handler) {
+            if (fails)
+                throw boost::system::system_error(errc::too_large);
+            t->async_wait([t, h = std::move(handler)](error_code) mutable {
+                std::move(h)(error_code(asio::error::connection_refused), 0L);
+            });
+        },
+        asio::deferred);
+}
+
+} // namespace
+
+TEST_CASE("retry: what an initiation throws is the error of its attempt", "[retry][sim]")
+{
+    for (std::size_t const throws : {std::size_t{1}, std::size_t{2}}) {
+        CAPTURE(throws);
+        service s;
+        sim_retry bank(*s.here, {});
+        std::optional<error_code> ended;
+        bank.async_call(cannot_start, &s, throws)([&](error_code ec, long) { ended = ec; });
+        CHECK(!ended);
+        CHECK_NOTHROW(s.machines.run_for(10s));
+        CHECK(ended == errc::too_large);
+        CHECK(s.calls() == throws);
+        CHECK(bank.counters().failed == 1);
+        CHECK(bank.status().running == 0);
+    }
+}
+
 TEST_CASE("retry: object, calls and loop go in any order", "[retry][sim]")
 {
     std::shared_ptr<result> pausing, running;

@@ -114,7 +114,9 @@ public:
     attempt_handler& operator=(attempt_handler&&) = delete;
     ~attempt_handler()
     {
-        if (attempt_)
+        if (attempt_ && attempt_->starts)
+            attempt_->dropped = true;
+        else if (attempt_)
             attempt_->engine->lost(*attempt_);
     }
 
@@ -164,7 +166,6 @@ public:
     {
         attempt const a(this->made, this->options.deadline, begun->asked);
         begun->lent = what_;
-        attempt_handler<retried> handler(std::move(begun));
         using made = made_by<F, Args...>;
         std::optional<made> operation;
         try {
@@ -172,17 +173,22 @@ public:
                 [&](auto const&... args) { operation.emplace(call_with(a, what_->f, args...)); },
                 what_->args);
         } catch (...) { // It had nothing to wait for.
-            run_on(this->engine->executor(),
-                   [h = std::move(handler), e = std::current_exception()]() mutable {
-                       if constexpr (std::same_as<Error, std::exception_ptr>)
-                           h(std::move(e), Results{}...);
-                       else
-                           h(code_of_attempt(e), Results{}...);
-                   });
-            return;
+            return end_with(begun, std::current_exception());
         }
-        attempt_result<made>::start(std::move(*operation), this->engine->executor(),
-                                    std::move(handler));
+        begun->starts = true;
+        try {
+            attempt_result<made>::start(std::move(*operation), begun->engine->executor(),
+                                        attempt_handler<retried>(begun));
+        } catch (...) {
+            begun->starts = false;
+            if (!begun->dropped)
+                throw; // The operation has the handler, and still ends the attempt.
+            begun->stop.slot().clear();
+            return end_with(begun, std::current_exception());
+        }
+        begun->starts = false;
+        if (begun->dropped)
+            begun->engine->lost(*begun);
     }
 
     /// What an attempt came to.
@@ -197,6 +203,18 @@ protected:
     ~retried() = default;
 
 private:
+    /// Ends an attempt whose operation could not be made or started.
+    static void end_with(std::shared_ptr<retry_attempt> const& a, std::exception_ptr thrown)
+    {
+        run_on(a->engine->executor(),
+               [h = attempt_handler<retried>(a), e = std::move(thrown)]() mutable {
+                   if constexpr (std::same_as<Error, std::exception_ptr>)
+                       h(std::move(e), Results{}...);
+                   else
+                       h(code_of_attempt(e), Results{}...);
+               });
+    }
+
     std::shared_ptr<what> what_;
     std::array<std::tuple<Error, Results...>, 2> results_{};
 };

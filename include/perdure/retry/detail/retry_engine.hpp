@@ -63,6 +63,8 @@ struct retry_attempt {
     circuit_breaker::permit permit{};
     bool late = false; ///< It took too long.
     bool cancelled = false;
+    bool starts = false;  ///< Its operation is being initiated,
+    bool dropped = false; ///< and has destroyed the handler meanwhile.
 };
 
 /* One call, without its types: what the engine knows of it. At most two attempts run at the same time, in places 0 and 1. */
