@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <limits>
 #include <random>
 #include <set>
 
@@ -221,6 +222,26 @@ TEST_CASE("rate_limit: so many a second, and some at once", "[retry][core]")
     rate_limit none;
     none.take(start);
     CHECK(none.wait(start) == 0s);
+}
+
+TEST_CASE("rate_limit: extreme rates and bursts do not overflow", "[retry][core]")
+{
+    auto const at_once = [](rate_limit r) {
+        int calls = 0;
+        for (int i = 0; i != 100; ++i) {
+            calls += r.wait(start) == 0s ? 1 : 0;
+            r.take(start);
+        }
+        return calls;
+    };
+    constexpr auto infinite = std::numeric_limits<double>::infinity();
+    for (double const burst : {1e10, 1e19, infinite})
+        CHECK(at_once(rate_limit(1, burst)) == 100);
+    for (double const per_second : {1e-9, 1e-10, 1e-300})
+        CHECK(at_once(rate_limit(per_second)) == 1);
+    CHECK(at_once(rate_limit(0, infinite)) == 100);
+    CHECK(at_once(rate_limit(infinite)) == 100);
+    CHECK(at_once(rate_limit(1, std::numeric_limits<double>::quiet_NaN())) == 1);
 }
 
 TEST_CASE("latency: what most calls take", "[retry][core]")

@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cmath>
 #include <cstdint>
 
 namespace perdure {
@@ -22,8 +23,9 @@ public:
     /// @param per_second  0: no limit
     /// @param burst       calls that may come at once, at least 1
     explicit rate_limit(double per_second = 0, double burst = 1)
-        : each_(per_second > 0 ? static_cast<std::int64_t>(1e9 / per_second) : 0),
-          slack_(each_ * static_cast<std::int64_t>((std::max)(burst, 1.0) - 1))
+        : each_(bounded(per_second > 0 ? 1e9 / per_second : 0)),
+          slack_(
+              bounded(burst > 1 ? static_cast<double>(each_.count()) * std::floor(burst - 1) : 0))
     {
     }
 
@@ -33,9 +35,17 @@ public:
         return (std::max)(std::chrono::nanoseconds(0), next_ - slack_ - now);
     }
     /// A call is made, after the wait.
-    void take(time_point now) noexcept { next_ = (std::max)(next_, now) + each_; }
+    void take(time_point now) noexcept { next_ = detail::after((std::max)(next_, now), each_); }
 
 private:
+    /// At most 73 years, so that sums stay in range.
+    static std::chrono::nanoseconds bounded(double nanoseconds) noexcept
+    {
+        constexpr double longest = 0x1p61;
+        return std::chrono::nanoseconds(
+            static_cast<std::int64_t>(nanoseconds < longest ? nanoseconds : longest));
+    }
+
     std::chrono::nanoseconds each_, slack_;
     time_point next_{}; ///< When the next one is due at an even pace.
 };
