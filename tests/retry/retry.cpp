@@ -717,25 +717,50 @@ TEST_CASE("retry: object, calls and loop go in any order", "[retry][sim]")
 
 TEST_CASE("retry: on_event may cancel the call, or destroy the object", "[retry][sim]")
 {
-    for (bool const destroys : {false, true}) {
-        CAPTURE(destroys);
-        service s;
-        s.replies = {{1ms, asio::error::connection_refused}};
-        asio::cancellation_signal stop;
-        std::unique_ptr<sim_retry> bank;
-        retry_options o{.backoff = {.first = 1h, .longest = 1h}};
-        o.on_event = [&](retry_event const&) {
-            if (destroys)
-                bank.reset();
-            else
-                stop.emit(asio::cancellation_type::terminal);
-        };
+    service s;
+    asio::cancellation_signal stop;
+    std::unique_ptr<sim_retry> bank;
+    std::function<void()> react = [&] { stop.emit(asio::cancellation_type::terminal); };
+    std::weak_ptr<int> captured; // By on_event.
+    std::vector<error_code> ends;
+    auto const begin = [&](unsigned attempts) {
+        auto const value = std::make_shared<int>(0);
+        captured = value;
+        retry_options o{.attempts = attempts, .backoff = {.first = 1h, .longest = 1h}};
+        o.on_event = [&react, value](retry_event const&) { react(); };
         bank = std::make_unique<sim_retry>(*s.here, o);
-        auto const r = call(s, *bank, stop.slot());
+        // Not by co_spawn, which would pass the cancellation on only after on_event has returned.
+        bank->async_call(wait_a_little, &s)(asio::bind_cancellation_slot(
+            stop.slot(), [&ends](error_code ec, long) { ends.push_back(ec); }));
+    };
+    error_code expected = asio::error::operation_aborted;
+    SECTION("it cancels a call that would be retried")
+    {
+        begin(3);
         s.machines.run_for(2h);
-        CHECK(r->ec == asio::error::operation_aborted);
-        CHECK(s.calls() == 1);
+        CHECK(bank->counters().cancelled == 1);
     }
+    SECTION("it cancels a call that is ending")
+    {
+        begin(1);
+        s.machines.run_for(2h);
+        CHECK(bank->counters().cancelled == 0);
+        CHECK(bank->counters().failed == 1);
+        expected = asio::error::connection_refused;
+    }
+    SECTION("it destroys the object")
+    {
+        react = [&] {
+            bank.reset();
+            CHECK(!captured.expired()); // on_event is still running.
+        };
+        begin(3);
+        s.machines.run_for(2h);
+        CHECK(captured.expired());
+    }
+    REQUIRE(ends.size() == 1);
+    CHECK(ends[0] == expected);
+    CHECK(s.calls() == 1);
 }
 
 TEST_CASE("retry_options: what cannot be is refused by name", "[retry][sim]")
