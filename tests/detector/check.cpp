@@ -284,6 +284,50 @@ TEST_CASE("check: a server is alive if it is at one of its name's addresses", "[
     here.reset();
 }
 
+namespace {
+
+struct speaker { ///< Sends its text to the first client, and keeps the connection.
+    speaker(sim const& w, std::string t) : a(w), said(std::move(t))
+    {
+        error_code failed;
+        a.open({asio::ip::address_v4::any(), 80}, failed);
+        a.async_accept([this](error_code ec, sim::stream s) {
+            if (ec)
+                return;
+            client.emplace(std::move(s));
+            asio::async_write(*client, asio::buffer(said), [](error_code, std::size_t) {});
+        });
+    }
+    sim::acceptor a;
+    std::string said;
+    std::optional<sim::stream> client;
+};
+
+} // namespace
+
+TEST_CASE("check: an interim HTTP status is not the answer", "[detector][sim]")
+{
+    auto const ask = [](std::string const& said) {
+        std::optional<check_result> r;
+        simulation::cluster machines(1);
+        machines.add("server", [&](sim const& w) { return std::make_shared<speaker>(w, said); });
+        machines.add("client", [](sim const&) {});
+        auto const client = machines.world_of("client");
+        async_check(client, "http://" + machines.address("server").to_string(), {1, 2s},
+                    [&](error_code, check_result found) { r = found; });
+        machines.run_for(5s);
+        return r.value();
+    };
+    std::string const interim =
+        "HTTP/1.1 100 Continue\n\nHTTP/1.1 103 Early Hints\r\nLink: " + std::string(1000, 'x') +
+        "\r\n\r\n";
+    auto const well = ask(interim + "HTTP/1.1 200 OK\r\n\r\n");
+    CHECK(well.alive());
+    CHECK(well.http_status == 200);
+    CHECK(text(ask(interim + "HTTP/1.1 503 Busy\r\n\r\n")) == "unwell: answers 503");
+    CHECK(ask(interim).found == health::silent);
+}
+
 TEST_CASE("check: a function that throws before it returns its operation", "[detector][sim]")
 {
     simulation::cluster machines(1);

@@ -69,7 +69,7 @@ auto start_check(any_world const& w, check_target target, check_options const& o
  *      std::cout << health << '\n';   // alive after 1.2 ms | refused: nobody listens | silent for 600 ms, 3 attempts
  *
  *  @param where   an execution context, an executor or a World
- *  @param target  "host:port": whether it takes a connection. "http://host:port/path": whether it answers with a status below 400. "udp://host:port":
+ *  @param target  "host:port": whether it takes a connection. "http://host:port/path": whether it answers with a status from 200 to 399. "udp://host:port":
  *                 whether it answers an empty datagram.
  *  @throws std::invalid_argument if the target has another form, or an option is out of range
  *  @par Completion signature        void(error_code, check_result)

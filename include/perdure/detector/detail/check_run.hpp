@@ -229,19 +229,40 @@ private:
         error_code ec;
         co_await stream->send(head, {}, ec);
         bool const sent = !ec;
-        std::array<char, 256> text{};
-        std::size_t n = 0;
-        while (!ec && n < 12)
-            n += co_await stream->receive(std::as_writable_bytes(std::span(text)).subspan(n), ec);
+        constexpr std::size_t interim_max = 65536; // Bytes of one such answer.
+        std::array<std::byte, 256> piece{};
+        std::string text;
+        while (!ec && (text.size() < 12 || (is_interim(text) && text.size() < interim_max))) {
+            auto const n = co_await stream->receive(piece, ec);
+            text.append(reinterpret_cast<char const*>(piece.data()), n);
+            skip_interim(text);
+        }
         if (lasts(number))
-            sent ? judge_status({text.data(), n}, ec) : answered(ec);
+            sent ? judge_status(text, ec) : answered(ec);
     }
-    void judge_status(std::string_view text, error_code ec)
+    /// 0 if the text does not begin with one.
+    static std::uint32_t status_of(std::string_view text)
     {
         std::uint32_t status = 0;
         if (text.size() >= 12 && text.starts_with("HTTP/1."))
             std::from_chars(text.data() + 9, text.data() + 12, status);
-        if (status == 0)
+        return status;
+    }
+    static bool is_interim(std::string_view text) { return status_of(text) / 100 == 1; }
+    /// Removes the 1xx answers at the front that are complete. Each ends with an empty line.
+    static void skip_interim(std::string& text)
+    {
+        while (is_interim(text)) {
+            auto const last = (std::min)(text.find("\n\n"), text.find("\n\r\n"));
+            if (last == std::string::npos)
+                return;
+            text.erase(0, text.find('\n', last + 1) + 1);
+        }
+    }
+    void judge_status(std::string_view text, error_code ec)
+    {
+        auto const status = status_of(text);
+        if (status < 200)
             return fail(health::unwell, ec ? ec : error_code(asio::error::invalid_argument));
         result_.http_status = status;
         if (status >= 400)
