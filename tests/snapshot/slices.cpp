@@ -21,6 +21,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <new>
 #include <random>
 #include <set>
 #include <string>
@@ -294,6 +295,33 @@ TEST_CASE("snapshot slices: a view is encoded on other threads, and parts side b
     // A pool that takes no more work: the parts were not decoded, and the snapshot is not blamed.
     pool.stop();
     pool.join();
+}
+
+namespace {
+
+struct too_large_for_memory {
+    too_large_for_memory() { throw std::bad_alloc(); }
+    void load_slices(perdure::portable_iarchive&) {}
+};
+
+} // namespace
+
+TEST_CASE("snapshot slices: lack of memory for the parts puts nothing aside", "[snapshot][asio]")
+{
+    fixture f;
+    table saved;
+    saved.values[1] = 2;
+    f.store.async_save_in_slices(saved.slices(), 1, perdure::slice_options{}, f.done());
+    f.run();
+    REQUIRE(!f.ec);
+    for (int i = 0; i != 3; ++i) { // More than load_attempts.
+        f.ec = {};
+        f.store.async_load_partitions<too_large_for_memory>(
+            f.io.get_executor(), [&](error_code e, auto) { f.ec = e; });
+        CHECK_NOTHROW(f.run());
+        CHECK(f.ec == boost::system::errc::not_enough_memory);
+    }
+    CHECK(f.store.load_newest<table>(perdure::slices_codec{}).value->values == saved.values);
 }
 
 TEST_CASE("snapshot slices: a save ends on the loop, however late another thread returns from it",

@@ -72,8 +72,11 @@ snapshot_info load_newest(Catalogue& catalogue, snapshot_loader& loader,
     return catalogue.load_newest(
         loader.codec(), [&](std::uint32_t version) { return loader.reads(version); },
         [&](snapshot_content const& content, error_code& failed) {
-            if (!loader.begin(content.partitions()))
-                failed = errc::wrong_type;
+            // It may construct values. An exception would leave the mark that counts as a crash.
+            bool takes = false;
+            translate_decode([&] { takes = loader.begin(content.partitions()); }, failed);
+            if (!takes)
+                failed = failed ? failed : error_code(errc::wrong_type);
             else if (elsewhere)
                 decode_side_by_side(content, *elsewhere, loader, failed);
             else
