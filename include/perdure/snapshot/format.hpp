@@ -295,6 +295,28 @@ inline std::array<std::byte, pack_header_size> encode_pack_header(std::uint64_t 
     return bytes;
 }
 
+/** Checks the header of the pack with that id. It may be of any minor version.
+ *
+ *  @par Errors  errc::malformed, errc::unsupported_version (another major version).
+ */
+inline void check_pack_header(std::span<std::byte const, pack_header_size> bytes, std::uint64_t id,
+                              error_code& ec)
+{
+    ec = {};
+    if (!std::equal(pack_magic.begin(), pack_magic.end(),
+                    reinterpret_cast<std::uint8_t const*>(bytes.data())) ||
+        crc32c(bytes.first(pack_header_size - 4)) !=
+            load_little<std::uint32_t>(bytes.data() + pack_header_size - 4)) {
+        ec = errc::malformed;
+        return;
+    }
+    if (load_little<std::uint16_t>(bytes.data() + 8) != major_version)
+        ec = errc::unsupported_version;
+    else if (load_little<std::uint32_t>(bytes.data() + 12) != pack_header_size ||
+             load_little<std::uint64_t>(bytes.data() + 16) != id)
+        ec = errc::malformed;
+}
+
 /// The index and the footer, which end the file. `header` is the file's header as written.
 PERDURE_DECL std::vector<std::byte> encode_end(std::span<snapshot_chunk const> chunks,
                                                std::span<std::byte const> header, std::uint64_t id,
@@ -399,7 +421,7 @@ inline footer decode_footer(std::span<std::byte const, footer_size> bytes, std::
  *  Afterwards the chunks are known to fill the file between header and index without a gap (or to be
  *  in packs, and the file to hold nothing but their index), and to keep the bounds of the format.
  *
- *  @par Errors  errc::checksum_mismatch, errc::malformed.
+ *  @par Errors  errc::checksum_mismatch, errc::malformed, errc::unsupported_version (an unknown compression).
  */
 PERDURE_DECL std::vector<snapshot_chunk> decode_index(std::span<std::byte const> header,
                                                       std::span<std::byte const> index, footer const& f,
@@ -434,6 +456,10 @@ PERDURE_DECL std::vector<snapshot_chunk> decode_index(std::span<std::byte const>
         c.raw_hash.high = r.u64();
         if (shared)
             c.pack = r.u64();
+        if (c.compression > chunk_compression::zstd) {
+            ec = errc::unsupported_version; // The digest is right, so a newer program wrote it.
+            return {};
+        }
         bool const placed = shared ? c.pack != 0 && c.offset >= pack_header_size : c.offset == offset;
         if (!placed || c.partition >= f.partitions || !plausible(c)) {
             ec = errc::malformed;
