@@ -9,6 +9,7 @@
 #include <perdure/simulation/random.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
+#include <perdure/snapshot/writer.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -525,6 +526,34 @@ TEST_CASE("backup: a read error fails a restore or leaves its state the same", "
         CHECK(std::ranges::count(spared, names(m.objects_, "log-").front()) != 0);
         CHECK(std::ranges::count(spared, names(m.objects_, ".snap").front()) != 0);
     }
+}
+
+TEST_CASE("backup: a restored log keeps its id if an old snapshot names no log", "[standby][sim]")
+{
+    machine m(1, 3000);
+    auto const all = with_two_snapshots(m);
+    auto const copy = std::make_shared<memory_objects>(*m.objects_);
+    auto const snapshots = names(copy, ".snap");
+    auto const& older = snapshots.at(snapshots.size() - 2);
+    std::size_t size = 0;
+    error_code ec;
+    auto header = snapshot_format::decode_header(*copy->objects.at(older).bytes, size, ec);
+    REQUIRE_FALSE(ec);
+    header.log_id = hash128{};
+    copy->objects.erase(older);
+    copy->locked = false;
+    memory_backend backend(copy);
+    backend.open(ec);
+    REQUIRE_FALSE(ec);
+    snapshot_writer<memory_backend::upload> writer(backend.create(older, ec), header);
+    writer.append(as_bytes(older), ec); // Only the newer one is loaded.
+    writer.commit(ec);
+    REQUIRE_FALSE(ec);
+
+    auto const r = restore(copy);
+    CHECK_FALSE(r.error);
+    CHECK(r.report.snapshots == all.report.snapshots);
+    CHECK(r.values == all.values);
 }
 
 TEST_CASE("backup: what lies before it is not given in its place", "[standby][sim]")

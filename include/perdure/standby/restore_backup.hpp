@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_RESTORE_BACKUP_HPP
 #define PERDURE_STANDBY_RESTORE_BACKUP_HPP
 
+#include <perdure/bytes/hash.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
@@ -212,7 +213,8 @@ private:
             auto const header = read_header(o, ec);
             auto const at = header.position;
             if (!ec && at >= done_.records.first && at <= latest && !whole_.contains(at)) {
-                log_ = {header.log_id.high, header.log_id.low};
+                if (header.log_id != hash128{}) // One that names no log fits any.
+                    log_ = {header.log_id.high, header.log_id.low};
                 needed_ = (std::max)(needed_, at - 1);
                 // One that was taken in slices may hold effects of records after the last wanted one.
                 if (limited && !done_.records.empty() && !reserve_)
