@@ -556,6 +556,28 @@ TEST_CASE("backup: a restored log keeps its id if an old snapshot names no log",
     CHECK(r.values == all.values);
 }
 
+TEST_CASE("backup: a snapshot stands in for a damaged one of its position", "[standby][sim]")
+{
+    machine m(1, 3000);
+    auto const all = with_two_snapshots(m);
+    auto const copy = std::make_shared<memory_objects>(*m.objects_);
+    auto const snapshots = names(copy, ".snap"), parts = names(copy, "log-");
+    // Only the newest snapshot leads to the last record.
+    REQUIRE(backup_format::range_of(parts.front())->last < all.report.snapshots.back());
+    copy->objects.erase(parts.front());
+    for (std::size_t i = 0; i + 1 != snapshots.size(); ++i)
+        copy->objects.erase(snapshots[i]);
+    // A later one of the same state, with a sound header.
+    auto const twin =
+        std::make_shared<std::vector<std::byte>>(*copy->objects.at(snapshots.back()).bytes);
+    twin->back() ^= std::byte{1};
+    copy->objects["snapshot-00000000000001000000.snap"].bytes = twin;
+
+    auto const r = restore(copy, {.last = all.report.records.last});
+    CHECK_FALSE(r.error);
+    CHECK(r.values == all.values);
+}
+
 TEST_CASE("backup: what lies before it is not given in its place", "[standby][sim]")
 {
     machine m(1, 2000);

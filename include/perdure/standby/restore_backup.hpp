@@ -219,7 +219,7 @@ private:
                 // One that was taken in slices may hold effects of records after the last wanted one.
                 if (limited && !done_.records.empty() && !reserve_)
                     reserve_.emplace(at, o);
-                else if (!reserve_ || at != reserve_->first)
+                else
                     copy_snapshot(at, o, ec);
             }
             sound(o.name, ec);
