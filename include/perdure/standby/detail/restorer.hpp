@@ -1,0 +1,380 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_STANDBY_DETAIL_RESTORER_HPP
+#define PERDURE_STANDBY_DETAIL_RESTORER_HPP
+
+#include <perdure/bytes/hash128.hpp>
+#include <perdure/snapshot/backend.hpp>
+#include <perdure/standby/detail/backup_part.hpp>
+#include <perdure/standby/detail/standby_disk.hpp>
+#include <perdure/standby/restore_options.hpp>
+#include <perdure/wal/closed_log.hpp>
+
+#include <boost/system/errc.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <iterator>
+#include <map>
+#include <optional>
+#include <ranges>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// Fills a directory from the objects of a backup. Damage in one object does not make it copy the others again.
+template <class Backend, class Files>
+class restorer {
+public:
+    restorer(Backend& from, Files& files, std::string draft, restore_point to)
+        : from_(from), files_(files), draft_(std::move(draft)), to_(to)
+    {
+    }
+
+    /// Call it once.
+    restored_backup run(std::vector<stored_object> const& objects, std::uint64_t salt,
+                        error_code& ec)
+    {
+        for (auto const& directory : {draft_, snapshots_, draft_ + "/log"}) {
+            if (!ec)
+                files_.create_directories(directory, ec);
+            if (!ec)
+                standby_disk::empty_directory(files_, directory, ec);
+        }
+        std::vector<std::string> redundant;
+        parts_ = backup_format::parts_in(objects, redundant);
+        std::ranges::sort(redundant);
+        for (auto const& o : objects) {
+            if (!o.put_aside && o.name.ends_with(".pack"))
+                uncopied_packs_[o.name] = o.size;
+            else if (std::ranges::binary_search(redundant, o.name))
+                covered_.push_back(o);
+        }
+        find_records(ec);
+        copy_snapshots(objects, ec);
+        for (bool written = false; !ec && !written;) {
+            find_beginning(ec);
+            written = !ec && copy_log(salt, ec);
+        }
+        for (auto const& [at, name] : whole_)
+            done_.snapshots.push_back(at);
+        if (!ec)
+            files_.sync_directory(snapshots_, ec);
+        return std::move(done_);
+    }
+
+private:
+    using log_parts = std::map<position, backup_format::log_part>;
+
+    /// An object of the storage. It notes its errors, to tell them from those of the directory.
+    struct source {
+        typename Backend::object object;
+        std::string name;
+        std::string* failed;
+
+        std::size_t read_at(std::uint64_t offset, std::span<std::byte> bytes, error_code& ec)
+        {
+            auto const n = object.read_at(offset, bytes, ec);
+            if (ec)
+                *failed = name;
+            return n;
+        }
+    };
+
+    source find(std::string const& name, error_code& ec)
+    {
+        source s{from_.find(name, ec), name, &failed_};
+        if (ec)
+            failed_ = name;
+        return s;
+    }
+
+    /// Clears an error of the storage, for an object that is older than a verified snapshot. False for other errors.
+    bool do_without(error_code& ec)
+    {
+        if (!ec || ec == errc::unsupported_version || failed_.empty())
+            return false;
+        failed_.clear();
+        ec = {};
+        return true;
+    }
+
+    /// Judges `ec` after an object was read. Damage is noted and cleared, and other errors stay.
+    bool sound(std::string const& name, error_code& ec)
+    {
+        if (!ec)
+            return true;
+        if (ec == condition::corruption) {
+            done_.damaged.push_back(name);
+            damage_ = std::exchange(ec, {});
+            failed_.clear();
+        } else if (ec == errc::unsupported_version) {
+            done_.unreadable.push_back(name);
+        } else if (!failed_.empty()) {
+            done_.unreadable.push_back(failed_);
+        }
+        return false;
+    }
+
+    /// Calls `f` for each record, or returns false. A damaged part gives way to those that it was merged from, if they are still there.
+    template <class F>
+    bool read_part(log_parts::iterator part, F const& f, error_code& ec)
+    {
+        position_range const range{part->first, part->second.last};
+        auto const name = backup_format::name_of(range);
+        bytes_.resize(static_cast<std::size_t>(part->second.size));
+        auto object = find(name, ec);
+        if (!ec)
+            read_exactly(object, 0, bytes_, ec);
+        auto const log = ec ? wal_format::log_id() : backup_format::read(bytes_, f, ec);
+        if (sound(name, ec)) {
+            log_ = log;
+            return true;
+        }
+        if (ec)
+            return false;
+        parts_.erase(part);
+        std::vector<stored_object> inside;
+        for (auto const& o : covered_)
+            if (auto const r = backup_format::range_of(o.name).value_or(range);
+                r != range && range.contains(r.first) && range.contains(r.last))
+                inside.push_back(o);
+        std::vector<std::string> redundant;
+        parts_.merge(backup_format::parts_in(inside, redundant));
+        return false;
+    }
+
+    /// Finds the last record that is wanted, and how far the parts reach back from there without a gap.
+    void find_records(error_code& ec)
+    {
+        auto const each = [&](position at, std::uint64_t ms, auto) {
+            if (at <= to_.last && ms <= to_.unix_ms) {
+                done_.records.last = at;
+                done_.unix_ms = ms;
+            } else if (ms > to_.unix_ms && at <= needed_) {
+                needed_ = 0; // The damage is after the wanted time.
+            }
+        };
+        parts_.erase(parts_.upper_bound(to_.last), parts_.end());
+        while (!ec && !parts_.empty() && done_.records.empty()) {
+            auto const newest = std::prev(parts_.end());
+            auto const last = (std::min)(newest->second.last, to_.last);
+            if (!read_part(newest, each, ec))
+                needed_ = (std::max)(needed_, last);
+            else if (done_.records.empty())
+                parts_.erase(newest);
+        }
+        if (done_.records.empty())
+            return;
+        auto oldest = std::prev(parts_.end());
+        while (oldest != parts_.begin() && std::prev(oldest)->second.last + 1 == oldest->first)
+            --oldest;
+        done_.records.first = oldest->first;
+    }
+
+    /// Copies the snapshots from which the records continue, the newest first.
+    void copy_snapshots(std::vector<stored_object> const& objects, error_code& ec)
+    {
+        bool const timed = to_.unix_ms != ~std::uint64_t{0};
+        bool const limited = timed || to_.last != wal_format::position_limit;
+        position latest = to_.last + 1;
+        if (limited && !done_.records.empty())
+            latest = done_.records.last + 1;
+        else if (timed)
+            latest = 0; // Nobody knows when they were taken.
+        for (auto const& o : objects | std::views::reverse) {
+            if (ec || o.put_aside || !o.name.ends_with(".snap"))
+                continue;
+            auto const header = read_header(o, ec);
+            auto const at = header.position;
+            if (!ec && at >= done_.records.first && at <= latest && !whole_.contains(at)) {
+                if (header.log_id != hash128{}) // One that names no log fits any.
+                    log_ = {header.log_id.high, header.log_id.low};
+                needed_ = (std::max)(needed_, at - 1);
+                // One that was taken in slices may hold effects of records after the last wanted one.
+                if (limited && !done_.records.empty() && !reserve_)
+                    reserve_.emplace(at, o);
+                else
+                    copy_snapshot(at, o, ec);
+            }
+            sound(o.name, ec);
+            // Older ones are not tried, because the whole storage may be away.
+            if (!whole_.empty() && do_without(ec))
+                break;
+        }
+    }
+
+    snapshot_header read_header(stored_object const& o, error_code& ec)
+    {
+        auto object = find(o.name, ec);
+        auto header = ec ? snapshot_header() : standby_disk::header_of(object, ec);
+        if (!ec && header.position == 0) // Reports what is wrong with the header.
+            header = read_frame(object, o.size, ec).header;
+        return header;
+    }
+
+    /// Copies and verifies a snapshot that is of position `at`.
+    void copy_snapshot(position at, stored_object const& o, error_code& ec)
+    {
+        copy(o.name, o.size, ec);
+        if (!ec)
+            verify(o, ec);
+        if (ec)
+            return discard(o.name, ec);
+        whole_[at] = o.name;
+        if (done_.records.empty() || at > done_.records.last + 1)
+            done_.records = {at, at - 1}; // The log ends before it, or there is none.
+    }
+
+    /// Copies the packs that a snapshot needs, and reads its chunks. Those that another snapshot shares are read once.
+    void verify(stored_object const& o, error_code& ec)
+    {
+        auto snapshot = files_.open(snapshots_ + '/' + o.name, open_mode::read, ec);
+        decltype(snapshot) pack;
+        std::pair<std::uint64_t, std::uint64_t> place{}; // Of the last chunk that is read.
+        auto const file_of = [&](snapshot_chunk const& c) -> decltype(&pack) {
+            if (c.pack == 0)
+                return &snapshot;
+            if (!verified_.emplace(c.pack, c.offset).second)
+                return nullptr;
+            if (std::exchange(place, {c.pack, c.offset}).first != c.pack)
+                pack = open_pack(c.pack, ec);
+            return &pack;
+        };
+        if (!ec)
+            standby_disk::verify_chunks(read_frame(snapshot, o.size, ec), file_of, ec);
+        if (ec)
+            verified_.erase(place);
+    }
+
+    auto open_pack(std::uint64_t id, error_code& ec)
+    {
+        auto const name = standby_disk::name_of({id, true});
+        if (auto const uncopied = uncopied_packs_.extract(name)) {
+            copy(name, uncopied.mapped(), ec);
+            if (ec == condition::corruption)
+                sound(name, ec);
+        }
+        decltype(files_.open(name, open_mode::read, ec)) pack;
+        if (ec)
+            return pack;
+        pack = files_.open(snapshots_ + '/' + name, open_mode::read, ec);
+        if (ec == boost::system::errc::no_such_file_or_directory)
+            ec = errc::truncated;
+        return pack;
+    }
+
+    void copy(std::string const& name, std::uint64_t size, error_code& ec)
+    {
+        auto object = find(name, ec);
+        if (!ec)
+            standby_disk::copy_file(files_, object, size, snapshots_ + '/' + name, ec);
+        if (ec)
+            discard(name, ec);
+    }
+
+    /// Removes the copy of an object, if there is one. A failure to do so replaces `ec`.
+    void discard(std::string const& name, error_code& ec)
+    {
+        error_code failed;
+        files_.remove(snapshots_ + '/' + name, failed);
+        if (failed && failed != boost::system::errc::no_such_file_or_directory) {
+            ec = failed;
+            failed_.clear();
+        }
+    }
+
+    /// Keeps the snapshots that the records reach back to. Fails if no state leads to the last wanted record.
+    void find_beginning(error_code& ec)
+    {
+        auto const& records = done_.records;
+        while (!ec && !whole_.empty() && whole_.begin()->first < records.first)
+            discard(whole_.extract(whole_.begin()).mapped(), ec);
+        auto const begins = [&] {
+            return !whole_.empty() || (!records.empty() && records.first == 1);
+        };
+        if (!ec && !begins() && reserve_ && reserve_->first >= records.first) {
+            copy_snapshot(reserve_->first, reserve_->second, ec);
+            sound(reserve_->second.name, ec);
+        }
+        if (!ec && (!begins() || records.last < needed_))
+            ec = damage_ ? damage_ : make_error_code(errc::no_snapshot);
+    }
+
+    /// Writes the log. If a part turns out to be damaged, returns false, and the records begin after it.
+    bool copy_log(std::uint64_t salt, error_code& ec)
+    {
+        wal_options options;
+        options.directory = draft_ + "/log";
+        options.record_bytes_max = wal_format::record_bytes_limit; // Whatever the log had.
+        position gap = 0;
+        write_log(
+            files_, options, log_, done_.records.first, salt,
+            [&](auto&& add, error_code& failed) {
+                gap = add_records(add, failed);
+                if (gap != 0)
+                    failed = errc::truncated;
+            },
+            ec);
+        if (gap == 0)
+            return true;
+        ec = {};
+        auto const after = parts_.upper_bound(gap);
+        auto const end = done_.records.last + 1;
+        done_.records.first = after == parts_.end() ? end : (std::min)(after->first, end);
+        return false;
+    }
+
+    /// Returns the first record that is missing, or 0.
+    template <class Add>
+    position add_records(Add& add, error_code& ec)
+    {
+        auto const each = [&](position at, std::uint64_t, std::span<std::byte const> record) {
+            if (at <= done_.records.last)
+                add(record);
+        };
+        for (auto next = done_.records.first; !ec && next <= done_.records.last;) {
+            auto const part = parts_.find(next);
+            if (part == parts_.end())
+                return next;
+            auto const last = part->second.last;
+            if (read_part(part, each, ec)) {
+                next = last + 1;
+            } else if (!whole_.empty() && last < whole_.rbegin()->first && do_without(ec)) {
+                // Only the parts that the newest snapshot needs are tried from here on.
+                auto const start = whole_.rbegin()->first;
+                while (!parts_.empty() && parts_.begin()->second.last < start)
+                    parts_.erase(parts_.begin());
+            }
+        }
+        return 0;
+    }
+
+    Backend& from_;
+    Files& files_;
+    std::string draft_, snapshots_ = draft_ + "/snapshots";
+    restore_point to_;
+    restored_backup done_;
+    log_parts parts_;
+    std::vector<stored_object> covered_; ///< Parts that another one has whole.
+    std::vector<std::byte> bytes_;       ///< Of one part.
+    wal_format::log_id log_{};
+    std::map<position, std::string> whole_; ///< The snapshots that were copied and verified.
+    /// The newest snapshot before a restore point, which is copied only if nothing else will do.
+    std::optional<std::pair<position, stored_object>> reserve_;
+    std::map<std::string, std::uint64_t> uncopied_packs_;        ///< With their sizes.
+    std::set<std::pair<std::uint64_t, std::uint64_t>> verified_; ///< Chunks, by pack and offset.
+    position needed_ = 0; ///< A restore that ends before this record has lost some to damage.
+    std::string failed_;  ///< The object for which the storage has just reported an error.
+    error_code damage_;
+};
+
+} // namespace perdure::detail
+
+#endif
