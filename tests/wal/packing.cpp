@@ -572,7 +572,8 @@ TEST_CASE("packing: no damage of a packed log is believed", "[wal][core]")
 
 TEST_CASE("packing: an encrypted log opens after cut_log", "[wal][core]")
 {
-    memory_files files(std::make_shared<memory_files::disk>());
+    auto const disk = std::make_shared<memory_files::disk>();
+    memory_files files(disk);
     auto const options = with(false, keys());
     {
         test_log log(files, options);
@@ -583,6 +584,25 @@ TEST_CASE("packing: an encrypted log opens after cut_log", "[wal][core]")
     error_code ec;
     cut_log(files, options, 1, "", 5, ec);
     REQUIRE(!ec);
+
+    // Segments 1 and 2 are of the first opening, 3 is of that of cut_log, and 4 is of the cut.
+    auto& newest = disk->files.at("log/" + wal_format::segment_name(4))->content;
+    bool damaged = false;
+    auto header = wal_format::decode_header(newest, damaged, ec);
+    auto described = header;
+    REQUIRE(describe_packing(options.packing, described));
+    CHECK(header == described);
+    if (GENERATE(false, true)) { // Version 0.2 kept the key check of segment 3.
+        described.sequence = 3;
+        described.salt = 5 + 1;
+        REQUIRE(describe_packing(options.packing, described));
+        header.key_check = described.key_check;
+        encode(header, std::span(newest).first<wal_format::page_bytes>());
+    }
+    test_log stranger(files, with(false, keys(1, 2)));
+    stranger.open();
+    CHECK(stranger.error == errc::wrong_key);
+
     test_log log(files, options);
     log.open(recovery_mode::strict, 2);
     REQUIRE(!log.error);

@@ -252,11 +252,11 @@ public:
             return {};
         if (!packing_.encryption || packing_.encryption->kind() != h.encryption)
             return errc::wrong_key;
-        auto const cipher = packing_.encryption->cipher_for(h);
-        std::array<std::byte, tag_bytes> tag{};
-        if (!cipher || !detail::make_key_check(*cipher, h, tag) || tag != h.key_check)
-            return errc::wrong_key;
-        return {};
+        // In version 0.2, cut_log left the key check of the segment before in the one that it made.
+        auto before = h;
+        before.sequence -= 1;
+        before.salt -= 2;
+        return has_key(h) || has_key(before) ? error_code() : errc::wrong_key;
     }
 
     /** The records of a packed frame with that payload, whose checksum holds; empty if they cannot
@@ -309,6 +309,13 @@ public:
     void forget() noexcept { used_ = 0; }
 
 private:
+    bool has_key(wal_format::segment_header const& h) const
+    {
+        auto const cipher = packing_.encryption->cipher_for(h);
+        std::array<std::byte, wal_format::tag_bytes> tag{};
+        return cipher && detail::make_key_check(*cipher, h, tag) && tag == h.key_check;
+    }
+
     static bool fits(wal_format::packed_header const& h,
                      wal_format::segment_header const& segment, std::size_t payload)
     {
