@@ -8,6 +8,7 @@
 #include <perdure/simulation/cluster.hpp>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -42,13 +43,6 @@ simulation::options network()
     o.disk.sync_tail = 1ms;
     return o;
 }
-
-/// Counts what it was given.
-struct letters {
-    std::size_t count = 0;
-    std::size_t apply(std::string const& text) { return count += text.size(); }
-    void serialize(auto& archive, unsigned) { archive& count; }
-};
 
 struct outcome {
     std::optional<error_code> ec{};
@@ -340,6 +334,36 @@ TEST_CASE("replicated: closing the leader leaves no pause", "[replicated][sim]")
     CHECK(g.ask(leader) == 2);
 }
 
+TEST_CASE("replicated: another object can open the directory of a closed member",
+          "[replicated][sim]")
+{
+    simulation::cluster machines(3);
+    replicated_options const o{.directory = "state",
+                               .self = 1,
+                               .members = {{1, machines.address("a").to_string() + ":7000"}}};
+    std::array<member*, 2> objects{};
+    machines.add("a", [&](simulation::world const& w) {
+        auto const both =
+            std::array{std::make_shared<member>(w, o), std::make_shared<member>(w, o)};
+        objects = {both[0].get(), both[1].get()};
+        return both;
+    });
+    machines.run_for(1ms);
+    auto const wait = [&](auto operation) {
+        std::optional<error_code> end;
+        std::move(operation)([&](error_code ec, auto const&...) { end = ec; });
+        REQUIRE(machines.run_until([&] { return end.has_value(); }, 10s));
+        return *end;
+    };
+    for (auto* const m : objects) {
+        REQUIRE(wait(m->async_open()) == error_code());
+        REQUIRE(wait(m->async_execute(1)) == error_code());
+        REQUIRE(wait(m->async_snapshot()) == error_code());
+        REQUIRE(wait(m->async_close()) == error_code());
+    }
+    CHECK(objects[1]->state().value == 2);
+}
+
 TEST_CASE("replicated: a member may be taken in before it is started", "[replicated][sim]")
 {
     group g(7);
@@ -474,148 +498,6 @@ TEST_CASE("replicated: a group whose members have all moved finds itself", "[rep
     CHECK(g.add_at(2, 1) == 2);
 }
 
-using letter_member = basic_replicated<letters, std::string, simulation::world>;
-
-// Three members with large commands.
-struct letter_group {
-    letter_group(std::uint64_t seed, std::function<void(replicated_options&)> const& change)
-        : machines(seed)
-    {
-        for (member_id id = 1; id <= 3; ++id)
-            all.push_back({id, machines.address(group::name(id)).to_string() + ":7000"});
-        for (auto const& m : all)
-            machines.add(group::name(m.id), [this, change, id = m.id](simulation::world const& w) {
-                replicated_options o{.directory = "state", .self = id, .members = all};
-                change(o);
-                auto made = std::make_shared<letter_member>(w, std::move(o));
-                members[id] = made;
-                made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
-                return made;
-            });
-        machines.run_for(3s);
-    }
-    error_code execute(std::size_t size, member_id at = 1)
-    {
-        std::optional<error_code> ended;
-        members[at].lock()->async_execute(std::string(size, 'x'),
-                                          [&](error_code ec, std::size_t) { ended = ec; });
-        REQUIRE(machines.run_until([&] { return ended.has_value(); }, 20s));
-        return *ended;
-    }
-
-    simulation::cluster machines;
-    std::vector<member_address> all;
-    std::map<member_id, std::weak_ptr<letter_member>> members;
-};
-
-TEST_CASE("replicated: a command that no message can hold is refused, and stops nobody",
-          "[replicated][sim]")
-{
-    letter_group g(14, [](replicated_options& o) { o.network.message_bytes_max = 1 << 20; });
-    CHECK(!g.execute(1));
-    CHECK(g.execute(1 << 20) == errc::too_large);
-    // The largest that there may be, and many that together are more than one message takes.
-    std::size_t const largest = (1 << 20) - detail::bytes_around_command - 4 - 8;
-    CHECK(!g.execute(largest));
-    CHECK(g.execute(largest + 1) == errc::too_large);
-    int done = 0;
-    for (int i = 0; i != 8; ++i)
-        for (member_id id = 1; id <= 3; ++id)
-            g.members[id].lock()->async_execute(std::string(largest - 1000, 'x'),
-                                                [&](error_code ec, std::size_t) { done += !ec; });
-    g.machines.run_for(50ms);
-    g.machines.crash("b");
-    g.machines.restart("b");
-    CHECK(g.machines.run_until([&] { return done >= 16; }, 20s));
-    CHECK(!g.execute(1));
-}
-
-TEST_CASE("replicated: members store a command that is longer than they would accept",
-          "[replicated][sim]")
-{
-    letter_group g(17, [](replicated_options& o) {
-        o.storage.log.record_bytes_max = 16384;
-        if (o.self != 1)
-            o.consensus.command_bytes_max = 1024;
-    });
-    CHECK(g.execute(1 << 20, 2) == errc::too_large);
-    CHECK(!g.execute(1 << 20));
-    CHECK(!g.execute(1, 2));
-}
-
-TEST_CASE("replicated: a member that lags catches up, however short messages are to be",
-          "[replicated][sim]")
-{
-    letter_group g(18, [](replicated_options& o) {
-        o.network.message_bytes_max = 65536;
-        o.consensus.command_bytes_max = o.consensus.bytes_under_way = 16384;
-    });
-    g.machines.crash("c");
-    for (int i = 0; i != 40; ++i)
-        REQUIRE(!g.execute(10'000));
-    g.machines.restart("c");
-    g.machines.run_for(5s);
-    CHECK(g.members[3].lock()->state().count == 400'000);
-}
-
-TEST_CASE("replicated: members who join a founder take the long commands that it accepts",
-          "[replicated][sim]")
-{
-    simulation::cluster machines(16);
-    std::vector<member_address> all;
-    std::map<member_id, std::weak_ptr<letter_member>> members;
-    auto const install = [&](member_id id) {
-        all.push_back({id, machines.address(group::name(id)).to_string() + ":7000"});
-        machines.add(group::name(id), [&, id, listed = all](simulation::world const& w) {
-            replicated_options o{.directory = "state", .self = id, .members = listed};
-            o.network.message_bytes_max = o.storage.log.record_bytes_max = 16384;
-            o.consensus.bytes_under_way = o.consensus.message_bytes = 1024;
-            auto made = std::make_shared<letter_member>(w, std::move(o));
-            members[id] = made;
-            made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
-            return made;
-        });
-        machines.run_for(3s);
-    };
-    auto const succeeds = [&](auto begin) {
-        std::optional<error_code> ended;
-        begin(*members[1].lock(), [&](error_code ec, auto...) { ended = ec; });
-        return machines.run_until([&] { return ended.has_value(); }, 1min) && !*ended;
-    };
-    auto const long_command = [](letter_member& m, auto done) {
-        m.async_execute(std::string(1 << 20, 'x'), done);
-    };
-    install(1);
-    REQUIRE(succeeds(long_command)); // The new member has to fetch this one.
-    install(2);
-    REQUIRE(succeeds([&](letter_member& m, auto done) {
-        m.async_add_member(all[1], member_role::voter, done);
-    }));
-    REQUIRE(succeeds(long_command));
-    machines.run_for(1s);
-    CHECK(members[2].lock()->state().count == 2 << 20);
-}
-
-TEST_CASE("replicated: long commands of several members find their way at once",
-          "[replicated][sim]")
-{
-    letter_group g(15, [](replicated_options& o) {
-        o.consensus.command_bytes_max = std::size_t{8} << 20;
-        o.consensus.election_timeout = 10s; // Then it would be sent again.
-    });
-    g.machines.run_for(10s);
-    CHECK(!g.execute(1));
-    auto const begun = g.machines.now();
-    int done = 0;
-    for (int i = 0; i != 4; ++i) {
-        for (member_id id = 1; id <= 3; ++id)
-            g.members[id].lock()->async_execute(std::string(std::size_t{5} << 20, 'x'),
-                                                [&](error_code ec, std::size_t) { done += !ec; });
-        CHECK(g.machines.run_until([&] { return done == 3 * i + 3; }, 20s));
-    }
-    CHECK(g.machines.now() - begun < 5s);
-}
-
 TEST_CASE("replicated: members whose disks are full for a while wait, and go on",
           "[replicated][sim]")
 {
@@ -725,40 +607,6 @@ TEST_CASE("replicated: the directory of a durable state is refused and stays as 
     }
     REQUIRE(machines.run_until([&] { return done; }, 10s));
     CHECK(value == 3);
-}
-
-TEST_CASE("replicated: a long log is written anew behind a snapshot", "[replicated][sim]")
-{
-    using lone_member = basic_replicated<letters, std::string, simulation::world>;
-    simulation::cluster machines(8);
-    auto const address = machines.address("a").to_string() + ":7000";
-    std::weak_ptr<lone_member> lone;
-    bool done = false;
-    machines.add("a", [&](simulation::world const& w) {
-        replicated_options o{.directory = "state", .self = 1, .members = {{1, address}}};
-        o.storage.snapshot_every_bytes =
-            20'000'000; // More than a log takes in one group if nobody says so.
-        auto m = std::make_shared<lone_member>(w, std::move(o));
-        m->async_open([&](error_code ec, replicated_report const&) { done = !ec; });
-        lone = m;
-        return m;
-    });
-    REQUIRE(machines.run_until([&] { return done; }, 10s));
-    for (std::size_t i = 1; i <= 50; ++i) {
-        done = false;
-        lone.lock()->async_execute(std::string(1'000'000, 'x'), [&](error_code ec, std::size_t n) {
-            CHECK(!ec);
-            CHECK(n == i * 1'000'000);
-            done = true;
-        });
-        REQUIRE(machines.run_until([&] { return done; }, 10s));
-        if (i % 7 != 0) // Now and then while it is written again.
-            continue;
-        done = false;
-        machines.crash("a");
-        machines.restart("a");
-        REQUIRE(machines.run_until([&] { return done; }, 10s));
-    }
 }
 
 namespace {

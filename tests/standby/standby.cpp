@@ -730,12 +730,9 @@ void damage(journals& m, std::string const& name, std::size_t gone, std::size_t 
     REQUIRE(!ec);
 }
 
-} // namespace
-
-TEST_CASE("standby: what a log has lost comes back from the primary, also to one that was primary",
-          "[standby][sim]")
+// Both machines get 600 commands. Then the standby is down, with a damaged log.
+void damage_standby_after_600(journals& m)
 {
-    journals m(9, 2);
     m.storage.snapshot_every_bytes = 0;
     m.storage.log.segment_bytes = 16384;
     m.start();
@@ -745,6 +742,15 @@ TEST_CASE("standby: what a log has lost comes back from the primary, also to one
         REQUIRE(!m.execute(0, i));
     m.cluster.crash("b");
     damage(m, "b", 4, 6);
+}
+
+} // namespace
+
+TEST_CASE("standby: what a log has lost comes back from the primary, also to one that was primary",
+          "[standby][sim]")
+{
+    journals m(9, 2);
+    damage_standby_after_600(m);
     m.cluster.restart("b");
     REQUIRE(m.opened(1));
     INFO(m.at(1)->report);
@@ -783,15 +789,7 @@ TEST_CASE("standby: it waits for space while it mends its log", "[standby][sim]"
     for (std::size_t free = 0; free < 100'000; free += 10'000) {
         CAPTURE(free);
         journals m(9, 2, small);
-        m.storage.snapshot_every_bytes = 0;
-        m.storage.log.segment_bytes = 16384;
-        m.start();
-        REQUIRE(m.opened(0));
-        REQUIRE(m.opened(1));
-        for (std::uint64_t i = 1; i <= 600; ++i)
-            REQUIRE(!m.execute(0, i));
-        m.cluster.crash("b");
-        damage(m, "b", 4, 6);
+        damage_standby_after_600(m);
         auto& disk = m.cluster.disk("b");
         disk.put("others", std::vector<std::byte>(small.disk.capacity - disk.taken() - free));
         m.cluster.restart("b");

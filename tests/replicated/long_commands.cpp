@@ -1,0 +1,213 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// Commands of a group that are close to, or beyond, the limits of messages and records.
+
+#include "support/catch.hpp"
+#include <perdure/replicated/replicated.hpp>
+#include <perdure/simulation/cluster.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+using namespace perdure;
+using namespace std::chrono_literals;
+
+namespace {
+
+/// Counts what it was given.
+struct letters {
+    std::size_t count = 0;
+    std::size_t apply(std::string const& text) { return count += text.size(); }
+    void serialize(auto& archive, unsigned) { archive& count; }
+};
+
+std::string name_of(member_id id)
+{
+    return std::string(1, static_cast<char>('a' + id - 1));
+}
+
+using letter_member = basic_replicated<letters, std::string, simulation::world>;
+
+// Three members with large commands.
+struct letter_group {
+    letter_group(std::uint64_t seed, std::function<void(replicated_options&)> const& change)
+        : machines(seed)
+    {
+        for (member_id id = 1; id <= 3; ++id)
+            all.push_back({id, machines.address(name_of(id)).to_string() + ":7000"});
+        for (auto const& m : all)
+            machines.add(name_of(m.id), [this, change, id = m.id](simulation::world const& w) {
+                replicated_options o{.directory = "state", .self = id, .members = all};
+                change(o);
+                auto made = std::make_shared<letter_member>(w, std::move(o));
+                members[id] = made;
+                made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+                return made;
+            });
+        machines.run_for(3s);
+    }
+    error_code execute(std::size_t size, member_id at = 1)
+    {
+        std::optional<error_code> ended;
+        members[at].lock()->async_execute(std::string(size, 'x'),
+                                          [&](error_code ec, std::size_t) { ended = ec; });
+        REQUIRE(machines.run_until([&] { return ended.has_value(); }, 20s));
+        return *ended;
+    }
+
+    simulation::cluster machines;
+    std::vector<member_address> all;
+    std::map<member_id, std::weak_ptr<letter_member>> members;
+};
+
+} // namespace
+
+TEST_CASE("replicated: a command that no message can hold is refused, and stops nobody",
+          "[replicated][sim]")
+{
+    letter_group g(14, [](replicated_options& o) { o.network.message_bytes_max = 1 << 20; });
+    CHECK(!g.execute(1));
+    CHECK(g.execute(1 << 20) == errc::too_large);
+    // The largest that there may be, and many that together are more than one message takes.
+    std::size_t const largest = (1 << 20) - detail::bytes_around_command - 4 - 8;
+    CHECK(!g.execute(largest));
+    CHECK(g.execute(largest + 1) == errc::too_large);
+    int done = 0;
+    for (int i = 0; i != 8; ++i)
+        for (member_id id = 1; id <= 3; ++id)
+            g.members[id].lock()->async_execute(std::string(largest - 1000, 'x'),
+                                                [&](error_code ec, std::size_t) { done += !ec; });
+    g.machines.run_for(50ms);
+    g.machines.crash("b");
+    g.machines.restart("b");
+    CHECK(g.machines.run_until([&] { return done >= 16; }, 20s));
+    CHECK(!g.execute(1));
+}
+
+TEST_CASE("replicated: members store a command that is longer than they would accept",
+          "[replicated][sim]")
+{
+    letter_group g(17, [](replicated_options& o) {
+        o.storage.log.record_bytes_max = 16384;
+        if (o.self != 1)
+            o.consensus.command_bytes_max = 1024;
+    });
+    CHECK(g.execute(1 << 20, 2) == errc::too_large);
+    CHECK(!g.execute(1 << 20));
+    CHECK(!g.execute(1, 2));
+}
+
+TEST_CASE("replicated: a member that lags catches up, however short messages are to be",
+          "[replicated][sim]")
+{
+    letter_group g(18, [](replicated_options& o) {
+        o.network.message_bytes_max = 65536;
+        o.consensus.command_bytes_max = o.consensus.bytes_under_way = 16384;
+    });
+    g.machines.crash("c");
+    for (int i = 0; i != 40; ++i)
+        REQUIRE(!g.execute(10'000));
+    g.machines.restart("c");
+    g.machines.run_for(5s);
+    CHECK(g.members[3].lock()->state().count == 400'000);
+}
+
+TEST_CASE("replicated: members who join a founder take the long commands that it accepts",
+          "[replicated][sim]")
+{
+    simulation::cluster machines(16);
+    std::vector<member_address> all;
+    std::map<member_id, std::weak_ptr<letter_member>> members;
+    auto const install = [&](member_id id) {
+        all.push_back({id, machines.address(name_of(id)).to_string() + ":7000"});
+        machines.add(name_of(id), [&, id, listed = all](simulation::world const& w) {
+            replicated_options o{.directory = "state", .self = id, .members = listed};
+            o.network.message_bytes_max = o.storage.log.record_bytes_max = 16384;
+            o.consensus.bytes_under_way = o.consensus.message_bytes = 1024;
+            auto made = std::make_shared<letter_member>(w, std::move(o));
+            members[id] = made;
+            made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+            return made;
+        });
+        machines.run_for(3s);
+    };
+    auto const succeeds = [&](auto begin) {
+        std::optional<error_code> ended;
+        begin(*members[1].lock(), [&](error_code ec, auto...) { ended = ec; });
+        return machines.run_until([&] { return ended.has_value(); }, 1min) && !*ended;
+    };
+    auto const long_command = [](letter_member& m, auto done) {
+        m.async_execute(std::string(1 << 20, 'x'), done);
+    };
+    install(1);
+    REQUIRE(succeeds(long_command)); // The new member has to fetch this one.
+    install(2);
+    REQUIRE(succeeds([&](letter_member& m, auto done) {
+        m.async_add_member(all[1], member_role::voter, done);
+    }));
+    REQUIRE(succeeds(long_command));
+    machines.run_for(1s);
+    CHECK(members[2].lock()->state().count == 2 << 20);
+}
+
+TEST_CASE("replicated: long commands of several members find their way at once",
+          "[replicated][sim]")
+{
+    letter_group g(15, [](replicated_options& o) {
+        o.consensus.command_bytes_max = std::size_t{8} << 20;
+        o.consensus.election_timeout = 10s; // Then it would be sent again.
+    });
+    g.machines.run_for(10s);
+    CHECK(!g.execute(1));
+    auto const begun = g.machines.now();
+    int done = 0;
+    for (int i = 0; i != 4; ++i) {
+        for (member_id id = 1; id <= 3; ++id)
+            g.members[id].lock()->async_execute(std::string(std::size_t{5} << 20, 'x'),
+                                                [&](error_code ec, std::size_t) { done += !ec; });
+        CHECK(g.machines.run_until([&] { return done == 3 * i + 3; }, 20s));
+    }
+    CHECK(g.machines.now() - begun < 5s);
+}
+
+TEST_CASE("replicated: a long log is written anew behind a snapshot", "[replicated][sim]")
+{
+    simulation::cluster machines(8);
+    auto const address = machines.address("a").to_string() + ":7000";
+    std::weak_ptr<letter_member> lone;
+    bool done = false;
+    machines.add("a", [&](simulation::world const& w) {
+        replicated_options o{.directory = "state", .self = 1, .members = {{1, address}}};
+        o.storage.snapshot_every_bytes =
+            20'000'000; // More than a log takes in one group if nobody says so.
+        auto m = std::make_shared<letter_member>(w, std::move(o));
+        m->async_open([&](error_code ec, replicated_report const&) { done = !ec; });
+        lone = m;
+        return m;
+    });
+    REQUIRE(machines.run_until([&] { return done; }, 10s));
+    for (std::size_t i = 1; i <= 50; ++i) {
+        done = false;
+        lone.lock()->async_execute(std::string(1'000'000, 'x'), [&](error_code ec, std::size_t n) {
+            CHECK(!ec);
+            CHECK(n == i * 1'000'000);
+            done = true;
+        });
+        REQUIRE(machines.run_until([&] { return done; }, 10s));
+        if (i % 7 != 0) // Now and then while it is written again.
+            continue;
+        done = false;
+        machines.crash("a");
+        machines.restart("a");
+        REQUIRE(machines.run_until([&] { return done; }, 10s));
+    }
+}
