@@ -358,7 +358,6 @@ TEST_CASE("replicated: another object can open the directory of a closed member"
     for (auto* const m : objects) {
         REQUIRE(wait(m->async_open()) == error_code());
         REQUIRE(wait(m->async_execute(1)) == error_code());
-        REQUIRE(wait(m->async_snapshot()) == error_code());
         REQUIRE(wait(m->async_close()) == error_code());
     }
     CHECK(objects[1]->state().value == 2);

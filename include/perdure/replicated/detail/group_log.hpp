@@ -618,6 +618,7 @@ private:
     {
         log_->close([self = this->shared_from_this()](error_code ec) {
             self->phase_ = phase::closed;
+            self->snapshots_.stop(); // Their directory has its own lock.
             if (self->closing_)
                 std::exchange(self->closing_, nullptr)(ec);
         });
