@@ -343,8 +343,7 @@ TEST_CASE("replicated: another object can open the directory of a closed member"
                                .members = {{1, machines.address("a").to_string() + ":7000"}}};
     std::array<member*, 2> objects{};
     machines.add("a", [&](simulation::world const& w) {
-        auto const both =
-            std::array{std::make_shared<member>(w, o), std::make_shared<member>(w, o)};
+        auto both = std::array{std::make_shared<member>(w, o), std::make_shared<member>(w, o)};
         objects = {both[0].get(), both[1].get()};
         return both;
     });
