@@ -1,0 +1,36 @@
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+# Sourced by the checks that need newer tools than Debian has. It installs them from conda-forge, with micromamba.
+# The README's commands never use this file.
+
+toolchains=${XDG_CACHE_HOME:-$HOME/.cache}/perdure/toolchains
+
+# conda_packages <name> <packages...>: installs the packages in $toolchains/<name>, unless exactly these are there.
+conda_packages() {
+    local prefix=$toolchains/$1
+    shift
+    if [[ -e $prefix/perdure-packages && $(<"$prefix/perdure-packages") == "$*" ]]; then return; fi
+    if ! command -v micromamba >/dev/null; then
+        echo "This check installs $* with micromamba, which is not on PATH. See https://mamba.readthedocs.io" >&2
+        exit 3
+    fi
+    echo "installing $* in $prefix" >&2
+    rm -rf "$prefix"
+    micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "$@" >&2 ||
+        { echo "installing $* failed; see the lines above" >&2; exit 3; }
+    echo "$*" >"$prefix/perdure-packages"
+}
+
+# Sets $newest, the prefix of the newest Boost, CMake, Catch2 and other libraries, and $newest_gcc, the path of the newest g++.
+need_newest_gcc() {
+    conda_packages gcc gxx_linux-64=16 libboost-devel=1.91 cmake=4 catch2=3 xxhash openssl lz4-c zstd pugixml libpq cereal
+    newest=$toolchains/gcc
+    newest_gcc=$newest/bin/x86_64-conda-linux-gnu-g++
+}
+
+# Sets the same, and $newest_clang, the path of the newest clang++. It has libc++, lld and the sanitizers.
+need_newest_clang() {
+    need_newest_gcc
+    conda_packages clang clangxx=22 compiler-rt=22 libcxx-devel=22 lld=22 llvm-tools=22
+    newest_clang=$toolchains/clang/bin/clang++
+}
