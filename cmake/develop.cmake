@@ -58,7 +58,11 @@ elseif(PERDURE_SANITIZER)
   message(FATAL_ERROR "PERDURE_SANITIZER is '${PERDURE_SANITIZER}'; allowed are address, thread, or nothing")
 endif()
 if(PERDURE_SANITIZER)
-  set(CMAKE_CXX_FLAGS_RELEASE "-Og -g1") # A quarter less time to compile than -O1.
+  if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+    set(CMAKE_CXX_FLAGS_RELEASE "-O0 -g1") # Clang's -Og is -O1, which takes longer to compile than the tests save by it.
+  else()
+    set(CMAKE_CXX_FLAGS_RELEASE "-Og -g1") # A quarter less time to compile than -O1.
+  endif()
   target_compile_options(perdure_develop INTERFACE ${flags})
   target_link_options(perdure_develop INTERFACE ${flags})
 endif()
@@ -78,13 +82,12 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PERDURE_SANITIZER)
     file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/asio_ssl.cpp CONTENT "#include <boost/asio/ssl/impl/src.hpp>\n")
     add_library(perdure_asio STATIC ${CMAKE_CURRENT_BINARY_DIR}/asio.cpp ${CMAKE_CURRENT_BINARY_DIR}/asio_ssl.cpp)
     target_compile_definitions(perdure_asio PUBLIC BOOST_ASIO_SEPARATE_COMPILATION)
-    target_compile_options(perdure_asio PRIVATE -O1)
     target_link_libraries(perdure_asio PRIVATE perdure_develop Boost::headers OpenSSL::SSL)
     target_link_libraries(perdure_common_code INTERFACE perdure_asio)
   endif()
   foreach(headers IN ITEMS perdure_common_headers perdure_common_headers_optimised)
     add_library(${headers} OBJECT ${CMAKE_CURRENT_BINARY_DIR}/common_headers.cpp)
-    target_link_libraries(${headers} PRIVATE perdure_develop perdure_common_code)
+    target_link_libraries(${headers} PRIVATE perdure_develop perdure_common_code Boost::headers)
     target_precompile_headers(${headers} PRIVATE
       <algorithm> <array> <atomic> <charconv> <chrono> <deque> <filesystem> <fstream> <functional> <iostream> <map> <memory> <optional>
       <random> <set> <span> <sstream> <string> <thread> <unordered_map> <variant> <vector>
@@ -96,7 +99,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PERDURE_SANITIZER)
     set(header ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${headers}.dir/cmake_pch.hxx)
     separate_arguments(flags NATIVE_COMMAND "${CMAKE_CXX_FLAGS}")
     add_custom_command(OUTPUT ${header}.gch.sum DEPENDS ${header} DEPFILE ${header}.gch.sum.d VERBATIM COMMAND_EXPAND_LISTS
-      COMMAND ${CMAKE_CXX_COMPILER} ${flags} "-D$<JOIN:$<TARGET_PROPERTY:${headers},COMPILE_DEFINITIONS>,;-D>" -std=c++20 -w -E -P -dD
+      COMMAND ${CMAKE_CXX_COMPILER} ${flags} "-D$<JOIN:$<TARGET_PROPERTY:${headers},COMPILE_DEFINITIONS>,;-D>"
+        "-I$<JOIN:$<TARGET_PROPERTY:${headers},INCLUDE_DIRECTORIES>,;-I>" -std=c++20 -w -E -P -dD
         -x c++ ${header} -o ${header}.gch.sum -MD -MF ${header}.gch.sum.d -MT ${header}.gch.sum)
     target_sources(${headers} PRIVATE ${header}.gch.sum)
   endforeach()
@@ -132,12 +136,10 @@ if(NOT PERDURE_SANITIZER AND NOT CMAKE_CROSSCOMPILING)
     PERDURE_RUNS_PROGRAMS)
 endif()
 
-# Compiled once for all programs but those that are HEADER_ONLY. The searches spend much of their time there.
+# Compiled once for all programs but those that are HEADER_ONLY.
 include(${CMAKE_CURRENT_LIST_DIR}/perdure-compiled.cmake)
 target_link_libraries(perdure_compiled PRIVATE perdure_develop)
-if(NOT PERDURE_SANITIZER)
-  perdure_optimise(perdure_compiled)
-endif()
+perdure_use_common_headers(perdure_compiled)
 
 # perdure_program(<name> SOURCES <files> PARTS <parts> [LINK <more targets>] [HEADER_ONLY|OPTIMISED])
 function(perdure_program name)

@@ -1,12 +1,11 @@
 # A test is one source file that mirrors a header: tests/<part>/<header>.cpp.
 #
-#   perdure_test(<source> PARTS <parts> [LABELS core|asio|sim|format|threads ...] [LINK <targets>] [ALONE] [LONG])
+#   perdure_test(<source> PARTS <parts> [LABELS core|asio|sim|format|threads ...] [LINK <targets>] [ALONE])
 #
-# What such files include takes longer to compile than what they say, so several of a folder make one program, test_<part>_<number>, of which
-# each test runs its own file's cases. The script test_<part>_<header> beside the program does the same, and passes its arguments on.
-# ALONE: test_<part>_<header> is a program, for files that add to namespaces of others, replace functions, or need flags of their own.
-# LONG: the same for searches that run for minutes: they are optimised, and get more time.
-# Labels choose what the sanitizer and the second compiler run: core (no Asio), asio, sim, threads (also under TSan).
+# Each file is a target, test_<part>_<header>, for work on that file. A run of many tests takes them from a few shared programs instead,
+# because a file costs less to compile than the templates that it has in common with others.
+# ALONE keeps a file out of these programs. Use it if the file adds to another namespace, replaces a function, or needs its own flags.
+# Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer). support/run.py lists those that tests/run.sh leaves out.
 find_package(Catch2 3 CONFIG QUIET)
 if(NOT Catch2_FOUND)
   find_package(Catch2 2.13.5 CONFIG REQUIRED)
@@ -21,70 +20,59 @@ target_compile_definitions(perdure_test_main PUBLIC CATCH_CONFIG_FAST_COMPILE)
 target_include_directories(perdure_test_main PUBLIC
   ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/benchmarks)
 
+# perdure_share_program(<name> <folders>): the tests of these folders compile as one source file, and link into test_<name>.
+function(perdure_share_program name)
+  set(target test_${name})
+  set(file ${CMAKE_CURRENT_BINARY_DIR}/${target}.cpp)
+  add_custom_command(OUTPUT ${file} VERBATIM
+    COMMAND ${CMAKE_COMMAND} -DOUTPUT=${file} "-DSOURCES=$<JOIN:$<TARGET_PROPERTY:${target},PERDURE_TESTS>,$<COMMA>>"
+      -P ${CMAKE_CURRENT_SOURCE_DIR}/support/together.cmake
+    DEPENDS support/together.cmake "$<TARGET_PROPERTY:${target},PERDURE_TESTS>")
+  perdure_program(${target} SOURCES ${file} LINK perdure_test_main)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+    # Templates of headers for types of a source file: there is only one.
+    target_compile_options(${target} PRIVATE -Wno-subobject-linkage)
+  endif()
+  foreach(folder IN LISTS ARGN)
+    set(perdure_program_of_${folder} ${target} PARENT_SCOPE)
+  endforeach()
+endfunction()
+
+# Ninja starts them in this order, so the slowest comes first.
+perdure_share_program(groups replicated standby transaction workflow evidence)
+perdure_share_program(storage wal snapshot durable)
+perdure_share_program(loop world simulation detector retry metrics)
+perdure_share_program(availability availability)
+perdure_share_program(keys bytes core ring placement repair)
+perdure_share_program(programs programs)
+
 function(perdure_test source)
-  cmake_parse_arguments(arg "ALONE;LONG" "" "PARTS;LABELS;LINK" ${ARGN})
+  cmake_parse_arguments(arg "ALONE" "" "PARTS;LABELS;LINK" ${ARGN})
   file(RELATIVE_PATH name ${PROJECT_SOURCE_DIR}/tests ${CMAKE_CURRENT_SOURCE_DIR}/${source})
   string(REGEX REPLACE "\\.cpp$" "" name ${name})
+  string(REGEX REPLACE "/.*" "" folder ${name})
   string(REPLACE "/" "_" target test_${name})
   if(PERDURE_SANITIZER STREQUAL "thread" AND NOT "threads" IN_LIST arg_LABELS)
     return()
   endif()
   # Pure arithmetic has little for the address sanitizer and takes long to build with it; tests/full.sh does.
-  if(PERDURE_SANITIZER STREQUAL "address" AND name MATCHES "^availability/" AND NOT PERDURE_SANITIZE_ALL)
+  if(PERDURE_SANITIZER STREQUAL "address" AND folder STREQUAL "availability" AND NOT PERDURE_SANITIZE_ALL)
     return()
   endif()
   if(PERDURE_QUICK AND NOT "core" IN_LIST arg_LABELS AND NOT "asio" IN_LIST arg_LABELS)
     return()
   endif()
-  if(arg_LONG OR arg_ALONE)
-    set(optimised "")
-    if(arg_LONG)
-      set(optimised OPTIMISED)
-    endif()
-    perdure_program(${target} ${optimised} SOURCES ${source} PARTS ${arg_PARTS} LINK perdure_test_main ${arg_LINK})
-    add_test(NAME ${name} COMMAND ${target})
+  perdure_program(${target} SOURCES ${source} PARTS ${arg_PARTS} LINK perdure_test_main ${arg_LINK})
+  set(program ${perdure_program_of_${folder}})
+  if(arg_ALONE OR NOT program)
+    set(program ${target})
   else()
-    perdure_shared_test_program(shared ${source})
-    perdure_link(${shared} PARTS ${arg_PARTS} LINK ${arg_LINK})
-    get_filename_component(file ${source} NAME_WE)
-    add_test(NAME ${name} COMMAND ${shared} --filenames-as-tags "[#${file}]")
-    file(GENERATE OUTPUT ${target} CONTENT "#!/bin/sh\nexec '$<TARGET_FILE:${shared}>' --filenames-as-tags '[#${file}]' \"$@\"\n"
-      FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE GROUP_READ GROUP_EXECUTE WORLD_READ WORLD_EXECUTE)
+    set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL ON)
+    set_property(TARGET ${program} APPEND PROPERTY PERDURE_TESTS ${CMAKE_CURRENT_SOURCE_DIR}/${source})
+    perdure_link(${program} PARTS ${arg_PARTS} LINK ${arg_LINK})
   endif()
-  set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT 300)
-  if(arg_LONG)
-    set_tests_properties(${name} PROPERTIES TIMEOUT 900 COST 100) # The dearest begin first, so that none runs alone at the end.
-  endif()
-endfunction()
-
-# Adds a source file to the folder's last program that several share, or begins the next one.
-function(perdure_shared_test_program result source)
-  file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/tests ${CMAKE_CURRENT_SOURCE_DIR}/${source})
-  string(REGEX REPLACE "/.*" "" folder ${folder})
-  get_property(number GLOBAL PROPERTY PERDURE_SHARED_PROGRAMS_${folder})
-  get_property(bytes GLOBAL PROPERTY PERDURE_SHARED_BYTES_${folder})
-  file(SIZE ${CMAKE_CURRENT_SOURCE_DIR}/${source} size)
-  math(EXPR bytes "0${bytes} + ${size}")
-  if(NOT number OR bytes GREATER 240000)
-    set(bytes ${size})
-    math(EXPR number "0${number} + 1")
-    set(target test_${folder}_${number})
-    set(file ${CMAKE_CURRENT_BINARY_DIR}/${target}.cpp)
-    add_custom_command(OUTPUT ${file} VERBATIM
-      COMMAND ${CMAKE_COMMAND} -DOUTPUT=${file} "-DSOURCES=$<JOIN:$<TARGET_PROPERTY:${target},PERDURE_TESTS>,$<COMMA>>"
-        -P ${PROJECT_SOURCE_DIR}/tests/support/together.cmake
-      DEPENDS ${PROJECT_SOURCE_DIR}/tests/support/together.cmake
-        "$<TARGET_PROPERTY:${target},PERDURE_TESTS>")
-    perdure_program(${target} SOURCES ${file} LINK perdure_test_main)
-    if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-      # Templates of headers for types of a source file: there is only one.
-      target_compile_options(${target} PRIVATE -Wno-subobject-linkage)
-    endif()
-  endif()
-  set_property(GLOBAL PROPERTY PERDURE_SHARED_PROGRAMS_${folder} ${number})
-  set_property(GLOBAL PROPERTY PERDURE_SHARED_BYTES_${folder} ${bytes})
-  set_property(TARGET test_${folder}_${number} APPEND PROPERTY PERDURE_TESTS ${CMAKE_CURRENT_SOURCE_DIR}/${source})
-  set(${result} test_${folder}_${number} PARENT_SCOPE)
+  add_test(NAME ${name} COMMAND ${program} --file ${name}.cpp)
+  set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT 600)
 endfunction()
 
 # Every folder with a CMakeLists.txt is a part's tests.

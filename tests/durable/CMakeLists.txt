@@ -1,6 +1,6 @@
 perdure_test(durable.cpp PARTS durable LABELS asio)
 perdure_test(driver_contract.cpp PARTS durable LABELS asio)
-perdure_test(simulated.cpp PARTS durable simulation LABELS sim LONG)
+perdure_test(simulated.cpp PARTS durable simulation LABELS sim)
 perdure_test(simulated_faults.cpp PARTS durable simulation LABELS sim)
 perdure_test(crash_search.cpp PARTS durable simulation LABELS sim)
 perdure_test(features.cpp PARTS durable LABELS asio)

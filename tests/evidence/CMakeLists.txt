@@ -3,7 +3,7 @@ perdure_test(operation_search.cpp PARTS replicated simulation LABELS sim)
 perdure_test(call_search.cpp PARTS retry detector simulation LABELS sim ALONE)
 perdure_test(cut_write_search.cpp PARTS wal simulation LABELS sim)
 perdure_test(conformance.cpp PARTS workflow simulation LABELS sim)
-perdure_test(explored.cpp PARTS replicated LABELS core LONG)
+perdure_test(explored.cpp PARTS replicated LABELS core)
 
 # Built and run by tests/soak.sh only, because real processes take real time.
 if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND NOT PERDURE_SANITIZER AND NOT PERDURE_QUICK)

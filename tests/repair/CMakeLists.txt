@@ -1,1 +1,1 @@
-perdure_test(repair.cpp PARTS repair LABELS core LONG)
+perdure_test(repair.cpp PARTS repair LABELS core)

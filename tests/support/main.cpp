@@ -1,32 +1,79 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+// Catch2's main, with one more option. `--file wal/format.cpp`, as the first arguments, runs only the cases of that source file.
+// Catch2's own --filenames-as-tags drops the folder, and so takes wal/format.cpp for snapshot/format.cpp.
 #if __has_include(<catch2/catch_session.hpp>)
 #include <catch2/catch_session.hpp>
+#include <catch2/catch_test_case_info.hpp>
+#include <catch2/interfaces/catch_interfaces_registry_hub.hpp>
+#include <catch2/interfaces/catch_interfaces_testcase.hpp>
+#else
+#define CATCH_CONFIG_RUNNER
+#include <catch2/catch.hpp>
+#endif
+
+#include <iostream>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace {
+
+/// Gives the tag [chosen] to the cases of a source file. Returns whether it has any.
+bool choose_cases_of(std::string const& file)
+{
+    bool found = false;
+    auto const& registry = Catch::getRegistryHub().getTestCaseRegistry();
+#ifdef CATCH_CONFIG_RUNNER
+    for (auto const& test : registry.getAllTests())
+        if (std::string_view(test.lineInfo.file).ends_with('/' + file)) {
+            const_cast<Catch::TestCase&>(test).lcaseTags.emplace_back("chosen");
+            found = true;
+        }
+#else
+    for (auto* const test : registry.getAllInfos())
+        if (std::string_view(test->lineInfo.file).ends_with('/' + file)) {
+            test->tags.emplace_back("chosen");
+            found = true;
+        }
+#endif
+    return found;
+}
+
+} // namespace
 
 int main(int argc, char* argv[])
 {
+    std::vector<char const*> arguments(argv, argv + argc);
+    bool const of_one_file = argc >= 3 && std::string_view(argv[1]) == "--file";
+    if (of_one_file) {
+        if (!choose_cases_of(argv[2])) {
+            std::cerr << argv[0] << " has no test case from " << argv[2] << '\n';
+            return 2;
+        }
+        arguments[1] = "[chosen]";
+        arguments.erase(arguments.begin() + 2);
+    }
     Catch::Session session;
-    if (int const wrong = session.applyCommandLine(argc, argv); wrong != 0)
+    if (int const wrong = session.applyCommandLine(static_cast<int>(arguments.size()), arguments.data()); wrong != 0)
         return wrong;
-    // A program all of whose cases skip, because what they need is not on this machine, has not failed.
-    if (argc == 1)
-        session.configData().allowZeroTests = true;
+#ifdef CATCH_CONFIG_RUNNER
+    // A name that matches no case must not pass.
+    session.configData().warnings = static_cast<Catch::WarnAbout::What>(session.configData().warnings | Catch::WarnAbout::NoTests);
+#else
+    // A file whose cases all skip, because what they need is not on this machine, has not failed.
+    session.configData().allowZeroTests = argc == (of_one_file ? 3 : 1);
+#endif
     return session.run();
 }
-#else
-#define CATCH_CONFIG_MAIN
-#include <catch2/catch.hpp>
-#endif
 
 #ifdef PERDURE_TEST_DATA
 extern char const* const test_data = PERDURE_TEST_DATA;
 #endif
 
-#ifdef __SANITIZE_THREAD__
 // Asio counts the owners of a large executor with an acquire fence, which ThreadSanitizer does not know.
 extern "C" char const* __tsan_default_suppressions()
 {
     return "race:boost::asio::execution::detail::any_executor_base::destroy_shared\n";
 }
-#endif

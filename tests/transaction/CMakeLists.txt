@@ -4,8 +4,8 @@ endforeach()
 foreach(test machines transactions)
   perdure_test(${test}.cpp PARTS transaction simulation LABELS sim)
 endforeach()
-perdure_test(group.cpp PARTS transaction simulation LABELS sim LONG)
-perdure_test(paxos_commit.cpp PARTS transaction simulation LABELS core LONG)
+perdure_test(group.cpp PARTS transaction simulation LABELS sim)
+perdure_test(paxos_commit.cpp PARTS transaction simulation LABELS core)
 
 # A real PostgreSQL.
 if(NOT PERDURE_SANITIZER AND NOT PERDURE_QUICK)
