@@ -5,7 +5,7 @@ get_property(perdure_languages GLOBAL PROPERTY ENABLED_LANGUAGES)
 if("CXX" IN_LIST perdure_languages AND TARGET perdure::durable AND (TARGET Boost::serialization OR NOT TARGET perdure_durable)
     AND NOT TARGET perdure_compiled)
   set(perdure_sources "")
-  foreach(engines STORAGE STATE GROUP WORKFLOW CALLS) # Several files compile at once, and few of them again after a change.
+  foreach(engines GROUP STATE WORKFLOW SNAPSHOT LOG CALLS) # Several files compile at once, and few of them again after a change.
     set(file ${CMAKE_CURRENT_BINARY_DIR}/perdure_${engines}.cpp)
     file(GENERATE OUTPUT ${file} CONTENT "#define PERDURE_COMPILE_${engines}\n#include <perdure/src.hpp>\n")
     list(APPEND perdure_sources ${file})

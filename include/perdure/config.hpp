@@ -19,12 +19,13 @@
 #define PERDURE_VERSION_PATCH 0
 
 // What is no template is compiled by every file that uses it, or once for all of them if the program defines
-// PERDURE_SEPARATE_COMPILATION: headers then only declare it, and src.hpp has them show the bodies.
+// PERDURE_SEPARATE_COMPILATION: headers then only declare it. src.hpp defines PERDURE_SOURCE in exactly one
+// file, and there the bodies are ordinary definitions, which every compiler must emit.
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #define PERDURE_DECL inline
 #define PERDURE_BODIES 1
 #elif defined(PERDURE_SOURCE)
-#define PERDURE_DECL inline __attribute__((__used__)) // Several files may compile the engines.
+#define PERDURE_DECL
 #define PERDURE_BODIES 1
 #else
 #define PERDURE_DECL

@@ -6,19 +6,19 @@
 
 // For one source file of a program that defines PERDURE_SEPARATE_COMPILATION: compiles the engines.
 // Several files can share the work: each defines one of PERDURE_COMPILE_STORAGE, _STATE, _GROUP, _WORKFLOW and _CALLS first.
+// Two files can share _STORAGE, as _LOG and _SNAPSHOT.
 
 #if defined(PERDURE_CONFIG_HPP)
 #error "Include <perdure/src.hpp> before any other header of perdure, in a file of its own."
 #endif
-#define PERDURE_SOURCE
-#include <perdure/config.hpp>
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #error                                                                                             \
     "Define PERDURE_SEPARATE_COMPILATION for all source files of the program, or do not include <perdure/src.hpp>."
 #endif
 
-#if !defined(PERDURE_COMPILE_STORAGE) && !defined(PERDURE_COMPILE_STATE) &&                        \
+#if !defined(PERDURE_COMPILE_STORAGE) && !defined(PERDURE_COMPILE_LOG) &&                          \
+    !defined(PERDURE_COMPILE_SNAPSHOT) && !defined(PERDURE_COMPILE_STATE) &&                       \
     !defined(PERDURE_COMPILE_GROUP) && !defined(PERDURE_COMPILE_WORKFLOW) &&                       \
     !defined(PERDURE_COMPILE_CALLS)
 #define PERDURE_COMPILE_STORAGE
@@ -28,9 +28,13 @@
 #define PERDURE_COMPILE_CALLS
 #endif
 
-#if defined(PERDURE_COMPILE_STORAGE)
+// This share also has what all engines need: the system's World, and the body of every PERDURE_DECL function.
+#if defined(PERDURE_COMPILE_STORAGE) || defined(PERDURE_COMPILE_SNAPSHOT)
+#define PERDURE_SOURCE
+#include <perdure/durable/report.hpp>
+#include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
-#include <perdure/wal/detail/make_log_engine.hpp>
+#include <perdure/wal/format.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 
 namespace perdure::detail {
@@ -39,10 +43,19 @@ template any_world make_system_world<system_world>(asio::any_io_executor);
 template std::shared_ptr<streams_inside const>
     make_system_streams<system_world>(asio::any_io_executor);
 template any_world make_system_datagrams<system_world>(asio::any_io_executor);
-template std::shared_ptr<log_engine> make_log_engine(any_world, wal_options);
-template struct log_calls<any_world>;
 template std::shared_ptr<snapshot_engine> make_snapshot_engine(any_world const&, std::string,
                                                                snapshot_options);
+
+} // namespace perdure::detail
+#endif
+
+#if defined(PERDURE_COMPILE_STORAGE) || defined(PERDURE_COMPILE_LOG)
+#include <perdure/wal/detail/make_log_engine.hpp>
+
+namespace perdure::detail {
+
+template std::shared_ptr<log_engine> make_log_engine(any_world, wal_options);
+template struct log_calls<any_world>;
 
 } // namespace perdure::detail
 #endif
