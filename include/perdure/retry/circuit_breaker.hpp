@@ -154,7 +154,7 @@ private:
         if (now >= next_) [[unlikely]] {
             auto const width = o_.window / static_cast<int>(buckets);
             auto const passed = (now - next_) / (std::max)(width, std::chrono::nanoseconds(1)) + 1;
-            for (auto i = (std::min)(passed, static_cast<std::int64_t>(buckets)); i != 0; --i)
+            for (auto i = std::min<std::int64_t>(passed, buckets); i != 0; --i)
                 buckets_[at_ = (at_ + 1) % buckets] = {};
             next_ = detail::after(now, width);
         }

@@ -546,7 +546,7 @@ public:
     {
         auto& s = ask("sleep");
         sleeps_[&s] =
-            now_ + (std::min)(d.count(), (std::numeric_limits<std::int64_t>::max)() - now_);
+            now_ + std::min<std::int64_t>(d.count(), (std::numeric_limits<std::int64_t>::max)() - now_);
         return {*this, s};
     }
 

@@ -235,7 +235,7 @@ struct s3_protocol {
         if (hash.empty())
             hash = method == "PUT" ? digests_of(body) : hex_of(sha256(body));
         if (constexpr std::size_t sha256_digits = 64; hash.size() > sha256_digits) {
-            headers.set(http::field::content_md5, hash.substr(sha256_digits));
+            headers.set("Content-MD5", hash.substr(sha256_digits));
             hash.resize(sha256_digits);
         }
         headers.set("x-amz-date", time.data());

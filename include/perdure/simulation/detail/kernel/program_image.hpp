@@ -104,7 +104,7 @@ private:
     using range = std::span<std::byte>;
     using initialiser = void (*)(int, char**, char**);
 
-    struct module {
+    struct loaded_file {
         std::uintptr_t base;
         Elf64_Dyn const* dynamic;
 
@@ -137,7 +137,7 @@ private:
 
     void add(dl_phdr_info const& info)
     {
-        module m{info.dlpi_addr, nullptr};
+        loaded_file m{info.dlpi_addr, nullptr};
         std::vector<range> all, writable;
         range constant;
         for (auto const& h : std::span(info.dlpi_phdr, info.dlpi_phnum)) {
@@ -178,14 +178,14 @@ private:
         ranges_ = std::move(rest);
     }
     // The addresses of functions in other libraries are the same for all processes.
-    void leave_out_links(module const& m)
+    void leave_out_links(loaded_file const& m)
     {
         auto const links = 3 + m.value(DT_PLTRELSZ) / sizeof(Elf64_Rela);
         if (auto* const table = m.address<std::byte>(DT_PLTGOT))
             leave_out({table, links * sizeof(void*)});
     }
     // The linker has moved some of the C library's variables into the executable.
-    void leave_out_copies(module const& m)
+    void leave_out_copies(loaded_file const& m)
     {
         for (auto const& r : std::span(m.address<Elf64_Rela const>(DT_RELA),
                                        m.value(DT_RELASZ) / sizeof(Elf64_Rela))) {
@@ -214,9 +214,9 @@ private:
             initialisers_.push_back(f);
     }
 
-    std::vector<module> modules_;     // the executable is first
-    std::vector<range> ranges_;       // the variables
-    std::vector<range> own_, shared_; // whole libraries
+    std::vector<loaded_file> modules_; // the executable is first
+    std::vector<range> ranges_;        // the variables
+    std::vector<range> own_, shared_;  // whole libraries
     std::vector<initialiser> initialisers_;
     void** open_files_ = nullptr;
     variables pristine_;
