@@ -8,6 +8,7 @@
 #include <perdure/detector/detail/check_run.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -50,15 +51,17 @@ auto start_check(any_world const& w, check_target target, check_options const& o
 {
     validate(o);
     return asio::async_initiate<Token, void(error_code, check_result)>(
-        [](auto handler, any_world const& world, check_target t, check_options const& options) {
-            auto waiting = make_waiting<check_result>(std::move(handler), world.get_executor());
-            std::make_shared<check_run>(
-                world, std::move(t), options,
-                [waiting](check_result const& r) { waiting->complete_all({}, r); },
-                [waiting] { return waiting->empty(); })
-                ->start();
-        },
-        token, w, std::move(target), o);
+        initiation(
+            w,
+            [](auto handler, any_world const& world, check_target t, check_options const& options) {
+                auto waiting = make_waiting<check_result>(std::move(handler), world.get_executor());
+                std::make_shared<check_run>(
+                    world, std::move(t), options,
+                    [waiting](check_result const& r) { waiting->complete_all({}, r); },
+                    [waiting] { return waiting->empty(); })
+                    ->start();
+            }),
+        token, std::move(target), o);
 }
 
 } // namespace detail

@@ -12,6 +12,7 @@
 #include <perdure/detector/phi_accrual.hpp>
 #include <perdure/error.hpp>
 #include <perdure/fwd.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -175,7 +176,13 @@ public:
     template <asio::completion_token_for<void(error_code, peer_event)> Token = asio::deferred_t>
     [[nodiscard]] auto async_wait_event(Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code, peer_event)>(initiation{engine_}, token);
+        return asio::async_initiate<Token, void(error_code, peer_event)>(
+            detail::initiation(engine_.shared(),
+                               [](auto handler, std::shared_ptr<engine> const& e) {
+                                   e->waiting.push(std::move(handler));
+                                   e->deliver();
+                               }),
+            token);
     }
 
     /// Waits complete with `operation_aborted`. The detector goes on, and no event is lost.
@@ -194,23 +201,6 @@ private:
             return std::unique_ptr<detail::any_monitor>(
                 new detail::monitor_adapter<Estimator>(o.monitor, o.estimator));
     }
-
-    struct initiation {
-        using executor_type = basic_detector::executor_type;
-        executor_type get_executor() const
-        {
-            return detail::unerased<executor_type>(driver->executor());
-        }
-
-        template <class Handler>
-        void operator()(Handler&& handler) const
-        {
-            driver->waiting.push(std::forward<Handler>(handler));
-            driver->deliver();
-        }
-
-        std::shared_ptr<engine> driver;
-    };
 
     detail::owned_engine<engine> engine_;
 };

@@ -9,6 +9,7 @@
 #include <perdure/durable/record.hpp>
 #include <perdure/durable/state_machine.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/waiter.hpp>
 #include <perdure/world/detail/world_edge.hpp>
@@ -157,11 +158,10 @@ protected:
     std::shared_ptr<Engine> const& engine() const noexcept { return engine_.shared(); }
 
 private:
-    struct initiate {
-        std::shared_ptr<Engine> by;
-
+    struct start_command {
         template <class Identity>
-        void operator()(auto handler, Identity identity, Command command) const
+        void operator()(auto handler, std::shared_ptr<Engine> const& by, Identity identity,
+                        Command command) const
         {
             auto& waiting = detail::make_waiter<detail::waiting_command<State, Command, Codec>>(
                 std::move(handler), by->executor(), &command);
@@ -173,6 +173,7 @@ private:
             by->execute(waiting, waiting, from);
         }
     };
+    using initiate = detail::initiation<std::shared_ptr<Engine>, start_command>;
 
     /// A deferred operation outlives the caller's text.
     template <class Identity>
@@ -188,7 +189,7 @@ private:
     auto execute(Identity identity, Command command, Token&& token)
     {
         return asio::async_initiate<Token, execute_signature>(
-            initiate{engine_}, token, std::move(identity), std::move(command));
+            initiate(engine(), {}), token, std::move(identity), std::move(command));
     }
 
     template <class Token>

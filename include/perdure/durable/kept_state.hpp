@@ -9,6 +9,7 @@
 #include <perdure/durable/detail/state_query.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/options.hpp>
+#include <perdure/world/detail/initiation.hpp>
 
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/deferred.hpp>
@@ -108,11 +109,13 @@ protected:
                   Token&& token)
     {
         return asio::async_initiate<Token, void(error_code, Results...)>(
-            [operation](auto handler, std::shared_ptr<detail::state_engine> const& e) {
-                ((*e).*
-                 operation)(detail::make_arriving<Results...>(std::move(handler), e->executor()));
-            },
-            token, this->engine());
+            detail::initiation(
+                this->engine(),
+                [operation](auto handler, std::shared_ptr<detail::state_engine> const& e) {
+                    ((*e).*
+                     operation)(detail::make_arriving<Results...>(std::move(handler), e->executor()));
+                }),
+            token);
     }
 
 private:

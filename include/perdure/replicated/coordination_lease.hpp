@@ -6,6 +6,7 @@
 
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -32,7 +33,7 @@ struct lease_keeper {
 
 /// A lease of this process, which is renewed for as long as somebody keeps it.
 struct kept_lease {
-    explicit kept_lease(asio::any_io_executor const& e) : lost(e) {}
+    explicit kept_lease(asio::any_io_executor const& e) : home(e), lost(e) {}
     kept_lease(kept_lease const&) = delete;
     kept_lease& operator=(kept_lease const&) = delete;
     ~kept_lease()
@@ -41,6 +42,7 @@ struct kept_lease {
             keeper->end(id);
     }
 
+    asio::any_io_executor const& executor() const noexcept { return home; }
     bool held() const
     {
         auto const keeper = by.lock();
@@ -53,6 +55,7 @@ struct kept_lease {
     std::chrono::nanoseconds ttl{};
     time_point until{}; ///< Others may have what it stands for from then on.
     time_point asked{}; ///< When its last renewal was asked for.
+    asio::any_io_executor home;
     waiter_queue<void(error_code)> lost;
 };
 
@@ -95,12 +98,14 @@ public:
     {
         assert(lease_ && "this lease holds nothing that could be lost");
         return asio::async_initiate<Token, void(error_code)>(
-            [](auto handler, std::shared_ptr<detail::kept_lease> const& l) {
-                l->lost.push(std::move(handler));
-                if (!l->held())
-                    l->lost.complete_all({});
-            },
-            token, lease_);
+            detail::initiation(
+                lease_,
+                [](auto handler, std::shared_ptr<detail::kept_lease> const& l) {
+                    l->lost.push(std::move(handler));
+                    if (!l->held())
+                        l->lost.complete_all({});
+                }),
+            token);
     }
 
 private:

@@ -10,6 +10,7 @@
 #include <perdure/replicated/peer_link_options.hpp>
 #include <perdure/replicated/status.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/waiter.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -31,11 +32,13 @@ class group_member {
     auto wish(detail::member_wish w, Token&& token)
     {
         return asio::async_initiate<Token, void(error_code)>(
-            [](auto handler, std::shared_ptr<detail::replicated_group> const& group,
-               detail::member_wish const& what) {
-                group->change(what, detail::make_arriving<>(std::move(handler), group->executor()));
-            },
-            token, group_, std::move(w));
+            detail::initiation(
+                group_,
+                [](auto handler, std::shared_ptr<detail::replicated_group> const& group,
+                   detail::member_wish const& what) {
+                    group->change(what, detail::make_arriving<>(std::move(handler), group->executor()));
+                }),
+            token, std::move(w));
     }
 
 public:

@@ -8,6 +8,7 @@
 #include <perdure/replicated/detail/peer_mailbox.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 #include <perdure/wal/record_bytes.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -132,8 +133,10 @@ public:
     [[nodiscard]] auto async_close(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code)>(
-            [](auto handler, std::shared_ptr<mailbox> const& m) { m->close(std::move(handler)); },
-            token, mailbox_.shared());
+            detail::initiation(
+                mailbox_.shared(),
+                [](auto handler, std::shared_ptr<mailbox> const& m) { m->close(std::move(handler)); }),
+            token);
     }
 
     // -- messages
@@ -156,10 +159,12 @@ public:
                                   Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code)>(
-            [to, channel](auto handler, std::shared_ptr<mailbox> const& m, message_view what) {
-                m->send(to, channel, what, std::move(handler));
-            },
-            token, mailbox_.shared(), message);
+            detail::initiation(
+                mailbox_.shared(),
+                [to, channel](auto handler, std::shared_ptr<mailbox> const& m, message_view what) {
+                    m->send(to, channel, what, std::move(handler));
+                }),
+            token, message);
     }
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_send(member_id to, message_view message, Token&& token = {})
@@ -189,8 +194,10 @@ public:
     [[nodiscard]] auto async_receive(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, peer_message)>(
-            [](auto handler, std::shared_ptr<mailbox> const& m) { m->receive(std::move(handler)); },
-            token, mailbox_.shared());
+            detail::initiation(
+                mailbox_.shared(),
+                [](auto handler, std::shared_ptr<mailbox> const& m) { m->receive(std::move(handler)); }),
+            token);
     }
 
     /// Fetches a message that has come. False, and nothing changed, if there is none. Who expects many calls it behind

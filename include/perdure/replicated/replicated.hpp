@@ -16,6 +16,7 @@
 #include <perdure/replicated/report.hpp>
 #include <perdure/replicated/status.hpp>
 #include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -122,12 +123,14 @@ public:
     [[nodiscard]] auto async_open(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, replicated_report)>(
-            [](auto handler, std::shared_ptr<detail::state_engine> const& e,
-               std::shared_ptr<detail::replicated_group> const& group) {
-                group->open(*e, detail::make_arriving<replicated_report>(std::move(handler),
-                                                                         e->executor()));
-            },
-            token, this->engine(), group());
+            detail::initiation(
+                this->engine(),
+                [](auto handler, std::shared_ptr<detail::state_engine> const& e,
+                   std::shared_ptr<detail::replicated_group> const& group) {
+                    group->open(*e, detail::make_arriving<replicated_report>(std::move(handler),
+                                                                             e->executor()));
+                }),
+            token, group());
     }
 
 protected:

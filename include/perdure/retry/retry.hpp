@@ -10,6 +10,7 @@
 #include <perdure/retry/detail/retry_engine.hpp>
 #include <perdure/retry/options.hpp>
 #include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -94,7 +95,7 @@ public:
             using token = typename detail::attempt_result<detail::made_by<F, Args...>>::token;
             token const mirrored{};
             return asio::async_initiate<token const, signature>(
-                initiate<call>{engine_, options_}, mirrored,
+                detail::initiation(engine_, start_call<call>{options_}), mirrored,
                 typename call::what{std::move(f), {std::move(args)...}});
         }
 
@@ -119,15 +120,12 @@ public:
 
 private:
     template <class Call>
-    struct initiate {
-        std::shared_ptr<detail::retry_engine> engine;
+    struct start_call {
         call_options options;
 
-        using executor_type = asio::any_io_executor;
-        executor_type get_executor() const noexcept { return engine->executor(); }
-
         template <class Handler>
-        void operator()(Handler&& handler, typename Call::what what)
+        void operator()(Handler&& handler, std::shared_ptr<detail::retry_engine> const& engine,
+                        typename Call::what what) const
         {
             auto const slot = asio::get_associated_cancellation_slot(handler);
             Call& c = detail::make_waiter<Call>(std::forward<Handler>(handler), engine->executor(),

@@ -5,6 +5,7 @@
 #define PERDURE_SIMULATION_ACCEPTOR_HPP
 
 #include <perdure/simulation/stream.hpp>
+#include <perdure/world/detail/initiation.hpp>
 
 #include <memory>
 #include <tuple>
@@ -72,7 +73,8 @@ public:
     template <asio::completion_token_for<void(error_code, stream)> Token = asio::deferred_t>
     [[nodiscard]] auto async_accept(Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code, stream)>(initiation{this}, token);
+        return asio::async_initiate<Token, void(error_code, stream)>(
+            perdure::detail::initiation(this, start_accept()), token);
     }
 
     void cancel()
@@ -90,13 +92,9 @@ public:
     }
 
 private:
-    struct initiation {
-        using executor_type = acceptor::executor_type;
-        acceptor* self;
-        executor_type get_executor() const noexcept { return self->executor_; }
-
+    struct start_accept {
         template <class Handler>
-        void operator()(Handler&& handler) const
+        void operator()(Handler&& handler, acceptor* self) const
         {
             auto const slot = asio::get_associated_cancellation_slot(handler);
             auto finish = [p = self->incarnation_, e = self->executor_,

@@ -7,6 +7,7 @@
 #include <perdure/simulation/detail/completion.hpp>
 #include <perdure/simulation/detail/network.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/initiation.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/async_result.hpp>
@@ -129,7 +130,8 @@ public:
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_wait(asio::ip::udp::socket::wait_type what, Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code)>(initiation{this}, token, what);
+        return asio::async_initiate<Token, void(error_code)>(
+            perdure::detail::initiation(this, start_wait()), token, what);
     }
 
     void cancel()
@@ -146,14 +148,10 @@ public:
     }
 
 private:
-    struct initiation {
-        using executor_type = datagram_socket::executor_type;
-        datagram_socket* self;
-
-        executor_type get_executor() const noexcept { return self->executor_; }
-
+    struct start_wait {
         template <class Handler>
-        void operator()(Handler&& handler, asio::ip::udp::socket::wait_type what) const
+        void operator()(Handler&& handler, datagram_socket* self,
+                        asio::ip::udp::socket::wait_type what) const
         {
             auto const slot = asio::get_associated_cancellation_slot(handler);
             auto const ticket = self->wait(

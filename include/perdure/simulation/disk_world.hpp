@@ -8,6 +8,7 @@
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/simulation/random.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/world_adapter.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
@@ -100,11 +101,13 @@ public:
         [[nodiscard]] auto async_wait(Token&& token = {})
         {
             return asio::async_initiate<Token, void(error_code)>(
-                [s = state_, clock = shared_](auto handler) {
-                    s->waits.push(std::move(handler));
-                    if (s->expiry <= clock->now)
-                        s->waits.complete_all(error_code());
-                },
+                perdure::detail::initiation(
+                    shared_,
+                    [s = state_](auto handler, std::shared_ptr<shared> const& clock) {
+                        s->waits.push(std::move(handler));
+                        if (s->expiry <= clock->now)
+                            s->waits.complete_all(error_code());
+                    }),
                 token);
         }
 
@@ -131,20 +134,22 @@ public:
         using result = job_result<Job>;
         using signature = typename signature_of<result>::type;
         return asio::async_initiate<Token, signature>(
-            [s = shared_](auto handler, std::decay_t<Job> work) {
-                auto const target = asio::get_associated_executor(handler, s->executor);
-                asio::post(s->executor, [s, target, handler = std::move(handler),
-                                         work = std::move(work)]() mutable {
-                    error_code ec;
-                    if constexpr (std::is_void_v<result>) {
-                        work(s->files, ec);
-                        asio::post(target, asio::append(std::move(handler), ec));
-                    } else {
-                        auto r = work(s->files, ec);
-                        asio::post(target, asio::append(std::move(handler), ec, std::move(r)));
-                    }
-                });
-            },
+            perdure::detail::initiation(
+                shared_,
+                [](auto handler, std::shared_ptr<shared> s, std::decay_t<Job> work) {
+                    auto const target = asio::get_associated_executor(handler, s->executor);
+                    asio::post(s->executor, [s, target, handler = std::move(handler),
+                                             work = std::move(work)]() mutable {
+                        error_code ec;
+                        if constexpr (std::is_void_v<result>) {
+                            work(s->files, ec);
+                            asio::post(target, asio::append(std::move(handler), ec));
+                        } else {
+                            auto r = work(s->files, ec);
+                            asio::post(target, asio::append(std::move(handler), ec, std::move(r)));
+                        }
+                    });
+                }),
             token, std::forward<Job>(job));
     }
 
@@ -170,6 +175,7 @@ private:
             : executor(ex), files(std::move(f)), random(seed, "disk_world")
         {
         }
+        executor_type get_executor() const noexcept { return executor; }
         executor_type executor;
         Files files;
         random_stream random;

@@ -6,6 +6,7 @@
 
 #include <perdure/simulation/detail/completion.hpp>
 #include <perdure/simulation/detail/connection.hpp>
+#include <perdure/world/detail/initiation.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/async_result.hpp>
@@ -85,7 +86,8 @@ public:
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_connect(endpoint const& peer, Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code)>(initiate_connect{this}, token, peer);
+        return asio::async_initiate<Token, void(error_code)>(
+            perdure::detail::initiation(this, start_connect()), token, peer);
     }
 
     /** Reads what has come, at least one byte.
@@ -103,7 +105,7 @@ public:
     [[nodiscard]] auto async_read_some(Buffers const& buffers, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, std::size_t)>(
-            initiate_transfer<true>{this}, token, buffers);
+            perdure::detail::initiation(this, start_transfer<true>()), token, buffers);
     }
 
     /** Writes as much as there is room for, at least one byte.
@@ -121,7 +123,7 @@ public:
     [[nodiscard]] auto async_write_some(Buffers const& buffers, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, std::size_t)>(
-            initiate_transfer<false>{this}, token, buffers);
+            perdure::detail::initiation(this, start_transfer<false>()), token, buffers);
     }
 
     /// No more will be written; the peer reads eof behind what was.
@@ -177,13 +179,9 @@ private:
         return t;
     }
 
-    struct initiate_connect {
-        using executor_type = stream::executor_type;
-        stream* self;
-        executor_type get_executor() const noexcept { return self->executor_; }
-
+    struct start_connect {
         template <class Handler>
-        void operator()(Handler&& handler, endpoint const& peer) const
+        void operator()(Handler&& handler, stream* self, endpoint const& peer) const
         {
             auto const failure = self->begin_connect(peer);
             auto const t = self->start(std::forward<Handler>(handler), false, failure,
@@ -195,13 +193,9 @@ private:
         }
     };
     template <bool Reads> // Else it writes.
-    struct initiate_transfer {
-        using executor_type = stream::executor_type;
-        stream* self;
-        executor_type get_executor() const noexcept { return self->executor_; }
-
+    struct start_transfer {
         template <class Handler, class Buffers>
-        void operator()(Handler&& handler, Buffers const& buffers) const
+        void operator()(Handler&& handler, stream* self, Buffers const& buffers) const
         {
             error_code failure;
             auto const connected = self->require_connected(failure);

@@ -6,6 +6,7 @@
 
 #include <perdure/simulation/detail/completion.hpp>
 #include <perdure/time.hpp>
+#include <perdure/world/detail/initiation.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/async_result.hpp>
@@ -82,18 +83,14 @@ public:
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_wait(Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code)>(initiation{this}, token);
+        return asio::async_initiate<Token, void(error_code)>(
+            perdure::detail::initiation(this, start_wait()), token);
     }
 
 private:
-    struct initiation {
-        using executor_type = timer::executor_type;
-        timer* self;
-
-        executor_type get_executor() const noexcept { return self->executor_; }
-
+    struct start_wait {
         template <class Handler>
-        void operator()(Handler&& handler) const
+        void operator()(Handler&& handler, timer* self) const
         {
             auto const slot = asio::get_associated_cancellation_slot(handler);
             auto const ticket = self->wait(

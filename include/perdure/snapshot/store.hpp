@@ -10,6 +10,7 @@
 #include <perdure/snapshot/detail/snapshot_edge.hpp>
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
 #include <perdure/snapshot/slices.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -128,7 +129,8 @@ public:
                                   Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
-            initiate_save{engine_}, token, std::cref(value), std::uint64_t(position),
+            initiation<start_save>(engine_, {}), token,
+            std::cref(value), std::uint64_t(position),
             std::move(codec));
     }
 
@@ -138,7 +140,8 @@ public:
                                         Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
-            initiate_save{engine_}, token, std::move(bytes), std::uint64_t(position), bytes_codec{});
+            initiation<start_save>(engine_, {}), token,
+            std::move(bytes), std::uint64_t(position), bytes_codec{});
     }
 
     /** Makes a snapshot a slice at a time, on the loop, so that no other work waits long and only a
@@ -165,7 +168,8 @@ public:
         std::vector<Generator> parts;
         parts.push_back(std::move(generator));
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
-            initiate_slices{engine_}, token, std::move(parts), std::uint64_t(position), options,
+            initiation<start_slices>(engine_, {}), token,
+            std::move(parts), std::uint64_t(position), options,
             std::optional<asio::any_io_executor>());
     }
 
@@ -201,7 +205,8 @@ public:
     {
         assert(!parts.empty() && parts.size() <= snapshot_format::partitions_max);
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
-            initiate_slices{engine_}, token, std::move(parts), std::uint64_t(position),
+            initiation<start_slices>(engine_, {}), token,
+            std::move(parts), std::uint64_t(position),
             slice_options{},
             std::optional<asio::any_io_executor>(asio::any_io_executor(std::move(elsewhere))));
     }
@@ -220,7 +225,8 @@ public:
     [[nodiscard]] auto async_load_partitions(Executor elsewhere, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, loaded_snapshot<std::vector<T>>)>(
-            initiate_load{engine_}, token, std::make_shared<detail::partitions_loader<T>>(),
+            initiation<start_load>(engine_, {}), token,
+            std::make_shared<detail::partitions_loader<T>>(),
             std::optional<asio::any_io_executor>(asio::any_io_executor(std::move(elsewhere))));
     }
 
@@ -286,7 +292,8 @@ public:
     [[nodiscard]] auto async_load_newest(Codec codec, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, loaded_snapshot<T>)>(
-            initiate_load{engine_}, token, std::make_shared<detail::value_loader<T, Codec>>(std::move(codec)),
+            initiation<start_load>(engine_, {}), token,
+            std::make_shared<detail::value_loader<T, Codec>>(std::move(codec)),
             std::optional<asio::any_io_executor>());
     }
 
@@ -315,46 +322,45 @@ public:
     }
 
 private:
-    // How operations begin: with the handler's executor, else the store's.
-    struct initiation {
-        using executor_type = basic_snapshot_store::executor_type;
-        std::shared_ptr<engine> store;
-        executor_type get_executor() const noexcept { return detail::unerased<executor_type>(store->executor()); }
-    };
+    template <class Start>
+    using initiation = detail::initiation<std::shared_ptr<engine>, Start>;
 
-    struct initiate_save : initiation {
+    struct start_save {
         template <class Handler, class Value, class Codec>
-        void operator()(Handler&& handler, Value&& value, std::uint64_t position,
+        void operator()(Handler&& handler, std::shared_ptr<engine> const& store,
+                        Value&& value, std::uint64_t position,
                         Codec&& codec) const
         {
             auto const& v = static_cast<std::unwrap_reference_t<std::decay_t<Value>> const&>(value);
-            auto const op = this->store->save(detail::value_to_save(v, codec));
+            auto const op = store->save(detail::value_to_save(v, codec));
             op->waiting.push(std::forward<Handler>(handler));
             op->start(position, codec.id(), codec.version());
         }
     };
 
-    struct initiate_slices : initiation {
+    struct start_slices {
         template <class Handler, class Generator>
-        void operator()(Handler&& handler, std::vector<Generator> parts, std::uint64_t position,
+        void operator()(Handler&& handler, std::shared_ptr<engine> const& store,
+                        std::vector<Generator> parts, std::uint64_t position,
                         slice_options options,
                         std::optional<asio::any_io_executor> elsewhere) const
         {
             std::vector<std::unique_ptr<detail::slice_source>> sources;
             for (auto& g : parts)
                 sources.push_back(std::make_unique<detail::generated_slices<Generator>>(std::move(g)));
-            auto const op = this->store->save(std::move(sources), options, std::move(elsewhere));
+            auto const op = store->save(std::move(sources), options, std::move(elsewhere));
             op->waiting.push(std::forward<Handler>(handler));
             op->start(position, slices_codec::id(), slices_codec::version());
         }
     };
 
-    struct initiate_load : initiation {
+    struct start_load {
         template <class Handler, class Loader>
-        void operator()(Handler&& handler, std::shared_ptr<Loader> loader,
+        void operator()(Handler&& handler, std::shared_ptr<engine> const& store,
+                        std::shared_ptr<Loader> loader,
                         std::optional<asio::any_io_executor> elsewhere) const
         {
-            auto const op = this->store->load(loader, std::move(elsewhere));
+            auto const op = store->load(loader, std::move(elsewhere));
             op->waiting.push(detail::with_loaded_value(std::forward<Handler>(handler), std::move(loader)));
             op->start();
         }

@@ -10,6 +10,7 @@
 #include <perdure/wal/options.hpp>
 #include <perdure/wal/record_bytes.hpp>
 #include <perdure/wal/recovery_report.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -122,11 +123,13 @@ public:
     [[nodiscard]] auto async_open(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, recovery_report)>(
-            [](auto handler, std::shared_ptr<engine> e) {
-                auto ex = executor_of(handler, *e);
-                e->open(std::move(handler), std::move(ex));
-            },
-            token, engine_.shared());
+            detail::initiation(
+                engine_.shared(),
+                [](auto handler, std::shared_ptr<engine> e) {
+                    auto ex = executor_of(handler, *e);
+                    e->open(std::move(handler), std::move(ex));
+                }),
+            token);
     }
 
     /** Writes what was appended, syncs it, and marks the log as closed, so that the next opening
@@ -142,11 +145,13 @@ public:
     [[nodiscard]] auto async_close(Token&& token = {})
     {
         return asio::async_initiate<Token, plain_signature>(
-            [](auto handler, std::shared_ptr<engine> e) {
-                auto ex = executor_of(handler, *e);
-                e->close(std::move(handler), std::move(ex));
-            },
-            token, engine_.shared());
+            detail::initiation(
+                engine_.shared(),
+                [](auto handler, std::shared_ptr<engine> e) {
+                    auto ex = executor_of(handler, *e);
+                    e->close(std::move(handler), std::move(ex));
+                }),
+            token);
     }
 
     // -- appending
@@ -171,10 +176,12 @@ public:
                                     Token&& token = {})
     {
         return asio::async_initiate<Token, append_signature>(
-            [how](auto handler, std::shared_ptr<engine> e, std::span<std::byte const> bytes) {
-                calls{*e}.append({&bytes, 1}, make_waiter(std::move(handler), *e, how, 0));
-            },
-            token, engine_.shared(), record);
+            detail::initiation(
+                engine_.shared(),
+                [how](auto handler, std::shared_ptr<engine> e, std::span<std::byte const> bytes) {
+                    calls{*e}.append({&bytes, 1}, make_waiter(std::move(handler), *e, how, 0));
+                }),
+            token, record);
     }
     template <asio::completion_token_for<append_signature> Token = asio::deferred_t>
     [[nodiscard]] auto async_append(std::span<std::byte const> record, Token&& token = {})
@@ -205,11 +212,13 @@ public:
                                           durability how, Token&& token = {})
     {
         return asio::async_initiate<Token, append_signature>(
-            [how](auto handler, std::shared_ptr<engine> e,
-                  std::span<std::span<std::byte const> const> all) {
-                calls{*e}.append(all, make_waiter(std::move(handler), *e, how, 0));
-            },
-            token, engine_.shared(), records);
+            detail::initiation(
+                engine_.shared(),
+                [how](auto handler, std::shared_ptr<engine> e,
+                      std::span<std::span<std::byte const> const> all) {
+                    calls{*e}.append(all, make_waiter(std::move(handler), *e, how, 0));
+                }),
+            token, records);
     }
     template <asio::completion_token_for<append_signature> Token = asio::deferred_t>
     [[nodiscard]] auto async_append_group(std::span<std::span<std::byte const> const> records,
@@ -229,11 +238,13 @@ public:
                                              Token&& token = {})
     {
         return asio::async_initiate<Token, append_signature>(
-            [first](auto handler, std::shared_ptr<engine> e,
-                    std::span<std::span<std::byte const> const> all) {
-                calls{*e}.append(all, make_waiter(std::move(handler), *e, durability::disk, first));
-            },
-            token, engine_.shared(), records);
+            detail::initiation(
+                engine_.shared(),
+                [first](auto handler, std::shared_ptr<engine> e,
+                        std::span<std::span<std::byte const> const> all) {
+                    calls{*e}.append(all, make_waiter(std::move(handler), *e, durability::disk, first));
+                }),
+            token, records);
     }
 
     /** The same from a thread that waits. Returns the record's position.
@@ -314,10 +325,12 @@ public:
     [[nodiscard]] auto async_wait_durable(position p, Token&& token = {})
     {
         return asio::async_initiate<Token, append_signature>(
-            [p](auto handler, std::shared_ptr<engine> e) {
-                calls{*e}.wait_durable(make_waiter(std::move(handler), *e, durability::disk, p));
-            },
-            token, engine_.shared());
+            detail::initiation(
+                engine_.shared(),
+                [p](auto handler, std::shared_ptr<engine> e) {
+                    calls{*e}.wait_durable(make_waiter(std::move(handler), *e, durability::disk, p));
+                }),
+            token);
     }
 
     // -- reading
@@ -385,12 +398,14 @@ public:
     [[nodiscard]] auto async_replay(position from, F f, Token&& token = {})
     {
         return asio::async_initiate<Token, append_signature>(
-            [from](auto handler, std::shared_ptr<engine> e, F visitor) {
-                auto ex = executor_of(handler, *e);
-                e->replay(from, detail::new_visitor(std::move(visitor)), std::move(handler),
-                          std::move(ex));
-            },
-            token, engine_.shared(), std::move(f));
+            detail::initiation(
+                engine_.shared(),
+                [from](auto handler, std::shared_ptr<engine> e, F visitor) {
+                    auto ex = executor_of(handler, *e);
+                    e->replay(from, detail::new_visitor(std::move(visitor)), std::move(handler),
+                              std::move(ex));
+                }),
+            token, std::move(f));
     }
 
     // -- trimming
@@ -409,11 +424,13 @@ public:
     [[nodiscard]] auto async_trim(position up_to, Token&& token = {})
     {
         return asio::async_initiate<Token, plain_signature>(
-            [up_to](auto handler, std::shared_ptr<engine> e) {
-                auto ex = executor_of(handler, *e);
-                e->trim(up_to, std::move(handler), std::move(ex));
-            },
-            token, engine_.shared());
+            detail::initiation(
+                engine_.shared(),
+                [up_to](auto handler, std::shared_ptr<engine> e) {
+                    auto ex = executor_of(handler, *e);
+                    e->trim(up_to, std::move(handler), std::move(ex));
+                }),
+            token);
     }
 
     /** Keeps the records from `from` on from being trimmed, until the hold is moved or destroyed.
@@ -460,11 +477,13 @@ public:
     [[nodiscard]] auto async_truncate(position last, Token&& token = {})
     {
         return asio::async_initiate<Token, plain_signature>(
-            [last](auto handler, std::shared_ptr<engine> e) {
-                auto ex = executor_of(handler, *e);
-                calls{*e}.truncate(last, std::move(handler), std::move(ex));
-            },
-            token, engine_.shared());
+            detail::initiation(
+                engine_.shared(),
+                [last](auto handler, std::shared_ptr<engine> e) {
+                    auto ex = executor_of(handler, *e);
+                    calls{*e}.truncate(last, std::move(handler), std::move(ex));
+                }),
+            token);
     }
 
     // -- queries

@@ -8,6 +8,7 @@
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/log_operation.hpp>
 #include <perdure/wal/detail/log_state.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/bind_executor.hpp>
@@ -79,15 +80,17 @@ public:
     [[nodiscard]] auto async_next(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code)>(
-            [](auto handler, std::shared_ptr<core> me) {
-                assert(!me->busy && "one wait at a time");
-                me->busy = true;
-                auto ex = basic_wal<World>::executor_of(handler, *me->log);
-                auto const pump = me->log->executor();
-                asio::post(pump,
-                           step<decltype(handler)>{{me, std::move(handler), std::move(ex)}});
-            },
-            token, me_.shared());
+            detail::initiation(
+                me_.shared(),
+                [](auto handler, std::shared_ptr<core> me) {
+                    assert(!me->busy && "one wait at a time");
+                    me->busy = true;
+                    auto ex = basic_wal<World>::executor_of(handler, *me->log);
+                    auto const pump = me->log->executor();
+                    asio::post(pump,
+                               step<decltype(handler)>{{me, std::move(handler), std::move(ex)}});
+                }),
+            token);
     }
 
     /** Calls `f(position, std::span<std::byte const>)` for the records that async_next() read.
@@ -138,6 +141,8 @@ private:
               cuts(log->keeping().cuts())
         {
         }
+
+        asio::any_io_executor const& executor() const noexcept { return log->executor(); }
 
         void abandon()
         {

@@ -10,6 +10,7 @@
 #include <perdure/wal/detail/log_operation.hpp>
 #include <perdure/wal/detail/log_state.hpp>
 #include <perdure/wal/scrub.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/associated_cancellation_slot.hpp>
@@ -80,18 +81,20 @@ public:
     [[nodiscard]] auto async_pass(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, scrub_report)>(
-            [](auto handler, std::shared_ptr<core> me) {
-                assert(!me->busy && "one pass at a time");
-                me->busy = true;
-                me->pass = scrub_pass();
-                me->cancelled = false;
-                hear_cancellation(me, handler);
-                auto ex = basic_wal<World>::executor_of(handler, *me->log);
-                auto const pump = me->log->executor();
-                asio::post(pump,
-                           step<decltype(handler)>{{me, std::move(handler), std::move(ex)}});
-            },
-            token, me_.shared());
+            detail::initiation(
+                me_.shared(),
+                [](auto handler, std::shared_ptr<core> me) {
+                    assert(!me->busy && "one pass at a time");
+                    me->busy = true;
+                    me->pass = scrub_pass();
+                    me->cancelled = false;
+                    hear_cancellation(me, handler);
+                    auto ex = basic_wal<World>::executor_of(handler, *me->log);
+                    auto const pump = me->log->executor();
+                    asio::post(pump,
+                               step<decltype(handler)>{{me, std::move(handler), std::move(ex)}});
+                }),
+            token);
     }
 
 private:
@@ -110,6 +113,8 @@ private:
             : log(std::move(of)), options(o), timer(log->world())
         {
         }
+
+        asio::any_io_executor const& executor() const noexcept { return log->executor(); }
 
         void abandon()
         {

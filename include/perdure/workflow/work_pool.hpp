@@ -9,6 +9,7 @@
 #include <perdure/workflow/steps.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/driver.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/associated_cancellation_slot.hpp>
@@ -80,6 +81,7 @@ public:
     }
 
     any_world const& world() const noexcept { return world_; }
+    asio::any_io_executor const& executor() const noexcept { return executor_; }
     std::string address() const { return link_ ? link_->address() : ""; }
     task_board const& board() const noexcept { return *board_; }
     /// See step_attempt::obstacle.
@@ -192,14 +194,16 @@ public:
                                  std::vector<std::byte> argument, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, workflow_outcome)>(
-            [](auto handler, std::shared_ptr<detail::pool_core> const& core,
-               detail::worker_task const& task) {
-                auto waiting = detail::make_waiting<workflow_outcome>(std::move(handler),
-                                                                      core->world().get_executor());
-                core->add(task,
-                          [waiting](workflow_outcome const& o) { waiting->complete_all({}, o); });
-            },
-            token, core_.shared(),
+            detail::initiation(
+                core_.shared(),
+                [](auto handler, std::shared_ptr<detail::pool_core> const& core,
+                   detail::worker_task const& task) {
+                    auto waiting =
+                        detail::make_waiting<workflow_outcome>(std::move(handler), core->executor());
+                    core->add(task,
+                              [waiting](workflow_outcome const& o) { waiting->complete_all({}, o); });
+                }),
+            token,
             detail::worker_task{.key = std::move(key),
                                 .function = std::move(function),
                                 .argument = std::move(argument)});
@@ -235,20 +239,22 @@ template <class Token>
 auto run_step_task(std::shared_ptr<pool_core> const& pool, worker_task const& what, Token&& token)
 {
     return asio::async_initiate<Token, void(error_code, workflow_outcome)>(
-        [](auto handler, std::shared_ptr<pool_core> const& core, worker_task const& task) {
-            auto slot = asio::get_associated_cancellation_slot(handler);
-            auto const who =
-                make_waiting<workflow_outcome>(std::move(handler), core->world().get_executor());
-            auto const number =
-                core->add(task, [who](workflow_outcome const& o) { who->complete_all({}, o); });
-            if (slot.is_connected()) // This replaces the cancellation that `who` has put there.
-                slot.assign(
-                    [weak = std::weak_ptr<pool_core>(core), number](asio::cancellation_type) {
-                        if (auto const alive = weak.lock())
-                            alive->withdraw(number);
-                    });
-        },
-        token, pool, what);
+        detail::initiation(
+            pool,
+            [](auto handler, std::shared_ptr<pool_core> const& core, worker_task const& task) {
+                auto slot = asio::get_associated_cancellation_slot(handler);
+                auto const who =
+                    make_waiting<workflow_outcome>(std::move(handler), core->executor());
+                auto const number =
+                    core->add(task, [who](workflow_outcome const& o) { who->complete_all({}, o); });
+                if (slot.is_connected()) // This replaces the cancellation that `who` has put there.
+                    slot.assign(
+                        [weak = std::weak_ptr<pool_core>(core), number](asio::cancellation_type) {
+                            if (auto const alive = weak.lock())
+                                alive->withdraw(number);
+                        });
+            }),
+        token, what);
 }
 
 /// The step of steps::each.

@@ -5,6 +5,7 @@
 #define PERDURE_WORKFLOW_WORKER_HPP
 
 #include <perdure/workflow/work_pool.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/awaitable.hpp>
@@ -44,6 +45,7 @@ public:
 
     void add(std::string name, function f) { functions_[std::move(name)] = std::move(f); }
     step_home& home() noexcept { return *home_; }
+    asio::any_io_executor const& executor() const noexcept { return executor_; }
 
     void open()
     {
@@ -242,10 +244,12 @@ public:
     [[nodiscard]] auto async_drain(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code)>(
-            [](auto handler, std::shared_ptr<detail::worker_core> const& core) {
-                core->drain(std::move(handler));
-            },
-            token, core_.shared());
+            detail::initiation(
+                core_.shared(),
+                [](auto handler, std::shared_ptr<detail::worker_core> const& core) {
+                    core->drain(std::move(handler));
+                }),
+            token);
     }
 
 private:

@@ -10,6 +10,7 @@
 #include <perdure/workflow/result.hpp>
 #include <perdure/workflow/workflow.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -163,18 +164,20 @@ public:
         using result = typename detail::change_result<State, Command>::type;
         using signature = typename detail::execute_result<result>::signature;
         return asio::async_initiate<asio::deferred_t const, signature>(
-            [](auto handler, std::shared_ptr<engine> const& e, workflow_change const& change) {
-                auto waiting = std::make_shared<waiter_queue<signature>>(e->executor());
-                waiting->push(std::move(handler));
-                e->change(change, [waiting](error_code ec, std::vector<std::byte> r) {
-                    if constexpr (std::is_void_v<result>)
-                        waiting->complete_all(ec);
-                    else
-                        waiting->complete_all(
-                            ec, ec ? result() : detail::from_archive<result>(r, "what came of it"));
-                });
-            },
-            asio::deferred, engine_.shared(), detail::change_of<State>(engine_->home(), c));
+            detail::initiation(
+                engine_.shared(),
+                [](auto handler, std::shared_ptr<engine> const& e, workflow_change const& change) {
+                    auto waiting = std::make_shared<waiter_queue<signature>>(e->executor());
+                    waiting->push(std::move(handler));
+                    e->change(change, [waiting](error_code ec, std::vector<std::byte> r) {
+                        if constexpr (std::is_void_v<result>)
+                            waiting->complete_all(ec);
+                        else
+                            waiting->complete_all(
+                                ec, ec ? result() : detail::from_archive<result>(r, "what came of it"));
+                    });
+                }),
+            asio::deferred, detail::change_of<State>(engine_->home(), c));
     }
     /// The same for the command `Command{args...}`. GCC 12 corrupts memory if you build it inside the `co_await` expression.
     template <class State, class Command, class... Args>

@@ -6,6 +6,7 @@
 
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/initiation.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/async_result.hpp>
@@ -120,11 +121,13 @@ public:
     [[nodiscard]] auto async_wait(asio::socket_base::wait_type what, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code)>(
-            [what](auto handler, any_datagram_socket* self) {
-                self->inside_->wait(what,
-                                    detail::make_completion(std::move(handler), self->executor_));
-            },
-            token, this);
+            detail::initiation(
+                this,
+                [what](auto handler, any_datagram_socket* self) {
+                    self->inside_->wait(what,
+                                        detail::make_completion(std::move(handler), self->executor_));
+                }),
+            token);
     }
 
 private:

@@ -6,6 +6,7 @@
 
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -289,33 +290,39 @@ public:
     [[nodiscard]] auto async_connect(endpoint const& peer, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code)>(
-            [](auto handler, any_stream* self, endpoint const& to) {
-                self->inside_->connect(
-                    to, detail::make_completion(std::move(handler), self->get_executor()));
-            },
-            token, this, peer);
+            detail::initiation(
+                this,
+                [](auto handler, any_stream* self, endpoint const& to) {
+                    self->inside_->connect(
+                        to, detail::make_completion(std::move(handler), self->get_executor()));
+                }),
+            token, peer);
     }
 
     template <class Buffers, class Token = asio::deferred_t>
     [[nodiscard]] auto async_read_some(Buffers const& buffers, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, std::size_t)>(
-            [](auto handler, any_stream* self, Buffers const& to) {
-                self->inside_->read_some(
-                    self->transfer<detail::read_operation>(std::move(handler), to));
-            },
-            token, this, buffers);
+            detail::initiation(
+                this,
+                [](auto handler, any_stream* self, Buffers const& to) {
+                    self->inside_->read_some(
+                        self->transfer<detail::read_operation>(std::move(handler), to));
+                }),
+            token, buffers);
     }
 
     template <class Buffers, class Token = asio::deferred_t>
     [[nodiscard]] auto async_write_some(Buffers const& buffers, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, std::size_t)>(
-            [](auto handler, any_stream* self, Buffers const& from) {
-                self->inside_->write_some(
-                    self->transfer<detail::write_operation>(std::move(handler), from));
-            },
-            token, this, buffers);
+            detail::initiation(
+                this,
+                [](auto handler, any_stream* self, Buffers const& from) {
+                    self->inside_->write_some(
+                        self->transfer<detail::write_operation>(std::move(handler), from));
+                }),
+            token, buffers);
     }
 
 private:
@@ -354,13 +361,15 @@ public:
     [[nodiscard]] auto async_accept(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, any_stream)>(
-            [](auto handler, any_acceptor* self) {
-                using operation = detail::result_operation<detail::accept_operation, any_stream,
-                                                           decltype(handler)>;
-                self->inside_->accept(
-                    std::make_unique<operation>(std::move(handler), self->executor_));
-            },
-            token, this);
+            detail::initiation(
+                this,
+                [](auto handler, any_acceptor* self) {
+                    using operation = detail::result_operation<detail::accept_operation, any_stream,
+                                                               decltype(handler)>;
+                    self->inside_->accept(
+                        std::make_unique<operation>(std::move(handler), self->executor_));
+                }),
+            token);
     }
 
 private:

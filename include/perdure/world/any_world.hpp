@@ -6,6 +6,7 @@
 
 #include <perdure/time.hpp>
 #include <perdure/world/any_files.hpp>
+#include <perdure/world/detail/initiation.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
@@ -233,13 +234,15 @@ public:
         using result = std::invoke_result_t<std::decay_t<Job>&, files&, error_code&>;
         using signature = typename detail::job_signature<result>::type;
         return asio::async_initiate<Token, signature>(
-            [](auto handler, any_world const& w, std::decay_t<Job> j) {
-                executor_type const executor = asio::get_associated_executor(handler, w.executor_);
-                auto const slot = asio::get_associated_cancellation_slot(handler);
-                w.start(new detail::job_operation(std::move(j), std::move(handler)), executor,
-                        slot);
-            },
-            token, *this, std::forward<Job>(job));
+            detail::initiation(
+                *this,
+                [](auto handler, any_world const& w, std::decay_t<Job> j) {
+                    executor_type const executor = asio::get_associated_executor(handler, w.executor_);
+                    auto const slot = asio::get_associated_cancellation_slot(handler);
+                    w.start(new detail::job_operation(std::move(j), std::move(handler)), executor,
+                            slot);
+                }),
+            token, std::forward<Job>(job));
     }
 
     /// async_file_job with a plain function, which is called on get_executor(). It costs the compiler a fifth of that.
@@ -256,6 +259,7 @@ public:
             : executor_(w.executor_), inside_(w.inside_->make_timer())
         {
         }
+        executor_type get_executor() const noexcept { return executor_; }
         void expires_at(time_point at) { inside_->expires_at(at); }
         void expires_after(std::chrono::nanoseconds d) { inside_->expires_after(d); }
         time_point expiry() const { return inside_->expiry(); }
@@ -265,10 +269,12 @@ public:
         [[nodiscard]] auto async_wait(Token&& token = {})
         {
             return asio::async_initiate<Token, void(error_code)>(
-                [](auto handler, timer* t) {
-                    t->inside_->wait(detail::make_completion(std::move(handler), t->executor_));
-                },
-                token, this);
+                detail::initiation(
+                    this,
+                    [](auto handler, timer* t) {
+                        t->inside_->wait(detail::make_completion(std::move(handler), t->executor_));
+                    }),
+                token);
         }
         /// async_wait with a plain function; see file_job.
         template <class Done>

@@ -7,6 +7,7 @@
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/shutdown_step.hpp>
 #include <perdure/world/system_world.hpp>
 #include <perdure/world/waiter_queue.hpp>
@@ -256,11 +257,13 @@ template <class Source,
 {
     using world = detail::world_of<Source>;
     return asio::async_initiate<Token, void(error_code, shutdown_report)>(
-        [](auto handler, world w, shutdown_steps s, std::chrono::nanoseconds limit) {
-            std::make_shared<detail::shutdown_run<world>>(std::move(w), std::move(s), limit)
-                ->start(std::move(handler));
-        },
-        token, world(std::forward<Source>(source)), std::move(steps), within);
+        detail::initiation(
+            world(std::forward<Source>(source)),
+            [](auto handler, world w, shutdown_steps s, std::chrono::nanoseconds limit) {
+                std::make_shared<detail::shutdown_run<world>>(std::move(w), std::move(s), limit)
+                    ->start(std::move(handler));
+            }),
+        token, std::move(steps), within);
 }
 
 } // namespace perdure

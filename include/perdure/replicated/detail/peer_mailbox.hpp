@@ -44,6 +44,8 @@ public:
     }
     peer_mailbox(peer_mailbox const&) = delete;
     peer_mailbox& operator=(peer_mailbox const&) = delete;
+
+    asio::any_io_executor const& executor() const noexcept { return engine_->executor(); }
     ~peer_mailbox() { abandon(); }
 
     peer_engine& engine() const noexcept { return *engine_; }

@@ -5,6 +5,7 @@
 #define PERDURE_WORLD_DETAIL_ASK_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -38,10 +39,12 @@ template <class... Results, class Engine, class F, class Token>
 auto ask(std::shared_ptr<Engine> const& engine, F f, Token&& token)
 {
     return asio::async_initiate<Token, void(error_code, Results...)>(
-        [](auto handler, std::shared_ptr<Engine> const& e, F call) {
-            call(*e, make_waiting<Results...>(std::move(handler), e->executor()));
-        },
-        token, engine, std::move(f));
+        initiation(
+            engine,
+            [](auto handler, std::shared_ptr<Engine> const& e, F call) {
+                call(*e, make_waiting<Results...>(std::move(handler), e->executor()));
+            }),
+        token, std::move(f));
 }
 
 } // namespace perdure::detail
