@@ -56,6 +56,7 @@ namespace perdure::detail {
 
 template std::shared_ptr<log_engine> make_log_engine(any_world, wal_options);
 template struct log_calls<any_world>;
+template struct log_view<any_world>;
 
 } // namespace perdure::detail
 #endif

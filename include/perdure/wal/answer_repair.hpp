@@ -6,9 +6,10 @@
 
 #include <perdure/repair/repair.hpp>
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/log_cursor.hpp>
 #include <perdure/wal/detail/log_keys.hpp>
-#include <perdure/wal/detail/log_state.hpp>
+#include <perdure/wal/detail/log_view.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -66,12 +67,12 @@ template <class World, asio::completion_token_for<void(error_code, std::vector<s
 [[nodiscard]] auto async_answer_repair(basic_wal<World>& log, std::vector<std::byte> question,
                                        Token&& token = {})
 {
-    auto const of =
-        std::static_pointer_cast<detail::log_state<any_world>>(detail::log_access::engine(log));
-    return of->world().async_file_job(
-        [question = std::move(question), is_open = of->is_open(), chain = of->chain(),
-         front = of->front(), directories = of->directories(),
-         packing = of->packing()](any_files& files, error_code& ec) {
+    auto& engine = *detail::log_access::engine(log);
+    detail::log_view<any_world> const view{engine};
+    return view.world().async_file_job(
+        [question = std::move(question), is_open = engine.is_open(), chain = view.chain(),
+         front = engine.front(), directories = view.directories(),
+         packing = view.packing()](any_files& files, error_code& ec) {
             ec = errc::closed;
             if (!is_open)
                 return std::vector<std::byte>();

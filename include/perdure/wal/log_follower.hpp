@@ -6,8 +6,10 @@
 
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/log_operation.hpp>
-#include <perdure/wal/detail/log_state.hpp>
+#include <perdure/wal/detail/log_view.hpp>
+#include <perdure/wal/log_reader.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
@@ -42,8 +44,6 @@ namespace perdure {
  */
 template <class World>
 class basic_log_follower {
-    using state = detail::log_state<any_world>;
-
 public:
     using executor_type = typename detail::executor_of_world<World>::type;
 
@@ -53,7 +53,7 @@ public:
      *  [first_position(), next_position()].
      */
     basic_log_follower(basic_wal<World>& log, position from, std::string who)
-        : me_(std::make_shared<core>(std::static_pointer_cast<state>(log.engine_), from))
+        : me_(std::make_shared<core>(log.engine_.shared(), from))
     {
         error_code ec;
         me_->hold = log.hold(from, std::move(who), ec);
@@ -119,14 +119,15 @@ public:
      */
     void resume_at(position p)
     {
-        me_->reader = log_reader({}, p, me_->log->packing());
-        me_->cuts = me_->log->keeping().cuts();
+        me_->reader = log_reader({}, p, me_->view.packing());
+        me_->cuts = me_->view.cuts();
         me_->hold.move_to(p);
     }
 
 private:
     struct core {
-        std::shared_ptr<state> log;
+        std::shared_ptr<detail::log_engine> log;
+        detail::log_view<any_world> view{*log};
         log_reader reader;
         basic_log_hold<World> hold;
         std::size_t cuts;
@@ -135,10 +136,10 @@ private:
         bool busy = false;
         bool stopped = false;
 
-        core(std::shared_ptr<state> of, position from)
+        core(std::shared_ptr<detail::log_engine> of, position from)
             : log(std::move(of)),
-              reader({}, from, log->packing()),
-              cuts(log->keeping().cuts())
+              reader({}, from, view.packing()),
+              cuts(view.cuts())
         {
         }
 
@@ -149,24 +150,24 @@ private:
             stopped = true;
             hold.release();
             if (busy)
-                log->wake_readers();
+                view.readers().complete_all(error_code());
         }
 
         // Makes the reader see what is durable now. False if what it read was cut off.
         bool refresh()
         {
-            auto const uncut = log->keeping().last_uncut(cuts);
+            auto const uncut = view.last_uncut(cuts);
             position const next = reader.next_position();
             if (next > uncut && next - 1 > uncut) {
                 cut_at = uncut;
                 return false;
             }
-            bool const was_cut = cuts != log->keeping().cuts();
-            cuts = log->keeping().cuts();
-            auto chain = log->durable_chain(next);
+            bool const was_cut = cuts != view.cuts();
+            cuts = view.cuts();
+            auto chain = view.durable_chain(next);
             // With nothing new the reader stays where it is: a fresh one reads its segment from the beginning.
             if (was_cut || (!chain.empty() && !reader.extend(chain)))
-                reader = log_reader(std::move(chain), next, log->packing());
+                reader = log_reader(std::move(chain), next, view.packing());
             return true;
         }
     };
@@ -185,9 +186,9 @@ private:
             if (!me->refresh())
                 return this->finish(errc::log_truncated);
             me->read_from = me->reader.next_position();
-            auto& world = me->log->world();
+            auto& world = me->view.world();
             // This step owns the reader, and outlives the job.
-            auto job = [reader = &me->reader, directory = me->log->directories()](
+            auto job = [reader = &me->reader, directory = me->view.directories()](
                            any_files& files, error_code& read_ec) {
                 detail::directory_source source(files, directory);
                 while (reader->advance(source, read_ec))
@@ -203,16 +204,17 @@ private:
         {
             ec = this->unless_stopped(ec);
             // The read waited behind a cut: it may have missed a file, or read what was cut off.
-            if (ec != asio::error::operation_aborted && me->cuts != me->log->keeping().cuts()) {
-                me->reader = log_reader({}, me->read_from, me->log->packing());
+            if (ec != asio::error::operation_aborted && me->cuts != me->view.cuts()) {
+                me->reader = log_reader({}, me->read_from, me->view.packing());
                 return (*this)(error_code());
             }
             if (ec || found)
                 return this->finish(ec);
-            auto& log = *me->log;
+            auto const view = me->view;
             position const known = me->reader.next_position() - 1;
             auto const cuts = me->cuts;
-            log.wait_readable(known, cuts, std::move(*this));
+            view.readers().push(std::move(*this));
+            view.check_readers(known, cuts);
         }
     };
 

@@ -7,8 +7,9 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/log_operation.hpp>
-#include <perdure/wal/detail/log_state.hpp>
+#include <perdure/wal/detail/log_view.hpp>
 #include <perdure/wal/scrub.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
@@ -50,14 +51,12 @@ struct scrub_options {
  */
 template <class World>
 class basic_log_scrubber {
-    using state = detail::log_state<any_world>;
-
 public:
     using executor_type = typename detail::executor_of_world<World>::type;
 
     /// @throws std::invalid_argument for a rate below 1 KiB a second.
     explicit basic_log_scrubber(basic_wal<World>& log, scrub_options options = {})
-        : me_(std::make_shared<core>(std::static_pointer_cast<state>(log.engine_), options))
+        : me_(std::make_shared<core>(log.engine_.shared(), options))
     {
         if (options.bytes_per_second < 1024)
             detail::throw_bad_value("scrub_options::bytes_per_second", options.bytes_per_second,
@@ -101,7 +100,8 @@ private:
     static constexpr std::size_t chunk = 256 * 1024;
 
     struct core {
-        std::shared_ptr<state> log;
+        std::shared_ptr<detail::log_engine> log;
+        detail::log_view<any_world> view{*log};
         scrub_options options;
         any_world::timer timer;
         scrub_pass pass;
@@ -109,8 +109,8 @@ private:
         bool stopped = false;
         bool cancelled = false;
 
-        core(std::shared_ptr<state> of, scrub_options o)
-            : log(std::move(of)), options(o), timer(log->world())
+        core(std::shared_ptr<detail::log_engine> of, scrub_options o)
+            : log(std::move(of)), options(o), timer(view.world())
         {
         }
 
@@ -146,12 +146,12 @@ private:
                 ec = asio::error::operation_aborted;
             if (!ec && !me->log->is_open())
                 ec = errc::closed;
-            if (ec || !me->pass.begin(me->log->chain()))
+            if (ec || !me->pass.begin(me->view.chain()))
                 return finish(ec);
             hear_cancellation(me, this->handler);
-            auto& world = me->log->world();
+            auto& world = me->view.world();
             // This step owns the pass, and outlives the job.
-            auto job = [pass = &me->pass, directory = me->log->directories()](
+            auto job = [pass = &me->pass, directory = me->view.directories()](
                            any_files& files, error_code& read_ec) {
                 detail::directory_source source(files, directory);
                 return pass->read(source, chunk, read_ec);
@@ -168,7 +168,7 @@ private:
             ec = this->unless_stopped(ec);
             // A segment that was trimmed meanwhile is not missed.
             if (ec && ec != asio::error::operation_aborted && me->log->is_open() &&
-                me->pass.give_up(me->log->chain()))
+                me->pass.give_up(me->view.chain()))
                 ec = {};
             if (!ec && me->cancelled)
                 ec = asio::error::operation_aborted;

@@ -6,6 +6,7 @@
 
 #include <perdure/wal/backward_reader.hpp>
 #include <perdure/wal/detail/log_state.hpp>
+#include <perdure/wal/detail/log_view.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -167,6 +168,52 @@ std::string log_calls<World>::describe(std::string const& what, error_code const
         out += ", which needs " + std::to_string(log_state<World>::of(engine).locked()->lacked()) +
                " bytes";
     return out;
+}
+
+template <class World>
+World const& log_view<World>::world() const noexcept
+{
+    return log_state<World>::of(engine).world();
+}
+template <class World>
+log_directories log_view<World>::directories() const
+{
+    return log_state<World>::of(engine).directories();
+}
+template <class World>
+log_packing const& log_view<World>::packing() const noexcept
+{
+    return log_state<World>::of(engine).packing();
+}
+template <class World>
+std::vector<chain_segment> log_view<World>::chain() const
+{
+    return log_state<World>::of(engine).chain();
+}
+template <class World>
+std::vector<chain_segment> log_view<World>::durable_chain(position from) const
+{
+    return log_state<World>::of(engine).locked()->writing().durable_chain(from);
+}
+template <class World>
+std::size_t log_view<World>::cuts() const
+{
+    return log_state<World>::of(engine).locked()->keeping().cuts();
+}
+template <class World>
+position log_view<World>::last_uncut(std::size_t known_cuts) const
+{
+    return log_state<World>::of(engine).locked()->keeping().last_uncut(known_cuts);
+}
+template <class World>
+waiter_queue<void(error_code)>& log_view<World>::readers() const noexcept
+{
+    return log_state<World>::of(engine).readers();
+}
+template <class World>
+void log_view<World>::check_readers(position known, std::size_t known_cuts) const
+{
+    log_state<World>::of(engine).check_readers(known, known_cuts);
 }
 
 } // namespace perdure::detail

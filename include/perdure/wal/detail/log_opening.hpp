@@ -7,7 +7,7 @@
 #include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/disk_plans.hpp>
 #include <perdure/wal/detail/log_lock.hpp>
-#include <perdure/wal/detail/log_writing.hpp>
+#include <perdure/wal/detail/segment_frames.hpp>
 #include <perdure/wal/detail/segment_maker.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/wal/recovery.hpp>

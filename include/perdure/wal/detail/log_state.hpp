@@ -205,17 +205,11 @@ public:
     /// Copies.
     log_keeping keeping() const { return locked()->keeping(); }
     std::vector<chain_segment> chain() const { return locked()->writing().chain(); }
-    /// What is on disk of the log, from the segment with `from` on.
-    std::vector<chain_segment> durable_chain(position from) const
-    {
-        return locked()->writing().durable_chain(from);
-    }
 
-    /// Completes when more is on disk than `known`, or the log was cut more than `known_cuts` times.
-    template <class Handler>
-    void wait_readable(position known, std::size_t known_cuts, Handler&& handler)
+    waiter_queue<void(error_code)>& readers() noexcept { return readers_; }
+    /// Completes the readers once more is on disk than `known`, or the log was cut more than `known_cuts` times.
+    void check_readers(position known, std::size_t known_cuts)
     {
-        readers_.push(std::forward<Handler>(handler));
         std::lock_guard lock(mutex);
         read_ = false;
         if (auto const ec = core.news(known, known_cuts))
