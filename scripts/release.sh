@@ -85,7 +85,7 @@ verified_now() { # The bare systems were tried with the library as it is.
     commit=$(sed -n 's/^Commit \([0-9a-f]*\),.*/\1/p' build/bare/verified.md 2>/dev/null)
     [[ -n $commit ]] || { echo "build/bare/verified.md names no commit; run tests/bare.sh --write"; return 1; }
     # What fuzzing adds needs no new trial, nor what the trial does not run.
-    git diff --quiet "$commit" -- include cmake CMakeLists.txt examples tests scripts ':!tests/fuzz/corpus' ':!tests/fuzz/RESULTS.md' ':!tests/full.sh' ':!tests/foreign.sh' ':!scripts/release.sh' || { echo "the library changed since $commit; run tests/bare.sh --write"; return 1; }
+    git diff --quiet "$commit" -- include cmake CMakeLists.txt examples tools tests scripts ':!tests/fuzz/corpus' ':!tests/fuzz/RESULTS.md' ':!tests/full.sh' ':!tests/foreign.sh' ':!scripts/release.sh' || { echo "the library changed since $commit; run tests/bare.sh --write"; return 1; }
 }
 
 check "the work tree is clean" clean

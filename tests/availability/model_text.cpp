@@ -1,11 +1,11 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// The text models of examples/tools/availability.
+// The text models of tools/availability.
 
 #include "support/test_data.hpp"
 #include "availability/support.hpp"
-#include "examples/tools/availability/model_text.hpp"
+#include "tools/availability/model_text.hpp"
 #include <perdure/availability/structure/cut_sets.hpp>
 #include <perdure/availability/structure/diagram.hpp>
 
@@ -177,7 +177,7 @@ TEST_CASE("model text: any truncation or changed byte is read or refused with a 
 TEST_CASE("model text: the examples are what their comments say", "[availability]")
 {
     auto const file = [](char const* name) {
-        std::ifstream in(std::string(test_data) + "/../../examples/tools/availability/" + name);
+        std::ifstream in(std::string(test_data) + "/../../tools/availability/" + name);
         return std::string{std::istreambuf_iterator<char>(in), {}};
     };
     auto const tiers = tool::read_model(file("three_tiers.txt"));

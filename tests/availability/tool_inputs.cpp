@@ -1,12 +1,12 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// What examples/tools/availability reads and writes: text as it is saved, lists of incidents, the report's file.
+// What tools/availability reads and writes: text as it is saved, lists of incidents, the report's file.
 
 #include "availability/support.hpp"
-#include "examples/tools/availability/input_text.hpp"
-#include "examples/tools/availability/month_report.hpp"
-#include "examples/tools/availability/output_file.hpp"
+#include "tools/availability/input_text.hpp"
+#include "tools/availability/month_report.hpp"
+#include "tools/availability/output_file.hpp"
 
 #include <filesystem>
 #include <fstream>

@@ -141,7 +141,7 @@ def check_programs(commit: str, work: pathlib.Path, expression: str, *, named: b
 
 def check_tools(commit: str, work: pathlib.Path, expression: str, *, named: bool) -> Results:
     tree = programs_tree(commit, work / "tools")
-    shutil.copytree(root / "examples/tools", tree / "examples/tools", dirs_exist_ok=True,  # without tests and what they read
+    shutil.copytree(root / "tools", tree / "examples/tools", dirs_exist_ok=True,  # without tests and what they read
                     ignore=lambda _, names: [n for n in names if re.search(r"\.(cmake|txt|xml)$", n)])
     tools = "example/tools/"
     what_is_asked = (file for file in (tree / "examples/tools").rglob("*.*") if file.suffix not in (".cpp", ".hpp"))

@@ -149,7 +149,7 @@ def check_places(path, text):
 
 
 for path in tracked("include/*.hpp", "tests/*.hpp", "tests/*.cpp", "examples/*.hpp", "examples/*.cpp", "benchmarks/*.cpp",
-                    "benchmarks/*.hpp", "*.sh", "*.py"):
+                    "benchmarks/*.hpp", "tools/*.hpp", "tools/*.cpp", "*.sh", "*.py"):
     text = path.read_text()
     check_licence(path, text)
     check_places(path, text)

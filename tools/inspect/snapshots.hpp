@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_EXAMPLES_TOOLS_INSPECT_SNAPSHOTS_HPP
-#define PERDURE_EXAMPLES_TOOLS_INSPECT_SNAPSHOTS_HPP
+#ifndef PERDURE_TOOLS_INSPECT_SNAPSHOTS_HPP
+#define PERDURE_TOOLS_INSPECT_SNAPSHOTS_HPP
 
 #include "log_directory.hpp"
 #include <perdure/snapshot/lz4.hpp>

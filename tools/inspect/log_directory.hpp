@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_EXAMPLES_TOOLS_INSPECT_LOG_DIRECTORY_HPP
-#define PERDURE_EXAMPLES_TOOLS_INSPECT_LOG_DIRECTORY_HPP
+#ifndef PERDURE_TOOLS_INSPECT_LOG_DIRECTORY_HPP
+#define PERDURE_TOOLS_INSPECT_LOG_DIRECTORY_HPP
 
 #include <perdure/wal/log_reader.hpp>
 #include <perdure/wal/lz4.hpp>

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_EXAMPLES_TOOLS_AVAILABILITY_MODEL_TEXT_HPP
-#define PERDURE_EXAMPLES_TOOLS_AVAILABILITY_MODEL_TEXT_HPP
+#ifndef PERDURE_TOOLS_AVAILABILITY_MODEL_TEXT_HPP
+#define PERDURE_TOOLS_AVAILABILITY_MODEL_TEXT_HPP
 
 #include "input_text.hpp"
 #include "line_reader.hpp"

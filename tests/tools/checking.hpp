@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_EXAMPLES_TOOLS_INSPECT_CHECKING_HPP
-#define PERDURE_EXAMPLES_TOOLS_INSPECT_CHECKING_HPP
+#ifndef PERDURE_TESTS_TOOLS_CHECKING_HPP
+#define PERDURE_TESTS_TOOLS_CHECKING_HPP
 
 #include <perdure/durable/durable.hpp>
 #include <perdure/snapshot/slices.hpp>
@@ -383,7 +383,7 @@ private:
     std::thread thread_;
 };
 
-/// Backups in S3, by the names that programs give them; in check_s3.cpp.
+/// Backups in S3, by the names that programs give them; in inspect_s3.cpp.
 void backups_in_s3();
 
 } // namespace inspect_check

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_EXAMPLES_TOOLS_INSPECT_ASKED_TIME_HPP
-#define PERDURE_EXAMPLES_TOOLS_INSPECT_ASKED_TIME_HPP
+#ifndef PERDURE_TOOLS_INSPECT_ASKED_TIME_HPP
+#define PERDURE_TOOLS_INSPECT_ASKED_TIME_HPP
 
 #include "../availability/written_time.hpp"
 

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_EXAMPLES_TOOLS_INSPECT_FROM_S3_HPP
-#define PERDURE_EXAMPLES_TOOLS_INSPECT_FROM_S3_HPP
+#ifndef PERDURE_TOOLS_INSPECT_FROM_S3_HPP
+#define PERDURE_TOOLS_INSPECT_FROM_S3_HPP
 
 #include "output.hpp"
 #include <perdure/error.hpp>

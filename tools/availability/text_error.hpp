@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_EXAMPLES_TOOLS_AVAILABILITY_TEXT_ERROR_HPP
-#define PERDURE_EXAMPLES_TOOLS_AVAILABILITY_TEXT_ERROR_HPP
+#ifndef PERDURE_TOOLS_AVAILABILITY_TEXT_ERROR_HPP
+#define PERDURE_TOOLS_AVAILABILITY_TEXT_ERROR_HPP
 
 #include <cstddef>
 #include <stdexcept>

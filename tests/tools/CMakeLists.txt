@@ -1,12 +1,24 @@
-perdure_program(tool_availability SOURCES availability/main.cpp PARTS availability_open_psa)
-set_target_properties(tool_availability PROPERTIES OUTPUT_NAME availability)
-set(tool_availability_models ${CMAKE_CURRENT_SOURCE_DIR}/availability)
+# The tools' tests run the programs as a user does. A build with examples and without tests has them too.
+if(NOT TARGET perdure-inspect)
+  return()
+endif()
+
+perdure_program(perdure_inspect_check SOURCES inspect.cpp inspect_s3.cpp PARTS standby snapshot_s3)
+target_include_directories(perdure_inspect_check PRIVATE ${PROJECT_SOURCE_DIR}/tests) # Its server.
+add_test(NAME tools/inspect COMMAND perdure_inspect_check $<TARGET_FILE:perdure-inspect>)
+set_tests_properties(tools/inspect PROPERTIES LABELS tools TIMEOUT 300)
+
+perdure_program(perdure_watch_check SOURCES watch.cpp PARTS detector)
+add_test(NAME tools/watch COMMAND perdure_watch_check $<TARGET_FILE:perdure-watch>)
+set_tests_properties(tools/watch PROPERTIES LABELS tools TIMEOUT 120)
+
+set(tool_availability_models ${PROJECT_SOURCE_DIR}/tools/availability)
 
 # perdure_tool_run(<name> <what its output must match> <arguments ...>)
 function(perdure_tool_run name expected)
-  add_test(NAME example/tools/availability_${name} COMMAND tool_availability ${ARGN})
-  set_tests_properties(example/tools/availability_${name} PROPERTIES
-    LABELS "example" TIMEOUT 60 PASS_REGULAR_EXPRESSION "${expected}")
+  add_test(NAME tools/availability_${name} COMMAND tool_availability ${ARGN})
+  set_tests_properties(tools/availability_${name} PROPERTIES
+    LABELS tools TIMEOUT 60 PASS_REGULAR_EXPRESSION "${expected}")
 endfunction()
 perdure_tool_run(table "nines.*from the components' data.*most probable causes"
   ${tool_availability_models}/three_tiers.txt)
@@ -34,5 +46,5 @@ perdure_tool_run(no_report "cannot read 'no_such_model'" --output ${tool_availab
 perdure_tool_run(own_model "is the file that is read"
   --output ${tool_availability_kept} ${tool_availability_kept})
 perdure_tool_run(kept "most probable causes" ${tool_availability_kept})
-set_tests_properties(example/tools/availability_kept PROPERTIES
-  DEPENDS "example/tools/availability_no_report;example/tools/availability_own_model")
+set_tests_properties(tools/availability_kept PROPERTIES
+  DEPENDS "tools/availability_no_report;tools/availability_own_model")

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_EXAMPLES_TOOLS_AVAILABILITY_INCIDENTS_HPP
-#define PERDURE_EXAMPLES_TOOLS_AVAILABILITY_INCIDENTS_HPP
+#ifndef PERDURE_TOOLS_AVAILABILITY_INCIDENTS_HPP
+#define PERDURE_TOOLS_AVAILABILITY_INCIDENTS_HPP
 
 #include "table_text.hpp"
 #include "written_time.hpp"

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_EXAMPLES_TOOLS_AVAILABILITY_ANSWERS_HPP
-#define PERDURE_EXAMPLES_TOOLS_AVAILABILITY_ANSWERS_HPP
+#ifndef PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
+#define PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
 
 #include "model_text.hpp"
 #include <perdure/availability/propagate.hpp>

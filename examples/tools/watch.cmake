@@ -1,7 +1,0 @@
-perdure_program(perdure-watch SOURCES watch/main.cpp PARTS detector)
-perdure_program(perdure_watch_check SOURCES watch/check.cpp PARTS detector)
-add_test(NAME example/tools/watch COMMAND perdure_watch_check $<TARGET_FILE:perdure-watch>)
-set_tests_properties(example/tools/watch PROPERTIES LABELS "example" TIMEOUT 120)
-if(PERDURE_INSTALL)
-  install(TARGETS perdure-watch DESTINATION bin)
-endif()

@@ -1,0 +1,60 @@
+# The command-line tools. They need only the dependencies of the parts that they use. tests/tools has their tests.
+if(PERDURE_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
+  set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
+endif()
+if(NOT CMAKE_INSTALL_BINDIR)
+  set(CMAKE_INSTALL_BINDIR bin)
+endif()
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # There are none, and Clang would need another program for the scan.
+set(PERDURE_PROMOTE_DEPENDENCIES ON) # The parts' targets are in the directory above, and must see these dependencies.
+
+# perdure_tool(<target> SOURCES <files> PARTS <parts>)
+function(perdure_tool name)
+  cmake_parse_arguments(arg "" "" "SOURCES;PARTS" ${ARGN})
+  set(perdure_missing "")
+  set(parts ${arg_PARTS})
+  while(parts)
+    list(POP_FRONT parts part)
+    get_property(needed GLOBAL PROPERTY PERDURE_PART_${part}_PARTS)
+    list(APPEND parts ${needed})
+    get_property(externals GLOBAL PROPERTY PERDURE_PART_${part}_EXTERNAL)
+    foreach(external IN LISTS externals)
+      if(NOT external IN_LIST perdure_missing)
+        perdure_find_dependency(${external})
+      endif()
+    endforeach()
+  endwhile()
+  if(perdure_missing)
+    list(JOIN perdure_missing ", " perdure_missing)
+    message(SEND_ERROR "${name} needs ${perdure_missing}, not found on this system. Boost must be 1.81 or newer.")
+    return()
+  endif()
+
+  if(TARGET perdure_develop) # perdure's own build adds warnings, and shares the compiled engines.
+    perdure_program(${name} ${ARGN})
+  else()
+    add_executable(${name} ${arg_SOURCES})
+    list(TRANSFORM arg_PARTS PREPEND perdure::)
+    target_link_libraries(${name} PRIVATE ${arg_PARTS})
+  endif()
+  if(PERDURE_INSTALL)
+    install(TARGETS ${name} DESTINATION ${CMAKE_INSTALL_BINDIR})
+  endif()
+endfunction()
+
+perdure_tool(perdure-inspect SOURCES inspect/main.cpp inspect/from_s3.cpp
+  PARTS wal wal_lz4 snapshot snapshot_lz4 snapshot_zstd snapshot_s3 standby)
+perdure_tool(perdure-watch SOURCES watch/main.cpp PARTS detector)
+perdure_tool(tool_availability SOURCES availability/main.cpp PARTS availability_open_psa)
+
+# `availability` is installed as perdure-availability too, so that all tools begin alike.
+if(TARGET tool_availability)
+  set_target_properties(tool_availability PROPERTIES OUTPUT_NAME availability)
+  if(PERDURE_INSTALL AND (WIN32 OR CMAKE_HOST_WIN32)) # Symbolic links need a privilege there.
+    install(PROGRAMS $<TARGET_FILE:tool_availability> DESTINATION ${CMAKE_INSTALL_BINDIR}
+      RENAME perdure-availability${CMAKE_EXECUTABLE_SUFFIX})
+  elseif(PERDURE_INSTALL)
+    file(CREATE_LINK availability ${CMAKE_CURRENT_BINARY_DIR}/perdure-availability SYMBOLIC)
+    install(PROGRAMS ${CMAKE_CURRENT_BINARY_DIR}/perdure-availability DESTINATION ${CMAKE_INSTALL_BINDIR})
+  endif()
+endif()
