@@ -314,7 +314,7 @@ def check_vcpkg(fix, release):
                        "file(INSTALL", "vcpkg_build_cmake", "PREFER_NINJA"):
         if deprecated in code:
             breach(portfile, f"uses {deprecated}")  # V11
-    for option in ("TESTS", "EXAMPLES", "BENCHMARKS", "FUZZERS"):
+    for option in ("TESTS", "TOOLS", "EXAMPLES", "BENCHMARKS", "FUZZERS"):
         if f"-DPERDURE_BUILD_{option}=OFF" not in code:
             breach(portfile, f"does not turn PERDURE_BUILD_{option} off")  # V9
     for needle, rule in (("if(TARGET", "depends on what is installed"), ("FetchContent", "downloads while it builds"),

@@ -15,7 +15,7 @@ documents | every published case for availability has a test here | python3 test
 quick | users' projects build with CMake 3.16 | tests/packages/oldest_cmake.sh
 quick | users' projects build against the installed package, a subdirectory, a copy and pkg-config | tests/run.sh --filter packages
 quick | conan create runs with every installed compiler | packaging/conan/run.sh
-quick | the vcpkg port builds with stand-ins for its registry | packaging/vcpkg/run.sh
+quick | vcpkg installs the port | packaging/vcpkg/run.sh
 quick | the headers compile without the calls that macOS lacks | tests/macos.sh
 quick | what each header costs a compiler | python3 tests/headers/cost.py
 full | every compiler and sanitizer, released programs and their data, and the long searches | tests/full.sh
