@@ -56,6 +56,14 @@ need_build_tools() {
     need_boost
 }
 
+need_test_tools() {
+    need_build_tools
+    need python3 python3
+    need pgrep procps
+    need strace strace # It watches that simulated programs leave the real system alone.
+    if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
+}
+
 # install_needed: installs what was remembered, or says exactly what to install and stops.
 install_needed() {
     (( ${#perdure_packages[@]} )) || return 0

@@ -25,8 +25,7 @@ case ${1:-} in
 esac
 source scripts/system.sh
 refresh_package_lists
-need_build_tools
-if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
+need_test_tools
 declare -A triplet=([s390x]=s390x-linux-gnu [armhf]=arm-linux-gnueabihf) emulator=([s390x]=qemu-s390x [armhf]=qemu-arm)
 for m in "${machines[@]}"; do
     need "${triplet[$m]}-g++" "g++-${triplet[$m]}"

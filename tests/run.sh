@@ -7,90 +7,64 @@ source scripts/system.sh
 
 usage() {
     cat <<'USAGE'
-tests/run.sh: builds and runs perdure's tests; installs what is missing on Debian and Ubuntu.
+tests/run.sh: builds and runs the tests of every part, with fixed seeds and short searches. It needs no server, and installs missing
+compilers and libraries on Debian and Ubuntu. CONTRIBUTING.md describes the slower checks.
 
-  tests/run.sh                         everything, with the default compiler
-  tests/run.sh --filter wal            only tests whose name matches the regular expression, and what they need is built
-  tests/run.sh --sanitizer address     AddressSanitizer and UndefinedBehaviorSanitizer, without the pure arithmetic
-  tests/run.sh --sanitizer address --all     with it
-  tests/run.sh --sanitizer thread      ThreadSanitizer, on the tests that use threads
-  tests/run.sh --compiler clang++-16   another compiler (installed if Debian has it under that name)
-  tests/run.sh --quick                 without examples and benchmarks, and only the labels core, asio and headers
+  tests/run.sh                             all parts
+  tests/run.sh wal ring                    tests whose names have a word that begins so; these are regular expressions
+  tests/run.sh wal/recovery                compiles and runs only that file
+  tests/run.sh wal/recovery -- '*torn*'    the same, with arguments for Catch2
 
-Exit status: 0 all passed, 1 a test failed, 2 wrong usage, 3 something cannot be installed here.
+  --all                  also the slow tests: examples, tools, benchmarks, packages, and those with real servers
+  --label LABEL          only the tests with this label, slow or not; may be repeated
+  --with LABEL           also the slow tests with this label
+  --without LABEL        no tests with this label
+  --sanitizer address    AddressSanitizer and UndefinedBehaviorSanitizer; pure arithmetic only with --all
+  --sanitizer thread     ThreadSanitizer, on the tests that use threads
+  --compiler NAME        such as clang++-16. newest-gcc and newest-clang come with the newest Boost and Catch2, and need micromamba
+
+PERDURE_SEED sets the first seed of a search, and PERDURE_SEEDS their number. PERDURE_THOROUGH=1 makes all searches long.
+
+Exit status: 0 all passed, 1 a test failed or was skipped, 2 wrong usage, 3 something cannot be installed here.
 USAGE
 }
 
-sanitizer= compiler= filter= quick= all=
+sanitizer= compiler= all=OFF choice=()
 while (( $# )); do
     case $1 in
-        --sanitizer) sanitizer=${2:-}; shift 2 || { usage >&2; exit 2; } ;;
-        --compiler) compiler=${2:-}; shift 2 || { usage >&2; exit 2; } ;;
-        --filter) filter=${2:-}; shift 2 || { usage >&2; exit 2; } ;;
-        --quick) quick=yes; shift ;;
-        --all) all=yes; shift ;;
+        --sanitizer|--compiler|--label|--with|--without|--filter)
+            if (( $# < 2 )); then echo "tests/run.sh: $1 needs a value" >&2; exit 2; fi ;;&
+        --sanitizer) sanitizer=$2; shift ;;
+        --compiler) compiler=$2; shift ;;
+        --label|--with|--without) choice+=("$1=$2"); shift ;;
+        --filter) choice+=("--name=$2"); shift ;; # The same as a name.
+        --quick) ;; # The same as nothing.
+        --all) all=ON choice+=(--all) ;;
+        --) shift; choice+=("${@/#/--argument=}"); break ;;
         --help|-h) usage; exit 0 ;;
-        *) echo "tests/run.sh: unknown argument '$1'" >&2; usage >&2; exit 2 ;;
+        -*) echo "tests/run.sh: unknown option '$1'" >&2; usage >&2; exit 2 ;;
+        *) choice+=("--name=$1") ;;
     esac
+    shift
 done
 case $sanitizer in ''|address|thread) ;; *) echo "--sanitizer is '$sanitizer'; allowed are address and thread" >&2; exit 2 ;; esac
 
 refresh_package_lists
-need_build_tools
-need python3 python3
-need pgrep procps
-need redis-server redis-server
-need etcd etcd-server
-need prometheus prometheus
-need /usr/lib/postgresql postgresql
-if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
-need strace strace # It watches that simulated programs leave the real system alone.
-if [[ -n $compiler ]] && ! command -v "$compiler" >/dev/null; then
-    case $compiler in
-        clang++-*) perdure_packages+=("clang-${compiler#clang++-}") ;;
-        g++-*) perdure_packages+=("$compiler") ;;
-        *) echo "compiler '$compiler' is not installed, and this script does not know its package" >&2; exit 3 ;;
-    esac
-fi
-# Debian starts and enables the servers that it installs. The test starts its own Prometheus on 127.0.0.1, so keep the system's off.
-systemctl_quietly() { $([[ $(id -u) == 0 ]] || echo sudo) systemctl "$@" >/dev/null 2>&1 || true; }
-(
-    if [[ " ${perdure_packages[*]} " == *" prometheus "* ]] && command -v apt-get >/dev/null; then
-        systemctl_quietly mask --runtime prometheus.service
-        trap 'systemctl_quietly unmask --runtime prometheus.service; systemctl_quietly disable prometheus.service; systemctl_quietly stop prometheus.service' EXIT
-    fi
-    install_needed
-)
-
-preset=dev
-[[ -n $sanitizer ]] && preset=$sanitizer
-build=build/$preset
-options=()
-if [[ -n $compiler ]]; then
-    build=build/$preset-${compiler//+/x}
-    options+=("-DCMAKE_CXX_COMPILER=$compiler")
-fi
-
-if [[ -n $all ]]; then options+=(-DPERDURE_SANITIZE_ALL=ON); fi
-if [[ -n $quick ]]; then
-    build+=-quick
-    options+=(-DPERDURE_BUILD_EXAMPLES=OFF -DPERDURE_BUILD_BENCHMARKS=OFF -DPERDURE_QUICK=ON)
-fi
+need_test_tools
+preset=${sanitizer:-dev}
+build=build/$preset${compiler:+-$(basename "${compiler//+/x}")}
+options=("-DPERDURE_SANITIZE_ALL=$all")
+case $compiler in
+    '') ;;
+    newest-gcc) source scripts/toolchains.sh; need_newest_gcc; compiler=$newest_gcc options+=("-DCMAKE_PREFIX_PATH=$newest") ;;
+    newest-clang) source scripts/toolchains.sh; need_newest_clang; compiler=$newest_clang options+=("-DCMAKE_PREFIX_PATH=$newest") ;;
+    clang++-*) need "$compiler" "clang-${compiler#clang++-}" ;;
+    g++-*) need "$compiler" "$compiler" ;;
+    *) command -v "$compiler" >/dev/null || { echo "compiler '$compiler' is not installed, and this script does not know its package" >&2; exit 3; } ;;
+esac
+install_needed
 
 say "configuring $build"
-cmake --preset "$preset" -B "$build" "${options[@]}" >"/tmp/perdure-configure.$$" 2>&1 \
-    || { cat "/tmp/perdure-configure.$$"; rm -f "/tmp/perdure-configure.$$"; exit 3; }
-rm -f "/tmp/perdure-configure.$$"
-say "building"
-if [[ -n $filter ]]; then
-    # Only what these tests run. A path that is no target, such as a script's, is left out.
-    mapfile -t programs < <(python3 tests/support/programs.py "$build" "$filter" |
-        grep -Fxf - <(ninja -C "$build" -t targets all | sed 's/: [^:]*$//') || true)
-    if (( ${#programs[@]} )); then cmake --build "$build" --target "${programs[@]}"; fi
-    set -- -R "$filter"
-else
-    cmake --build "$build"
-    set --
-fi
-say "testing"
-ctest --test-dir "$build" --output-on-failure --no-tests=error -j "$(nproc)" "$@"
+log=$(cmake --preset "$preset" -B "$build" "${options[@]}" ${compiler:+"-DCMAKE_CXX_COMPILER=$compiler"} 2>&1) || { echo "$log"; exit 3; }
+say "building and testing"
+exec python3 tests/support/run.py "$build" "${choice[@]}"

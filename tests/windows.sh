@@ -35,11 +35,10 @@ done
 if (( ! ${#parts[@]} )); then parts=("${all_parts[@]}"); fi
 
 refresh_package_lists
-need_build_tools
+need_test_tools
 need x86_64-w64-mingw32-g++-posix g++-mingw-w64-x86-64-posix
 need wine wine
 need /usr/lib/wine wine64
-if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
 install_needed
 
 build=build/windows

@@ -7,8 +7,6 @@ cd "$(dirname "$0")/../.."
 source scripts/system.sh
 
 refresh_package_lists
-need_build_tools
-need python3 python3
-if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
+need_test_tools
 install_needed
 exec python3 tests/evidence/bugs.py "$@"

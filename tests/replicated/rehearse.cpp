@@ -104,7 +104,7 @@ struct stock {
         if (there == 0 && mistake == 17)
             return goods.erase(s.what), -1;
         if (there == 0 && mistake == 18)
-            goods.erase(s.what); // The results are the same, and the state is not.
+            return goods.erase(s.what), 0; // The results are the same, and the state is not.
         if (mistake == 19 && refused > 10)
             refused = 0;
         return mistake == 20 ? count : there;

@@ -1,0 +1,28 @@
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+# Sourced by the scripts that run several checks and print a table. A check passes or fails; nothing can leave it out.
+
+stages_began=$SECONDS stages_passed=0 stages_failed=0 stages_table=
+
+stage_row() { printf '%-56s %-7s %4d:%02d\n' "$1" "$2" $(($3 / 60)) $(($3 % 60)); }
+
+# stage <name> <command...>
+stage() {
+    local name=$1 began=$SECONDS result=passed
+    shift
+    printf '\n######## %s: %s\n' "$name" "$*"
+    if ("$@") </dev/null; then ((++stages_passed)); else result=FAILED; ((++stages_failed)); fi
+    stages_table+=$(stage_row "$name" $result $((SECONDS - began)))$'\n'
+}
+
+# Prints the table, with minutes and seconds. Fails unless there were stages, and all of them passed.
+finish_stages() {
+    printf '\n%s' "$stages_table"
+    stage_row total "" $((SECONDS - stages_began))
+    echo "$stages_passed passed, $stages_failed failed"
+    (( stages_passed > 0 && stages_failed == 0 ))
+}
+
+# Other people's fault trees and recorded histories may lie beside the checkout. Their tests report it if they are missing.
+if [[ -d ../shared/aralia ]]; then export PERDURE_ARALIA=${PERDURE_ARALIA:-$PWD/../shared/aralia}; fi
+if [[ -d ../shared/histories ]]; then export PERDURE_HISTORIES=${PERDURE_HISTORIES:-$PWD/../shared/histories}; fi
