@@ -5,7 +5,8 @@
 with them, and with --seconds the time.
 
   tests/headers/cost.py [--compiler g++] [--work] [--seconds] [HEADER...]
-  tests/headers/cost.py --check         only the limits: every header of the pure parts, and the umbrella of each part
+  tests/headers/cost.py --check         only the limits: every header of the pure parts, and the umbrella of each part;
+                                        and that separate compilation keeps the engines out of public headers
   tests/headers/cost.py --programs      what the tutorials cost beside a program that uses Boost alone, and the bars
 
 A line counts when it is neither empty nor a directive. Limits: the headers of the ring and of the availability
@@ -93,6 +94,29 @@ def preprocess(compiler, header):
     return header, ours, others, foreign, None
 
 
+def included(compiler: str, headers: list[str], *macros: str) -> set[str]:
+    """All headers of ours that a file with these reads under separate compilation."""
+    flags = [f"-DPERDURE_{macro}" for macro in ("SEPARATE_COMPILATION", *macros)]
+    run = subprocess.run([compiler, "-std=c++20", "-M", *flags, "-I", str(include), "-x", "c++", "-"],
+                         input="".join(f"#include <{h}>\n" for h in headers), stdout=subprocess.PIPE, text=True, check=True)
+    return set(re.findall(re.escape(f"{include}/") + r"(\S+)", run.stdout))
+
+
+def separation_breaches(compiler: str, public: list[str]) -> list[str]:
+    """With separate compilation, a change in an engine must rebuild few files, and one file must have all PERDURE_DECL bodies."""
+    texts = {p.relative_to(include).as_posix(): p.read_text() for p in include.rglob("*.hpp")}
+    engines = {h for h in texts if re.search(r"/detail/(make_\w+_engines?|\w+_core|log_state|log_writing)\.hpp", h)}
+    engines.remove("perdure/snapshot/detail/make_snapshot_engine.hpp")  # A program compiles it for each back end that it chooses.
+    breaches = [f"{h}: a public header includes this engine" for h in sorted(engines & included(compiler, public))]
+    source = ["perdure/src.hpp"]
+    if "perdure/wal/detail/log_writing.hpp" in included(
+            compiler, source, *(f"COMPILE_{share}" for share in ("SNAPSHOT", "STATE", "GROUP", "WORKFLOW", "CALLS"))):
+        breaches.append("perdure/wal/detail/log_writing.hpp: an engine other than the log's includes it")
+    bodies = {h for h, text in texts.items() if re.search(r"^PERDURE_DECL ", text, re.MULTILINE)}
+    return breaches + [f"{h}: has PERDURE_DECL bodies, so src.hpp must include it where it defines PERDURE_SOURCE"
+                       for h in sorted(bodies - included(compiler, source, "COMPILE_SNAPSHOT"))]
+
+
 def seconds(compiler, texts, rounds):
     """Of the processor in user mode, for each text: medians of tries in turns, since others use the machine too."""
     spent = [[] for _ in texts]
@@ -175,7 +199,7 @@ def main():
 
     version = subprocess.run([options.compiler, "-dumpversion"], capture_output=True, text=True).stdout.strip()
     absolute = version.split(".")[0] == "12"
-    breaches, rows = [], []
+    breaches, rows = separation_breaches(options.compiler, every) if options.check else [], []
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         results = list(pool.map(lambda h: preprocess(options.compiler, h), headers))
     for header, ours, others, foreign, errors in results:

@@ -112,8 +112,8 @@ protected:
             detail::initiation(
                 this->engine(),
                 [operation](auto handler, std::shared_ptr<detail::state_engine> const& e) {
-                    ((*e).*
-                     operation)(detail::make_arriving<Results...>(std::move(handler), e->executor()));
+                    ((*e).*operation)(
+                        detail::make_arriving<Results...>(std::move(handler), e->executor()));
                 }),
             token);
     }

@@ -98,13 +98,12 @@ public:
     {
         assert(lease_ && "this lease holds nothing that could be lost");
         return asio::async_initiate<Token, void(error_code)>(
-            detail::initiation(
-                lease_,
-                [](auto handler, std::shared_ptr<detail::kept_lease> const& l) {
-                    l->lost.push(std::move(handler));
-                    if (!l->held())
-                        l->lost.complete_all({});
-                }),
+            detail::initiation(lease_,
+                               [](auto handler, std::shared_ptr<detail::kept_lease> const& l) {
+                                   l->lost.push(std::move(handler));
+                                   if (!l->held())
+                                       l->lost.complete_all({});
+                               }),
             token);
     }
 

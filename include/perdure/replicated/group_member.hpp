@@ -36,7 +36,8 @@ class group_member {
                 group_,
                 [](auto handler, std::shared_ptr<detail::replicated_group> const& group,
                    detail::member_wish const& what) {
-                    group->change(what, detail::make_arriving<>(std::move(handler), group->executor()));
+                    group->change(what,
+                                  detail::make_arriving<>(std::move(handler), group->executor()));
                 }),
             token, std::move(w));
     }

@@ -133,9 +133,10 @@ public:
     [[nodiscard]] auto async_close(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code)>(
-            detail::initiation(
-                mailbox_.shared(),
-                [](auto handler, std::shared_ptr<mailbox> const& m) { m->close(std::move(handler)); }),
+            detail::initiation(mailbox_.shared(),
+                               [](auto handler, std::shared_ptr<mailbox> const& m) {
+                                   m->close(std::move(handler));
+                               }),
             token);
     }
 
@@ -194,9 +195,10 @@ public:
     [[nodiscard]] auto async_receive(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, peer_message)>(
-            detail::initiation(
-                mailbox_.shared(),
-                [](auto handler, std::shared_ptr<mailbox> const& m) { m->receive(std::move(handler)); }),
+            detail::initiation(mailbox_.shared(),
+                               [](auto handler, std::shared_ptr<mailbox> const& m) {
+                                   m->receive(std::move(handler));
+                               }),
             token);
     }
 

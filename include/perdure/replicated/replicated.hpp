@@ -123,13 +123,12 @@ public:
     [[nodiscard]] auto async_open(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, replicated_report)>(
-            detail::initiation(
-                this->engine(),
-                [](auto handler, std::shared_ptr<detail::state_engine> const& e,
-                   std::shared_ptr<detail::replicated_group> const& group) {
-                    group->open(*e, detail::make_arriving<replicated_report>(std::move(handler),
-                                                                             e->executor()));
-                }),
+            detail::initiation(this->engine(),
+                               [](auto handler, std::shared_ptr<detail::state_engine> const& e,
+                                  std::shared_ptr<detail::replicated_group> const& group) {
+                                   group->open(*e, detail::make_arriving<replicated_report>(
+                                                       std::move(handler), e->executor()));
+                               }),
             token, group());
     }
 

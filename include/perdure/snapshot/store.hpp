@@ -129,8 +129,7 @@ public:
                                   Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
-            initiation<start_save>(engine_, {}), token,
-            std::cref(value), std::uint64_t(position),
+            initiation<start_save>(engine_, {}), token, std::cref(value), std::uint64_t(position),
             std::move(codec));
     }
 
@@ -168,9 +167,8 @@ public:
         std::vector<Generator> parts;
         parts.push_back(std::move(generator));
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
-            initiation<start_slices>(engine_, {}), token,
-            std::move(parts), std::uint64_t(position), options,
-            std::optional<asio::any_io_executor>());
+            initiation<start_slices>(engine_, {}), token, std::move(parts), std::uint64_t(position),
+            options, std::optional<asio::any_io_executor>());
     }
 
     /** Makes a snapshot of an immutable view, encoded on `elsewhere`, such as the executor of a thread pool.
@@ -205,8 +203,7 @@ public:
     {
         assert(!parts.empty() && parts.size() <= snapshot_format::partitions_max);
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
-            initiation<start_slices>(engine_, {}), token,
-            std::move(parts), std::uint64_t(position),
+            initiation<start_slices>(engine_, {}), token, std::move(parts), std::uint64_t(position),
             slice_options{},
             std::optional<asio::any_io_executor>(asio::any_io_executor(std::move(elsewhere))));
     }

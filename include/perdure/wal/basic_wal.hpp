@@ -242,7 +242,8 @@ public:
                 engine_.shared(),
                 [first](auto handler, std::shared_ptr<engine> e,
                         std::span<std::span<std::byte const> const> all) {
-                    calls{*e}.append(all, make_waiter(std::move(handler), *e, durability::disk, first));
+                    calls{*e}.append(all,
+                                     make_waiter(std::move(handler), *e, durability::disk, first));
                 }),
             token, records);
     }
@@ -328,7 +329,8 @@ public:
             detail::initiation(
                 engine_.shared(),
                 [p](auto handler, std::shared_ptr<engine> e) {
-                    calls{*e}.wait_durable(make_waiter(std::move(handler), *e, durability::disk, p));
+                    calls{*e}.wait_durable(
+                        make_waiter(std::move(handler), *e, durability::disk, p));
                 }),
             token);
     }

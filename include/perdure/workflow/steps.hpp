@@ -545,8 +545,8 @@ public:
     step<void> sleep(std::chrono::nanoseconds d)
     {
         auto& s = ask("sleep");
-        sleeps_[&s] =
-            now_ + std::min<std::int64_t>(d.count(), (std::numeric_limits<std::int64_t>::max)() - now_);
+        sleeps_[&s] = now_ + std::min<std::int64_t>(
+                                 d.count(), (std::numeric_limits<std::int64_t>::max)() - now_);
         return {*this, s};
     }
 

@@ -194,15 +194,15 @@ public:
                                  std::vector<std::byte> argument, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, workflow_outcome)>(
-            detail::initiation(
-                core_.shared(),
-                [](auto handler, std::shared_ptr<detail::pool_core> const& core,
-                   detail::worker_task const& task) {
-                    auto waiting =
-                        detail::make_waiting<workflow_outcome>(std::move(handler), core->executor());
-                    core->add(task,
-                              [waiting](workflow_outcome const& o) { waiting->complete_all({}, o); });
-                }),
+            detail::initiation(core_.shared(),
+                               [](auto handler, std::shared_ptr<detail::pool_core> const& core,
+                                  detail::worker_task const& task) {
+                                   auto waiting = detail::make_waiting<workflow_outcome>(
+                                       std::move(handler), core->executor());
+                                   core->add(task, [waiting](workflow_outcome const& o) {
+                                       waiting->complete_all({}, o);
+                                   });
+                               }),
             token,
             detail::worker_task{.key = std::move(key),
                                 .function = std::move(function),

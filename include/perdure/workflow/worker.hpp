@@ -244,11 +244,10 @@ public:
     [[nodiscard]] auto async_drain(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code)>(
-            detail::initiation(
-                core_.shared(),
-                [](auto handler, std::shared_ptr<detail::worker_core> const& core) {
-                    core->drain(std::move(handler));
-                }),
+            detail::initiation(core_.shared(),
+                               [](auto handler, std::shared_ptr<detail::worker_core> const& core) {
+                                   core->drain(std::move(handler));
+                               }),
             token);
     }
 

@@ -174,7 +174,8 @@ public:
                             waiting->complete_all(ec);
                         else
                             waiting->complete_all(
-                                ec, ec ? result() : detail::from_archive<result>(r, "what came of it"));
+                                ec,
+                                ec ? result() : detail::from_archive<result>(r, "what came of it"));
                     });
                 }),
             asio::deferred, detail::change_of<State>(engine_->home(), c));

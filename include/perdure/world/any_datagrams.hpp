@@ -121,12 +121,12 @@ public:
     [[nodiscard]] auto async_wait(asio::socket_base::wait_type what, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code)>(
-            detail::initiation(
-                this,
-                [what](auto handler, any_datagram_socket* self) {
-                    self->inside_->wait(what,
-                                        detail::make_completion(std::move(handler), self->executor_));
-                }),
+            detail::initiation(this,
+                               [what](auto handler, any_datagram_socket* self) {
+                                   self->inside_->wait(what,
+                                                       detail::make_completion(std::move(handler),
+                                                                               self->executor_));
+                               }),
             token);
     }
 

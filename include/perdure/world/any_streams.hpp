@@ -290,12 +290,12 @@ public:
     [[nodiscard]] auto async_connect(endpoint const& peer, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code)>(
-            detail::initiation(
-                this,
-                [](auto handler, any_stream* self, endpoint const& to) {
-                    self->inside_->connect(
-                        to, detail::make_completion(std::move(handler), self->get_executor()));
-                }),
+            detail::initiation(this,
+                               [](auto handler, any_stream* self, endpoint const& to) {
+                                   self->inside_->connect(
+                                       to, detail::make_completion(std::move(handler),
+                                                                   self->get_executor()));
+                               }),
             token, peer);
     }
 
@@ -303,12 +303,11 @@ public:
     [[nodiscard]] auto async_read_some(Buffers const& buffers, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, std::size_t)>(
-            detail::initiation(
-                this,
-                [](auto handler, any_stream* self, Buffers const& to) {
-                    self->inside_->read_some(
-                        self->transfer<detail::read_operation>(std::move(handler), to));
-                }),
+            detail::initiation(this,
+                               [](auto handler, any_stream* self, Buffers const& to) {
+                                   self->inside_->read_some(self->transfer<detail::read_operation>(
+                                       std::move(handler), to));
+                               }),
             token, buffers);
     }
 
@@ -316,12 +315,12 @@ public:
     [[nodiscard]] auto async_write_some(Buffers const& buffers, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, std::size_t)>(
-            detail::initiation(
-                this,
-                [](auto handler, any_stream* self, Buffers const& from) {
-                    self->inside_->write_some(
-                        self->transfer<detail::write_operation>(std::move(handler), from));
-                }),
+            detail::initiation(this,
+                               [](auto handler, any_stream* self, Buffers const& from) {
+                                   self->inside_->write_some(
+                                       self->transfer<detail::write_operation>(std::move(handler),
+                                                                               from));
+                               }),
             token, buffers);
     }
 
@@ -361,14 +360,14 @@ public:
     [[nodiscard]] auto async_accept(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, any_stream)>(
-            detail::initiation(
-                this,
-                [](auto handler, any_acceptor* self) {
-                    using operation = detail::result_operation<detail::accept_operation, any_stream,
-                                                               decltype(handler)>;
-                    self->inside_->accept(
-                        std::make_unique<operation>(std::move(handler), self->executor_));
-                }),
+            detail::initiation(this,
+                               [](auto handler, any_acceptor* self) {
+                                   using operation =
+                                       detail::result_operation<detail::accept_operation,
+                                                                any_stream, decltype(handler)>;
+                                   self->inside_->accept(std::make_unique<operation>(
+                                       std::move(handler), self->executor_));
+                               }),
             token);
     }
 

@@ -237,7 +237,8 @@ public:
             detail::initiation(
                 *this,
                 [](auto handler, any_world const& w, std::decay_t<Job> j) {
-                    executor_type const executor = asio::get_associated_executor(handler, w.executor_);
+                    executor_type const executor =
+                        asio::get_associated_executor(handler, w.executor_);
                     auto const slot = asio::get_associated_cancellation_slot(handler);
                     w.start(new detail::job_operation(std::move(j), std::move(handler)), executor,
                             slot);
@@ -269,11 +270,11 @@ public:
         [[nodiscard]] auto async_wait(Token&& token = {})
         {
             return asio::async_initiate<Token, void(error_code)>(
-                detail::initiation(
-                    this,
-                    [](auto handler, timer* t) {
-                        t->inside_->wait(detail::make_completion(std::move(handler), t->executor_));
-                    }),
+                detail::initiation(this,
+                                   [](auto handler, timer* t) {
+                                       t->inside_->wait(detail::make_completion(std::move(handler),
+                                                                                t->executor_));
+                                   }),
                 token);
         }
         /// async_wait with a plain function; see file_job.

@@ -39,11 +39,10 @@ template <class... Results, class Engine, class F, class Token>
 auto ask(std::shared_ptr<Engine> const& engine, F f, Token&& token)
 {
     return asio::async_initiate<Token, void(error_code, Results...)>(
-        initiation(
-            engine,
-            [](auto handler, std::shared_ptr<Engine> const& e, F call) {
-                call(*e, make_waiting<Results...>(std::move(handler), e->executor()));
-            }),
+        initiation(engine,
+                   [](auto handler, std::shared_ptr<Engine> const& e, F call) {
+                       call(*e, make_waiting<Results...>(std::move(handler), e->executor()));
+                   }),
         token, std::move(f));
 }
 

@@ -47,7 +47,7 @@ struct initiation {
     }
 
     Owner owner;
-    [[no_unique_address]] Start start;
+    Start start;
 };
 
 } // namespace perdure::detail
