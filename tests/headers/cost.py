@@ -112,7 +112,7 @@ def separation_breaches(compiler: str, public: list[str]) -> list[str]:
     if "perdure/wal/detail/log_writing.hpp" in included(
             compiler, source, *(f"COMPILE_{share}" for share in ("SNAPSHOT", "STATE", "GROUP", "WORKFLOW", "CALLS"))):
         breaches.append("perdure/wal/detail/log_writing.hpp: an engine other than the log's includes it")
-    bodies = {h for h, text in texts.items() if re.search(r"^PERDURE_DECL ", text, re.M)}
+    bodies = {h for h, text in texts.items() if re.search(r"^PERDURE_DECL ", text, re.MULTILINE)}
     return breaches + [f"{h}: has PERDURE_DECL bodies, so src.hpp must include it where it defines PERDURE_SOURCE"
                        for h in sorted(bodies - included(compiler, source, "COMPILE_SNAPSHOT"))]
 
