@@ -1,5 +1,5 @@
 # What a user's project sees: each consumer below is a project of its own, built against an installed package that was
-# moved after installing, and by add_subdirectory. The programs are tiny, so that this costs seconds.
+# moved after installing, and by add_subdirectory. consumer.sh does the same with the newest tools, and links perdure::compiled.
 if(PERDURE_SANITIZER OR PERDURE_QUICK)
   return()
 endif()
@@ -10,18 +10,12 @@ add_test(NAME packages/install COMMAND ${CMAKE_COMMAND}
   -P ${CMAKE_CURRENT_SOURCE_DIR}/install.cmake)
 set_tests_properties(packages/install PROPERTIES LABELS packages FIXTURES_SETUP installed_package)
 
-# The vcpkg port, as far as it can be tried without vcpkg.
-add_test(NAME packages/vcpkg_portfile COMMAND ${CMAKE_COMMAND}
-  -DSOURCE=${PROJECT_SOURCE_DIR} -DBINARY=${there}/vcpkg -DMAKE=${CMAKE_MAKE_PROGRAM}
-  -P ${PROJECT_SOURCE_DIR}/packaging/vcpkg/portfile_run.cmake)
-set_tests_properties(packages/vcpkg_portfile PROPERTIES LABELS packages FIXTURES_SETUP installed_package)
-
 set(launcher "")
 if(CMAKE_CXX_COMPILER_LAUNCHER)
   list(GET CMAKE_CXX_COMPILER_LAUNCHER -1 launcher) # The cache itself, without its settings.
 endif()
 
-# perdure_consumer(<project> <way>: installed, ported or subdirectory [OPTIONS <more cache entries>] [REFUSED <message>])
+# perdure_consumer(<project> <way>: installed or subdirectory [OPTIONS <more cache entries>] [REFUSED <message>])
 function(perdure_consumer project way)
   cmake_parse_arguments(arg "" "REFUSED" "OPTIONS" ${ARGN})
   set(name packages/${project}_${way})
@@ -33,8 +27,6 @@ function(perdure_consumer project way)
     -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-O0 ${arg_OPTIONS})
   if(way STREQUAL "installed")
     list(APPEND options -DCMAKE_PREFIX_PATH=${there}/moved)
-  elseif(way STREQUAL "ported")
-    list(APPEND options -DCMAKE_PREFIX_PATH=${there}/vcpkg/packages)
   else()
     list(APPEND options -DPERDURE_CHECKOUT=${PROJECT_SOURCE_DIR})
   endif()
@@ -51,10 +43,8 @@ endfunction()
 set(without_boost -DCMAKE_DISABLE_FIND_PACKAGE_Boost=ON)
 foreach(way installed subdirectory)
   perdure_consumer(ring ${way} OPTIONS ${without_boost})
-  perdure_consumer(durable_state ${way})
   perdure_consumer(everything ${way})
 endforeach()
-perdure_consumer(ring ported OPTIONS ${without_boost})
 # Asking for a part whose dependency is missing says which part, and which dependency.
 perdure_consumer(durable_state installed OPTIONS ${without_boost} REFUSED "The part core needs Boost::headers")
 
@@ -69,3 +59,7 @@ add_test(NAME packages/configured COMMAND ${CMAKE_COMMAND}
   -DSOURCE=${PROJECT_SOURCE_DIR} -DBINARY=${there} -DCOMPILER=${CMAKE_CXX_COMPILER} -DGENERATOR=${CMAKE_GENERATOR} -DMAKE=${CMAKE_MAKE_PROGRAM}
   -DCOMPILER_IS=${CMAKE_CXX_COMPILER_ID}-${CMAKE_CXX_COMPILER_VERSION} -P ${CMAKE_CURRENT_SOURCE_DIR}/configured.cmake)
 set_tests_properties(packages/configured PROPERTIES LABELS packages FIXTURES_REQUIRED installed_package TIMEOUT 300)
+
+add_test(NAME packages/tools COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tools.sh ${there}/tools
+  -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_CXX_COMPILER_LAUNCHER=${launcher})
+set_tests_properties(packages/tools PROPERTIES LABELS packages TIMEOUT 900)

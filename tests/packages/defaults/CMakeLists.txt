@@ -1,0 +1,18 @@
+# A new project with the defaults of CMake 4, which scans every source for modules.
+# PERDURE_GIT: fetch perdure from this repository instead of using an installed package.
+cmake_minimum_required(VERSION 4.0)
+project(consumer LANGUAGES CXX)
+add_executable(consumer main.cpp counter.cpp)
+if(PERDURE_GIT)
+  include(FetchContent)
+  FetchContent_Declare(perdure GIT_REPOSITORY ${PERDURE_GIT} GIT_TAG main)
+  FetchContent_MakeAvailable(perdure)
+  # The engines take minutes to compile, so only the other way links them.
+  if(NOT TARGET perdure::compiled)
+    message(FATAL_ERROR "FetchContent has not made perdure::compiled")
+  endif()
+  target_link_libraries(consumer PRIVATE perdure::wal perdure::simulation)
+else()
+  find_package(perdure REQUIRED COMPONENTS compiled simulation)
+  target_link_libraries(consumer PRIVATE perdure::compiled perdure::simulation)
+endif()
