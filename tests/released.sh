@@ -11,21 +11,21 @@ usage() {
 tests/released.sh: a program written against a released commit compiles and works with today's headers, and what it stored
 opens, whole. Takes the examples and public tests of every commit in tests/released/commits.txt from git's history, builds
 them against include/, and runs them; lets programs of that commit write every format, which today's headers read, and the other
-way round; has processes of both work together; and runs the released tests of the tools in examples/tools on today's tools.
+way round; has processes of both work together; and runs the released tests of the tools on today's tools.
 
   tests/released.sh                   everything that is not the same in the checkout: before a release; hours without a compiler cache
-  tests/released.sh --quick           every format, and each part's tutorial: a few minutes
+  tests/released.sh --quick           every format, the tutorials and the golden files, with Clang 16: 13 processor minutes at most
   tests/released.sh --filter wal      only what has a name that matches the regular expression; names are printed
 
-Exit status: 0 all of it works, 1 something does not, 2 wrong usage, 3 something cannot be installed here, 4 nothing failed,
-but a released commit is neither in this clone nor to be had from its origin.
+Exit status: 0 all of it works, 1 something does not, or a released commit is missing, 2 wrong usage, 3 something cannot be
+installed here.
 USAGE
 }
 
 options=()
 while (( $# )); do
     case $1 in
-        --quick) options+=(--quick); shift ;;
+        --quick) options+=(--quick); need clang++-16 clang-16; shift ;;
         --filter) options+=(--filter "${2:-}"); shift 2 || { usage >&2; exit 2; } ;;
         --help|-h) usage; exit 0 ;;
         *) echo "tests/released.sh: unknown argument '$1'" >&2; usage >&2; exit 2 ;;
@@ -35,6 +35,7 @@ done
 refresh_package_lists
 need_build_tools
 need git git
+need mold mold
 need python3 python3
 if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
 install_needed
@@ -42,8 +43,8 @@ install_needed
 status=0 found=
 while read -r commit version; do
     if ! have_commit "$commit"; then
-        echo "$version: skipped, because commit $commit is neither in this clone nor at its origin; git fetch --unshallow may help"
-        (( status )) || status=4
+        echo "$version: fails, because commit $commit is neither in this clone nor at its origin; git fetch --unshallow may help"
+        status=1
     else
         result=0
         python3 tests/released/check.py "$commit" "$version" "${options[@]}" </dev/null || result=$?

@@ -6,15 +6,17 @@
 Programs: the commit's examples and public tests, built by its own CMake files. A test is public if neither it nor a header
 beside it includes a detail/ header or names a namespace detail; single cases that do are left out. Those that are the same in the
 checkout are run by its own tests, and here only if --filter names them.
-Tools: the commit's tests of the tools in examples/tools, with today's sources of them, so that flags and output stay.
+Tools: the commit's tests of its tools, run on today's tools, so that flags and output stay.
 Data: each program of tests/released/data, built against the commit's headers, writes; built against today's, it reads. The other
-way round too, for who goes back a version: formats stay as the released commit wrote them. Programs named *_members run as three
-processes of both builds, which work together. A format that the commit did not have is left out.
+way round too, for those who go back a version: formats stay as the released commit wrote them. Programs named *_members run as three
+processes of both builds, which work together. A program whose line "Since" names a later release is left out.
+
+Every run builds in empty directories. Only the compiler cache carries work from one commit, and from one run, to the next.
 """
 
 import argparse
 import contextlib
-import functools
+import dataclasses
 import os
 import pathlib
 import re
@@ -27,23 +29,54 @@ import xml.etree.ElementTree
 from collections.abc import Callable, Iterable
 
 root = pathlib.Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(root / "tests/support"))
-import programs as built_programs  # noqa: E402
-
 quick = r"^data/|^example/1_tutorial/|/golden$"
 Results = dict[str, str]  # of a program: what is wrong, or nothing
 
 
-def extract(commit: str, tree: pathlib.Path, *, without_headers: bool) -> None:
-    shutil.rmtree(tree, ignore_errors=True)
+@dataclasses.dataclass(frozen=True)
+class Check:
+    commit: str
+    version: str
+    expression: str  # chooses programs by their names
+    named: bool  # The user has given the expression.
+    quick: bool
+
+    @property
+    def work(self) -> pathlib.Path:
+        return root / "build/released" / self.version
+
+    @property
+    def is_header_only(self) -> bool:
+        """The first release had no perdure::compiled, so its programs may count on what the engines include."""
+        return numbers_of(self.version) < [0, 2]
+
+    def asks_for(self, name: str) -> bool:
+        return bool(re.search(self.expression, name))
+
+
+def extract(commit: str, tree: pathlib.Path, *paths: str) -> None:
     tree.mkdir(parents=True)
-    archive = subprocess.run(["git", "archive", commit], cwd=root, stdout=subprocess.PIPE, check=True)
-    subprocess.run(["tar", "-x", *(["--exclude=include"] if without_headers else [])], cwd=tree, input=archive.stdout, check=True)
+    archive = subprocess.run(["git", "archive", commit, *paths], cwd=root, stdout=subprocess.PIPE, check=True)
+    subprocess.run(["tar", "-x"], cwd=tree, input=archive.stdout, check=True)
 
 
-def configure(source: pathlib.Path, build: pathlib.Path, *options: str) -> None:
-    command = ["cmake", "-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release", "-DCMAKE_CXX_FLAGS_RELEASE=-O0"]
-    done = subprocess.run([*command, *options], capture_output=True, text=True)
+def configure(check: Check, source: pathlib.Path, build: pathlib.Path, *options: str) -> None:
+    """All builds have the same flags, and paths relative to their commit's directory, so that they share the compiler cache."""
+    flags = ["-O0" if check.quick else "-Og -DXXH_NO_INLINE_HINTS=1",  # Searches are slow without optimisation.
+             "-DBOOST_ASIO_NO_DEPRECATED -DBOOST_ASIO_DISABLE_BOOST_DATE_TIME"]  # Asio parses faster without these parts.
+    settings = {
+        "CMAKE_EXE_LINKER_FLAGS": "-fuse-ld=mold",  # GNU's linker takes seconds for each program.
+        "CMAKE_BUILD_TYPE": "Release",
+        "CMAKE_CXX_FLAGS_RELEASE": " ".join(flags),
+        "CMAKE_CXX_STANDARD": "20",
+        "CMAKE_CXX_EXTENSIONS": "OFF",
+        "CMAKE_CXX_SCAN_FOR_MODULES": "OFF",
+        "CMAKE_CXX_COMPILER_LAUNCHER": f"env;CCACHE_BASEDIR={check.work};CCACHE_DEPEND=1;ccache",
+    }
+    if check.quick:
+        settings["CMAKE_CXX_COMPILER"] = "clang++-16"  # It needs a third less time than GCC, and all releases support it.
+    definitions = [f"-D{name}={value}" for name, value in settings.items()]
+    done = subprocess.run(["cmake", "-S", source, "-B", build, "-G", "Ninja", *definitions, *options], capture_output=True, text=True)
     if done.returncode:
         sys.exit(f"{source} cannot be configured:\n{done.stdout}{done.stderr}")
 
@@ -64,9 +97,9 @@ def errors_of(log: str) -> Results:
 
 
 def build(directory: pathlib.Path, executables: set[str]) -> Results:
-    """What went wrong for those that do not build. An executable of an earlier run proves nothing, so it goes first."""
-    for executable in executables:
-        (directory / executable).unlink(missing_ok=True)
+    """What went wrong for those that do not build."""
+    if not executables:  # CMake would build all.
+        return {}
     done = subprocess.run(["cmake", "--build", directory, "--target", *sorted(executables), "--", "-k", "0"],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     (directory / "build.log").write_text(done.stdout)
@@ -123,12 +156,12 @@ def leave_out_cases(tests: pathlib.Path) -> None:
             source.write_text(public if "TEST_CASE(" in public else text)
 
 
-def check_programs(commit: str, work: pathlib.Path, expression: str, *, named: bool) -> Results:
-    tree = programs_tree(commit, work / "programs")
+def check_programs(check: Check) -> Results:
+    tree = programs_tree(check.commit, check.work / "programs")
     tests = tree / "tests"
 
     def is_asked(name: str) -> bool:
-        return bool(re.search(expression, name)) and (named or not is_as_it_was(commit, tree, sources_of(name, tree)))
+        return check.asks_for(name) and (check.named or not is_as_it_was(check.commit, tree, sources_of(name, tree)))
 
     # Several tests are one program, which need not compile what is not run. What supports them, such as main, stays.
     sources = {source.relative_to(tests).with_suffix("").as_posix(): source
@@ -136,42 +169,51 @@ def check_programs(commit: str, work: pathlib.Path, expression: str, *, named: b
     wanted = {name for name, source in sources.items() if is_public(source, tests) and is_asked(name)}
     for name in sources.keys() - wanted:
         sources[name].write_text("")
-    return run_tests(tree, lambda name: name in wanted or name.startswith("example/") and is_asked(name))
+    # The programs of the quick run work with the compiled engines too, and build faster with them.
+    return run_tests(check, tree, lambda name: name in wanted or name.startswith("example/") and is_asked(name),
+                     f"-DHEADER_ONLY={check.is_header_only and not check.quick}")
 
 
-def check_tools(commit: str, work: pathlib.Path, expression: str, *, named: bool) -> Results:
-    tree = programs_tree(commit, work / "tools")
-    shutil.copytree(root / "tools", tree / "examples/tools", dirs_exist_ok=True,  # without tests and what they read
-                    ignore=lambda _, names: [n for n in names if re.search(r"\.(cmake|txt|xml)$", n)])
-    tools = "example/tools/"
-    what_is_asked = (file for file in (tree / "examples/tools").rglob("*.*") if file.suffix not in (".cpp", ".hpp"))
-    if not named and is_as_it_was(commit, tree, what_is_asked):
-        return {}
-    results = run_tests(tree, lambda name: name.startswith(tools) and bool(re.search(expression, name.replace(tools, "tool/"))))
-    return {name.replace(tools, "tool/"): wrong for name, wrong in results.items()}
+def check_tools(check: Check) -> Results:
+    def name_of(test: str) -> str:
+        return test.replace("example/tools/", "tool/")
+
+    def is_asked(test: str) -> bool:
+        return bool(re.match(r"tool/(inspect|watch|availability)", name_of(test))) and check.asks_for(name_of(test))
+
+    results = run_tests(check, programs_tree(check.commit, check.work / "tools"), is_asked,
+                        "-DPERDURE_BUILD_TOOLS=ON", f"-DHEADER_ONLY={check.is_header_only}")
+    return {name_of(test): wrong for test, wrong in results.items()}
 
 
 def programs_tree(commit: str, tree: pathlib.Path) -> pathlib.Path:
-    """The commit's programs with today's headers and what those need."""
-    extract(commit, tree, without_headers=True)
-    (tree / "include").symlink_to(root / "include")
-    for table in ("parts.cmake", "perdure-compiled.cmake", "perdure-dependencies.cmake"):
-        shutil.copy(root / "cmake" / table, tree / "cmake")
+    """The commit's programs, as a project that uses today's perdure."""
+    extract(commit, tree, "tests", "examples", "benchmarks")
+    shutil.copy(root / "tests/released/programs/CMakeLists.txt", tree)
+    for folder in ("headers", "packages"):  # These test the commit's own headers and package.
+        shutil.rmtree(tree / "tests" / folder)
     leave_out_cases(tree / "tests")
     return tree
 
 
-def run_tests(tree: pathlib.Path, wanted: Callable[[str], bool]) -> Results:
+def executables_of_tests(directory: pathlib.Path) -> dict[str, set[str]]:
+    """The programs of a build that each test runs, or passes to a script. ctest does not list them before they exist."""
+    found = {}
+    for file in directory.rglob("CTestTestfile.cmake"):
+        for name, command in re.findall(r"^add_test\((?:\[=\[)?(.+?)(?:\]=\])? (\".*)\)$", file.read_text(), re.M):
+            paths = re.findall(rf"{re.escape(str(directory))}/([\w./-]+)", command)
+            found[name] = {path for path in paths if not (directory / path).exists()}
+    return found
+
+
+def run_tests(check: Check, tree: pathlib.Path, wanted: Callable[[str], bool], *options: str) -> Results:
     directory = tree.with_name(f"{tree.name}-built")
-    configure(tree, directory, "-DCMAKE_CXX_FLAGS_RELEASE=-Og",  # Searches are slow without.
-              "-DPERDURE_BUILD_TESTS=ON", "-DPERDURE_BUILD_EXAMPLES=ON", "-DPERDURE_INSTALL=OFF",
-              "-DCMAKE_CXX_FLAGS=-Wno-unused -Wno-error=unused")  # Cases that are left out leave helpers behind.
-    listing = subprocess.run(["ctest", "--test-dir", directory, "-N"], capture_output=True, text=True, check=True).stdout
-    names = list(filter(wanted, re.findall(r"Test +#\d+: (\S+)", listing)))
+    configure(check, tree, directory, f"-DPERDURE={root}", *options)
+    needed = executables_of_tests(directory)
+    names = sorted(filter(wanted, needed))
     if not names:
         return {}
-    needed = {n: built_programs.programs(directory, f"^{re.escape(n)}$") for n in names}
-    broken = build(directory, {e for of_one in needed.values() for e in of_one})
+    broken = build(directory, {e for name in names for e in needed[name]})
     results = {n: "does not compile\n" + "".join(broken[e] for e in needed[n] if e in broken)
                for n in names if any(e in broken for e in needed[n])}
 
@@ -180,7 +222,6 @@ def run_tests(tree: pathlib.Path, wanted: Callable[[str], bool]) -> Results:
         file.write_text(re.sub(r'TIMEOUT "(\d+)"', lambda limit: f'TIMEOUT "{10 * int(limit[1])}"', file.read_text()))
     runnable = [n for n in names if n not in results]
     report = directory / "results.xml"
-    report.unlink(missing_ok=True)
     if runnable:
         subprocess.run(["ctest", "--test-dir", directory, "-j", "2", "--output-junit", report,
                         "-R", "^(" + "|".join(map(re.escape, runnable)) + ")$"], stdout=subprocess.DEVNULL)
@@ -191,39 +232,43 @@ def run_tests(tree: pathlib.Path, wanted: Callable[[str], bool]) -> Results:
     return results
 
 
-def is_known(program: pathlib.Path, include: pathlib.Path) -> bool:
-    """Whether the headers that a program includes are all there."""
-    return all((include / header).exists() for header in re.findall(r"#include <(perdure/[^>]+)>", program.read_text()))
+def first_release_of(program: pathlib.Path) -> str:
+    since = re.search(r"^// Since ([\d.]+)\.$", program.read_text(), re.M)
+    if not since:
+        sys.exit(f"{program} needs a line such as '// Since 0.1.0.', with the first release that can run it")
+    return since[1]
 
 
-def check_data(commit: str, work: pathlib.Path, expression: str) -> Results:
+def numbers_of(version: str) -> list[int]:
+    return [int(number) for number in version.split(".")]
+
+
+def check_data(check: Check) -> Results:
     source = root / "tests/released/data"
-    released, by_released, by_today = work / "released", work / "data-by-released", work.with_name("today") / "data"
-    extract(commit, released, without_headers=False)
-    names = [p.stem for p in sorted(source.glob("*.cpp"))
-             if p.stem != "main" and re.search(expression, f"data/{p.stem}") and is_known(p, released / "include")]
+    since = {p.stem: first_release_of(p) for p in sorted(source.glob("*.cpp")) if p.stem != "main"}
+    known = [name for name, version in since.items() if numbers_of(version) <= numbers_of(check.version)]
+    names = [name for name in known if check.asks_for(f"data/{name}")]
     if not names:
         return {}
-    results: Results = {}
-    for perdure, directory in ((released, by_released), (root, by_today)):
-        configure(source, directory, f"-DPERDURE={perdure}")
-        for name, errors in build(directory, set(names)).items():
-            results.setdefault(f"data/{name}", f"does not compile against {perdure}\n{errors}")
-    for name in names:
-        if f"data/{name}" not in results:
-            results[f"data/{name}"] = (exchange(by_released / name, by_today / name, work / "data" / name)
-                                       or exchange(by_today / name, by_released / name, work / "data-back" / name))
-    return results
+    released, by_released, by_today = (check.work / name for name in ("released", "data-by-released", "data-by-today"))
+    extract(check.commit, released, "CMakeLists.txt", "cmake", "include")
+    # One source file compiles fastest from headers alone. Today's engines are compiled anyway, for the released programs.
+    configure(check, source, by_released, f"-DPERDURE={released}", f"-DPROGRAMS={';'.join(known)}", "-DHEADER_ONLY=ON")
+    configure(check, source, by_today, f"-DPERDURE={root}", f"-DPROGRAMS={';'.join(since)}")
+    for directory in (by_released, by_today):
+        if broken := build(directory, {"data"}):
+            return {f"data/{name}": f"does not compile in {directory}\n{broken['data']}" for name in names}
+    return {f"data/{name}": exchange(name, by_released / "data", by_today / "data", check.work / "data" / name)
+            or exchange(name, by_today / "data", by_released / "data", check.work / "data-back" / name) for name in names}
 
 
-def exchange(writer: pathlib.Path, reader: pathlib.Path, data: pathlib.Path) -> str:
+def exchange(name: str, writer: pathlib.Path, reader: pathlib.Path, data: pathlib.Path) -> str:
     """What goes wrong when one build of a program writes, and the other one reads."""
-    shutil.rmtree(data, ignore_errors=True)
-    if not writer.name.endswith("_members"):
-        return run_together([[writer, "write", data]]) or run_together([[reader, "read", data]])
+    if not name.endswith("_members"):
+        return run_together([[writer, name, "write", data]]) or run_together([[reader, name, "read", data]])
     host = f"127.{os.getpid() >> 16 & 255}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"  # So that ports are free.
-    return (run_together([[p, "write", data, str(n), host] for n, p in enumerate((writer, reader, reader), 1)])
-            or run_together([[p, "read", data, str(n), host] for n, p in enumerate((reader, writer, writer), 1)]))
+    return (run_together([[p, name, "write", data, str(n), host] for n, p in enumerate((writer, reader, reader), 1)])
+            or run_together([[p, name, "read", data, str(n), host] for n, p in enumerate((reader, writer, writer), 1)]))
 
 
 def run_together(commands: list[list[str | pathlib.Path]]) -> str:
@@ -249,11 +294,11 @@ def run_together(commands: list[list[str | pathlib.Path]]) -> str:
     return ""
 
 
-def show(version: str, results: Results) -> None:
+def show(check: Check, results: Results) -> None:
     for name, wrong in results.items():
-        print(f"{version}  {name:<42} {wrong.strip() or 'passes'}", flush=True)
+        print(f"{check.version}  {name:<42} {wrong.strip() or 'passes'}", flush=True)
         if wrong:
-            print(f"    again: tests/released.sh --filter '^{name}$'", flush=True)
+            print(f"    again: tests/released.sh {'--quick ' * check.quick}--filter '^{name}$'", flush=True)
 
 
 def main() -> None:
@@ -264,13 +309,13 @@ def main() -> None:
     parser.add_argument("--filter", default="")
     asked = parser.parse_args()
 
-    work = root / "build/released" / asked.version
     expression = asked.filter or (quick if asked.quick else "")
+    check = Check(asked.commit, asked.version, expression, named=bool(asked.filter), quick=asked.quick)
+    shutil.rmtree(check.work, ignore_errors=True)
     results: Results = {}
-    named = bool(asked.filter)
-    for check in (check_data, functools.partial(check_programs, named=named), functools.partial(check_tools, named=named)):
-        found = check(asked.commit, work, expression)
-        show(asked.version, found)
+    for part in (check_data, check_programs, check_tools):
+        found = part(check)
+        show(check, found)
         results |= found
     if not results:
         print(f"nothing of {asked.version} matches '{expression}'")

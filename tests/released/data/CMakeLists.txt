@@ -1,24 +1,25 @@
-# The programs of this folder against one perdure, as a user's project takes it: -DPERDURE=<its checkout>.
-cmake_minimum_required(VERSION 3.16)
+# The programs of this folder in one executable, so that perdure's headers are compiled once.
+#   -DPERDURE=<a checkout> -DPROGRAMS=<names> [-DHEADER_ONLY=ON]
+cmake_minimum_required(VERSION 3.25)
 project(perdure_released_data LANGUAGES CXX)
-
-find_program(ccache ccache)
-if(ccache)
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${ccache})
-endif()
 add_subdirectory(${PERDURE} perdure)
 
-add_library(data_main STATIC main.cpp)
-target_compile_features(data_main PRIVATE cxx_std_20)
-file(GLOB sources CONFIGURE_DEPENDS *.cpp)
-foreach(source IN LISTS sources)
-  get_filename_component(name ${source} NAME_WE)
-  if(NOT name STREQUAL "main")
-    add_executable(${name} ${source})
-    target_link_libraries(${name} PRIVATE data_main perdure::perdure perdure::wal_lz4 perdure::wal_aes_gcm
-      perdure::snapshot_lz4 perdure::snapshot_zstd)
-    if(TARGET perdure::compiled) # The first release did not have it.
-      target_link_libraries(${name} PRIVATE perdure::compiled)
-    endif()
-  endif()
+# Each source gets its own namespace, after everything that the sources include.
+foreach(name IN LISTS PROGRAMS)
+  file(STRINGS ${name}.cpp lines REGEX "^#include ")
+  list(APPEND includes ${lines})
+  string(APPEND sources "namespace data_${name} {\n#include \"${name}.cpp\"\n}\n")
+  string(APPEND table "    {\"${name}\", {data_${name}::write, data_${name}::read}},\n")
 endforeach()
+list(REMOVE_DUPLICATES includes)
+list(JOIN includes "\n" includes)
+file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/programs.cpp
+  "${includes}\n${sources}std::map<std::string, data_program> const data_programs{\n${table}};\n")
+
+add_executable(data main.cpp ${CMAKE_CURRENT_BINARY_DIR}/programs.cpp)
+target_include_directories(data PRIVATE .)
+target_link_libraries(data PRIVATE
+  perdure::perdure perdure::wal_lz4 perdure::wal_aes_gcm perdure::snapshot_lz4 perdure::snapshot_zstd)
+if(NOT HEADER_ONLY)
+  target_link_libraries(data PRIVATE perdure::compiled)
+endif()

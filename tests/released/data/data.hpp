@@ -5,18 +5,23 @@
 #define PERDURE_TESTS_RELEASED_DATA_DATA_HPP
 
 #include <cstddef>
+#include <map>
 #include <span>
 #include <string>
 #include <vector>
 
-// A program of this folder writes data and reads them. It is built twice: against the headers of a released commit, where
-// it writes, and against today's, where it reads and compares every value. So it uses only what the oldest released commit
-// has that has these headers at all, and what it writes never changes.
-
-/// Writes what read() expects into an empty directory.
-void write(std::string const& directory);
-/// Throws if anything is not as write() left it.
-void read(std::string const& directory);
+/// A source of this folder defines `write` and `read`. It is built against the headers of a
+/// released commit and against today's; one build writes, and the other one compares every value.
+/// Its line "Since" names the first release that runs it. It uses only what that release has, and
+/// what it writes never changes.
+struct data_program {
+    /// Writes what `read` expects into an empty directory.
+    void (*write)(std::string const& directory);
+    /// Throws if anything is not as `write` left it.
+    void (*read)(std::string const& directory);
+};
+/// By the names of their sources. CMakeLists.txt writes this table.
+extern std::map<std::string, data_program> const data_programs;
 
 /// @throws std::runtime_error that says `what`
 void expect(bool holds, std::string const& what);

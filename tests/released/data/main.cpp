@@ -45,16 +45,17 @@ member_process const& this_member()
 
 int main(int argc, char** argv)
 {
-    std::string_view const what = argc == 3 || argc == 5 ? argv[1] : "";
-    if (what != "write" && what != "read") {
-        std::cerr << "usage: " << argv[0] << " write|read DIRECTORY [MEMBER HOST]\n";
+    std::string_view const what = argc == 4 || argc == 6 ? argv[2] : "";
+    if ((what != "write" && what != "read") || !data_programs.contains(argv[1])) {
+        std::cerr << "usage: " << argv[0] << " PROGRAM write|read DIRECTORY [MEMBER HOST]\n";
         return 2;
     }
-    if (argc == 5)
-        member = {static_cast<unsigned>(std::stoul(argv[3])), argv[4]};
+    if (argc == 6)
+        member = {static_cast<unsigned>(std::stoul(argv[4])), argv[5]};
     try {
-        std::filesystem::create_directories(argv[2]);
-        (what == "write" ? write : read)(argv[2]);
+        std::filesystem::create_directories(argv[3]);
+        auto const& program = data_programs.at(argv[1]);
+        (what == "write" ? program.write : program.read)(argv[3]);
     } catch (std::exception const& e) {
         std::cerr << "cannot " << what << ": " << e.what() << '\n';
         return 1;
