@@ -20,7 +20,6 @@ option(PERDURE_BUILD_BENCHMARKS "Build the benchmarks" OFF)
 option(PERDURE_BUILD_FUZZERS "Build the fuzzers (needs Clang)" OFF)
 option(PERDURE_INSTALL "Install the headers, the CMake package and the tools that are built" ${PERDURE_IS_TOP_LEVEL})
 option(PERDURE_SANITIZE_ALL "With PERDURE_SANITIZER=address also the tests that are pure arithmetic" OFF)
-option(PERDURE_QUICK "Only the tests with the labels core and asio" OFF)
 option(PERDURE_NO_GCC12_WARNING "Do not warn that GCC 12 destroys some temporaries in co_await expressions twice" OFF)
 set(PERDURE_SANITIZER "" CACHE STRING "address (with undefined), thread, or empty")
 

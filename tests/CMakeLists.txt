@@ -40,7 +40,7 @@ endfunction()
 
 # Ninja starts them in this order, so the slowest comes first.
 perdure_share_program(groups replicated standby transaction workflow evidence)
-perdure_share_program(storage wal snapshot durable)
+perdure_share_program(storage wal snapshot durable headers)
 perdure_share_program(loop world simulation detector retry metrics)
 perdure_share_program(availability availability)
 perdure_share_program(keys bytes core ring placement repair)
@@ -57,9 +57,6 @@ function(perdure_test source)
   endif()
   # Pure arithmetic has little for the address sanitizer and takes long to build with it; tests/full.sh does.
   if(PERDURE_SANITIZER STREQUAL "address" AND folder STREQUAL "availability" AND NOT PERDURE_SANITIZE_ALL)
-    return()
-  endif()
-  if(PERDURE_QUICK AND NOT "core" IN_LIST arg_LABELS AND NOT "asio" IN_LIST arg_LABELS)
     return()
   endif()
   perdure_program(${target} SOURCES ${source} PARTS ${arg_PARTS} LINK perdure_test_main ${arg_LINK})

@@ -2,3 +2,7 @@ file(GLOB fragments CONFIGURE_DEPENDS *.cmake)
 foreach(fragment IN LISTS fragments)
   include(${fragment})
 endforeach()
+
+set(with_servers coordination_etcd snapshot_s3 transaction_postgresql workflow_traces)
+list(TRANSFORM with_servers PREPEND example/2_patterns/)
+set_property(TEST ${with_servers} APPEND PROPERTY LABELS services)

@@ -232,7 +232,7 @@ TEST_CASE("detector: a machine that is frozen or sleeps blames no other, and jud
     auto const* const only = std::getenv("PERDURE_SEED");
     std::uint64_t const begin = only ? std::strtoull(only, nullptr, 10) : 1;
     for (std::uint64_t seed = begin; seed != (only ? begin + 1 : 21); ++seed) {
-        INFO("replay: PERDURE_SEED=" << seed << " tests/detector/test_detector_troubled_observer");
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh detector/troubled_observer");
         simulation::cluster machines(seed);
         std::vector<heartbeat_peer> peers;
         std::weak_ptr<node> observer;

@@ -7,6 +7,7 @@
 
 #include "support/careless_files.hpp"
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_world.hpp>
@@ -14,7 +15,6 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/serialization/vector.hpp>
 
-#include <cstdlib>
 #include <string>
 #include <vector>
 
@@ -119,10 +119,9 @@ std::string check(disk& left, std::uint64_t acknowledged, std::uint64_t begun)
 simulation::crash_search_report search(disk& d, mistake m = mistake::none)
 {
     std::uint64_t acknowledged = 0, begun = 0;
-    bool const thorough = std::getenv("PERDURE_THOROUGH") != nullptr;
     simulation::crash_search search(
         d, [&](disk& left) { return check(left, acknowledged, begun); },
-        {thorough ? 1000u : 25u, thorough ? 50u : 5u, 1});
+        {by_depth(1000u, 10u, 1u), by_depth(50u, 3u, 1u), 1});
     auto const add = [&](life& l) {
         ++begun;
         CHECK(l.execute(begun));
@@ -161,7 +160,7 @@ TEST_CASE("durable: no power cut loses an acknowledged command, whatever was und
     CHECK(report.ok());
     CHECK(!d.exists("d/log/wal-00000000000000000001.seg")); // It was trimmed.
     CHECK(report.cuts > 150);
-    CHECK(report.states > 1000);
+    CHECK(report.states > by_depth(1000u, 500u, 150u));
 }
 
 TEST_CASE("durable: the search finds a state that does not sync what it should", "[durable][sim]")

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
 
@@ -13,7 +14,6 @@
 
 #include <array>
 #include <cstdint>
-#include <cstdlib>
 #include <map>
 #include <memory>
 #include <string>
@@ -158,14 +158,11 @@ void run_seed(std::uint64_t seed, history& h)
 TEST_CASE("durable: with snapshots in slices and losses of power each command has exactly one effect",
           "[durable][sim]")
 {
-    auto const* const only = std::getenv("PERDURE_SEED");
-    auto const* const count = std::getenv("PERDURE_SEEDS");
-    std::uint64_t const first = only ? std::strtoull(only, nullptr, 10) : 1;
-    std::uint64_t const last = only ? first : count ? std::strtoull(count, nullptr, 10) : 60;
+    auto const seeds = searched_seeds(60);
     history sum;
-    for (std::uint64_t seed = first; seed <= last; ++seed) {
+    for (auto const seed : seeds) {
         history h;
-        INFO("replay: PERDURE_SEED=" << seed << " tests/durable/test_durable_exactly_once_simulated");
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh durable/exactly_once_simulated");
         run_seed(seed, h);
         REQUIRE(h.violation == "");
         sum.openings += h.openings;
@@ -173,10 +170,10 @@ TEST_CASE("durable: with snapshots in slices and losses of power each command ha
         sum.acknowledged += h.acknowledged;
         sum.repeated += h.repeated;
     }
-    if (!only) { // The search has been where it should go.
-        CHECK(sum.openings > 6 * last);
-        CHECK(sum.fuzzy > last);
-        CHECK(sum.acknowledged > 200 * last);
-        CHECK(sum.repeated > 10 * last);
+    if (auto const n = seeds.size(); n >= 6) { // The search has been where it should go.
+        CHECK(sum.openings > 6 * n);
+        CHECK(sum.fuzzy > n);
+        CHECK(sum.acknowledged > 200 * n);
+        CHECK(sum.repeated > 10 * n);
     }
 }

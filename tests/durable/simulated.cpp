@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include "support/sanitized.hpp"
+#include "support/seeds.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/disk_files.hpp>
@@ -15,7 +15,6 @@
 #include <boost/serialization/vector.hpp>
 
 #include <cstdint>
-#include <cstdlib>
 #include <memory>
 #include <string>
 #include <vector>
@@ -147,15 +146,11 @@ void run_seed(std::uint64_t seed, promises& p)
 TEST_CASE("durable: whatever a loss of power leaves, what was acknowledged is there",
           "[durable][sim]")
 {
-    auto const* const only = std::getenv("PERDURE_SEED");
-    std::uint64_t const first = only ? std::strtoull(only, nullptr, 10) : 1;
-    auto const* const count = std::getenv("PERDURE_SEEDS");
-    std::uint64_t const seeds = count ? std::strtoull(count, nullptr, 10) : sanitized ? 20 : 100;
-    std::uint64_t const last = only ? first : seeds;
+    auto const seeds = searched_seeds(100);
     std::uint64_t openings = 0, from_snapshot = 0, torn = 0, acknowledged = 0, refusals = 0;
-    for (std::uint64_t seed = first; seed <= last; ++seed) {
+    for (auto const seed : seeds) {
         promises p;
-        INFO("replay: PERDURE_SEED=" << seed << " tests/durable/test_durable_simulated");
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh durable/simulated");
         run_seed(seed, p);
         REQUIRE(p.violation == "");
         REQUIRE(p.openings >= 1);
@@ -165,12 +160,12 @@ TEST_CASE("durable: whatever a loss of power leaves, what was acknowledged is th
         refusals += p.refusals;
         acknowledged += p.acknowledged;
     }
-    if (!only) { // The search has been where it should go.
-        CHECK(openings > 5 * seeds);
-        CHECK(from_snapshot > seeds);
-        CHECK(torn > seeds / 10);
-        CHECK(refusals > seeds / 10);
-        CHECK(refusals < seeds);
-        CHECK(acknowledged > 200 * seeds);
+    if (auto const n = seeds.size(); n >= 10) { // The search has been where it should go.
+        CHECK(openings > 5 * n);
+        CHECK(from_snapshot > n);
+        CHECK(torn >= n / 10);
+        CHECK(refusals >= n / 10);
+        CHECK(refusals < n);
+        CHECK(acknowledged > 200 * n);
     }
 }

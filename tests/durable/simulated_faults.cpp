@@ -252,7 +252,7 @@ template <class Service>
 void search(std::set<std::string_view> const& except = {})
 {
     perdure::test::search_lasting_faults(
-        "build/dev/tests/durable/test_durable_simulated_faults", 30,
+        "tests/run.sh durable/simulated_faults --", 30,
         [](simulation::cluster& cluster, lasting_fault const& f, kept_promises& p) {
             auto known = std::make_shared<knowledge>();
             cluster.add("service", [known, &p, damages = f.damages](simulation::world w) {

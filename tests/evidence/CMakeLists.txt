@@ -6,7 +6,7 @@ perdure_test(conformance.cpp PARTS workflow simulation LABELS sim)
 perdure_test(explored.cpp PARTS replicated LABELS core)
 
 # Built and run by tests/soak.sh only, because real processes take real time.
-if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND NOT PERDURE_SANITIZER AND NOT PERDURE_QUICK)
+if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND NOT PERDURE_SANITIZER)
   perdure_program(test_evidence_killed SOURCES killed.cpp PARTS durable replicated LINK perdure_test_main)
   set_target_properties(test_evidence_killed PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()

@@ -50,7 +50,7 @@ constexpr auto longest = (duration::max)();
 std::string again(std::uint64_t seed, std::string const& search)
 {
     return "again: PERDURE_SEED=" + std::to_string(seed) +
-           " PERDURE_SEEDS=1 test_evidence_call_search " + search + '*';
+           " PERDURE_SEEDS=1 tests/run.sh evidence/call_search -- " + search + '*';
 }
 
 /// What a service has seen of one call, and how the call ended.

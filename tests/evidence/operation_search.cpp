@@ -253,7 +253,7 @@ TEST_CASE("operation search: a group stays one counter, whatever its operator ch
 {
     for (auto const seed : searched_seeds(30, {72, 127, 965888553})) {
         INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 test_evidence_operation_search oper*");
+                                    << " PERDURE_SEEDS=1 tests/run.sh evidence/operation_search -- oper*");
         operated_group(seed).play();
     }
 }
@@ -263,7 +263,7 @@ TEST_CASE("lock search: the first who asks has a lock, whatever other locks and 
 {
     for (auto const seed : searched_seeds(30)) {
         INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 test_evidence_operation_search lock*");
+                                    << " PERDURE_SEEDS=1 tests/run.sh evidence/operation_search -- lock*");
         simulation::cluster machines(seed);
         auto& draw = machines.random();
         machines.add("a", [](simulation::world const&) {});

@@ -20,7 +20,7 @@ class Search:
 
 SEARCHES = {
     "clients": Search("replicated/client.cpp", "client: each command*", 3),
-    "coordination": Search("replicated/coordination.cpp", "coordination: whatever happens*", 3, seeded=False),
+    "coordination": Search("replicated/coordination.cpp", "coordination: whatever happens*", 3),
     "transactions": Search("transaction/group.cpp", "transaction group: whatever is lost*", 3),
     "group": Search("replicated/search.cpp", "replica: under all faults*", 0),
     "leaders": Search("replicated/search.cpp", "*worst moments", 0),

@@ -1,3 +1,5 @@
+perdure_test(timeouts.cpp PARTS durable LABELS asio)
+
 # Two programs' worth of proof: every public header compiles alone, and an object file with all of them
 # can be linked twice into one program.
 if(PERDURE_SANITIZER)

@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "support/cancel_after.hpp"
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/durable/durable.hpp>
@@ -10,9 +11,6 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/strand.hpp>
-#if __has_include(<boost/asio/cancel_after.hpp>)
-#include <boost/asio/cancel_after.hpp>
-#endif
 
 #include <chrono>
 #include <memory>

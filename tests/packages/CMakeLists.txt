@@ -1,6 +1,6 @@
 # What a user's project sees: each consumer below is a project of its own, built against an installed package that was
 # moved after installing, and by add_subdirectory. consumer.sh does the same with the newest tools, and links perdure::compiled.
-if(PERDURE_SANITIZER OR PERDURE_QUICK)
+if(PERDURE_SANITIZER)
   return()
 endif()
 

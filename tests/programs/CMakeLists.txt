@@ -1,5 +1,5 @@
 # Ordinary programs in the simulator.
-if(NOT PERDURE_RUNS_PROGRAMS OR PERDURE_QUICK)
+if(NOT PERDURE_RUNS_PROGRAMS)
   return()
 endif()
 
@@ -7,10 +7,10 @@ add_library(test_programs_kernel OBJECT kernel.cpp)
 perdure_link(test_programs_kernel PARTS simulation)
 perdure_optimise(test_programs_kernel)
 
-perdure_test(conformance.cpp PARTS simulation LINK test_programs_kernel LABELS sim)
-perdure_test(process.cpp PARTS simulation LINK test_programs_kernel LABELS sim)
-perdure_test(planted.cpp PARTS simulation LINK test_programs_kernel LABELS sim)
-perdure_test(s3.cpp PARTS simulation snapshot_s3 LINK test_programs_kernel LABELS sim ALONE)
+perdure_test(conformance.cpp PARTS simulation LINK test_programs_kernel LABELS programs)
+perdure_test(process.cpp PARTS simulation LINK test_programs_kernel LABELS programs)
+perdure_test(planted.cpp PARTS simulation LINK test_programs_kernel LABELS programs)
+perdure_test(s3.cpp PARTS simulation snapshot_s3 LINK test_programs_kernel LABELS programs ALONE)
 
 # For boost_examples.sh.
 perdure_program(test_programs_run_libraries SOURCES run_libraries.cpp PARTS simulation LINK test_programs_kernel OpenSSL::SSL)
@@ -19,7 +19,7 @@ set_target_properties(test_programs_run_libraries PROPERTIES EXCLUDE_FROM_ALL ON
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 function(perdure_same_traces name program)
   add_test(NAME programs/${name} COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/same_traces.py $<TARGET_FILE:${program}> ${ARGN})
-  set_tests_properties(programs/${name} PROPERTIES LABELS sim TIMEOUT 600)
+  set_tests_properties(programs/${name} PROPERTIES LABELS programs TIMEOUT 600)
 endfunction()
 
 perdure_program(test_programs_libraries SOURCES libraries.cpp PARTS simulation LINK test_programs_kernel PostgreSQL::PostgreSQL OpenSSL::SSL)

@@ -4,6 +4,7 @@
 #include "coordination_search.hpp"
 #include "coordination_suite.hpp"
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include <perdure/bytes/hash.hpp>
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/simulation/random.hpp>
@@ -459,9 +460,12 @@ TEST_CASE("coordination: whatever happens, a lock has one holder, and epochs gro
           "[replicated][sim]")
 {
     std::size_t taken = 0;
-    for (std::uint64_t seed = 1; seed != 101; ++seed) {
+    auto const seeds = searched_seeds(100);
+    for (auto const seed : seeds) {
+        CAPTURE(seed);
         group g(seed);
         taken += a_lock_has_one_holder_whatever_happens(g, seed);
     }
-    CHECK(taken > 500);
+    if (seeds.size() >= 10)
+        CHECK(taken > 5 * seeds.size());
 }

@@ -201,8 +201,9 @@ TEST_CASE("replicated log: while it is written again in parts, the disk has all 
           "[replicated][core]")
 {
     std::size_t parts = 0, trims = 0;
-    for (auto const seed : searched_seeds(300)) {
-        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 <this program> '*in parts*'");
+    auto const seeds = searched_seeds(300);
+    for (auto const seed : seeds) {
+        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 tests/run.sh replicated/log -- '*in parts*'");
         std::mt19937_64 random(seed);
         records disk;
         std::size_t began = 0;
@@ -261,8 +262,10 @@ TEST_CASE("replicated log: while it is written again in parts, the disk has all 
             REQUIRE(replayed({last, disk.end()}).whole() == !log.rewrites());
         }
     }
-    CHECK(parts > 1000);
-    CHECK(trims > 1000);
+    if (seeds.size() >= 30) { // The search has been where it should go.
+        CHECK(static_cast<std::size_t>(parts) > 3 * seeds.size());
+        CHECK(static_cast<std::size_t>(trims) > 3 * seeds.size());
+    }
 }
 
 TEST_CASE("replicated log: what a disk lost is not taken for absent (F3, F7, F9)",

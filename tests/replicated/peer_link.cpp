@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/driver_contract.hpp"
-#include "support/sanitized.hpp"
+#include "support/seeds.hpp"
 #include <perdure/bytes/codec.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/simulation/cluster.hpp>
@@ -19,7 +19,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <map>
 #include <memory>
 #include <optional>
@@ -704,10 +703,9 @@ struct talker : std::enable_shared_from_this<talker> {
 TEST_CASE("peer_link: whatever happens, messages come in order, once and whole",
           "[replicated][sim]")
 {
-    auto const* const asked = std::getenv("PERDURE_SEEDS");
-    std::uint64_t const seeds = asked ? std::strtoull(asked, nullptr, 10) : sanitized ? 4 : 25;
+    auto const seeds = searched_seeds(25);
     std::map<std::string, int> causes;
-    for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    for (auto const seed : seeds) {
         CAPTURE(seed);
         simulation::options o;
         o.network.shortened_transfer = 0.2;
@@ -783,7 +781,7 @@ TEST_CASE("peer_link: whatever happens, messages come in order, once and whole",
             CHECK(e.kind != event::refused);
         }
     }
-    if (seeds >= 25) {
+    if (seeds.size() >= 25) {
         CHECK(causes[error_code(errc::timed_out).message()] > 0);
         CHECK(causes[error_code(asio::error::eof).message()] > 0);
         CHECK(causes[error_code(asio::error::connection_reset).message()] > 0);

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "replicated/running.hpp"
+#include "support/depth.hpp"
 
 #include <algorithm>
 #include <cstdint>
@@ -243,7 +244,7 @@ TEST_CASE("replica: connections that break replace no leader that lives", "[repl
         return g.elections - before;
     };
     std::uint64_t without = 0, with = 0;
-    for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+    for (std::uint64_t seed = 1; seed <= rounds(100); ++seed) {
         without += changes(seed, false);
         with += changes(seed, true);
     }

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/replicated/found_group.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -647,10 +648,11 @@ std::size_t rate_of(std::size_t groups, bool apart)
     for (std::size_t g = 0; g != groups; ++g)
         for (int i = 0; i != 32; ++i)
             give(g);
-    machines.run_for(1s);
+    auto const parts = by_depth(1u, 5u, 20u); // Of a second.
+    machines.run_for(1000ms / parts);
     done = 0;
-    machines.run_for(1s);
-    return done;
+    machines.run_for(1000ms / parts);
+    return done * parts;
 }
 
 } // namespace

@@ -370,7 +370,7 @@ TEMPLATE_TEST_CASE(
         INFO("again: PERDURE_SEED="
              << seed
              << " PERDURE_SEEDS=1 PERDURE_DIAGRAM=seed.svg "
-                "test_replicated_replicated_search '* - "
+                "tests/run.sh replicated/replicated_search -- '* - "
              << (std::is_same_v<TestType, cells> ? "cells'" : "sliced_cells'"));
         run<TestType> r(seed);
         r.faults(8s);

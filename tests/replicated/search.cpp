@@ -25,7 +25,7 @@ coverage search_seeds(std::vector<std::uint64_t> const& seeds, char const* which
     coverage sum;
     for (auto const seed : seeds) {
         INFO("replay: PERDURE_SEED="
-             << seed << " PERDURE_SEEDS=1 tests/replicated/test_replicated_search " << which
+             << seed << " PERDURE_SEEDS=1 tests/run.sh replicated/search -- " << which
              << "; PERDURE_TRACE=1 tells what happens, 2 every message, 3 what the leader knows");
         std::string found;
         try {

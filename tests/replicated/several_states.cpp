@@ -475,7 +475,7 @@ TEMPLATE_TEST_CASE("replicated: several states lose nothing and repeat nothing, 
     for (auto const seed : seeds) {
         INFO("again: PERDURE_SEED="
              << seed
-             << " PERDURE_SEEDS=1 test_replicated_several_states 'replicated: several "
+             << " PERDURE_SEEDS=1 tests/run.sh replicated/several_states -- 'replicated: several "
                 "states lose nothing*'");
         group<TestType> g(seed);
         simulation::random_stream draw(seed, "faults");

@@ -9,7 +9,7 @@ if(Python3_FOUND)
 endif()
 
 # Real servers that are killed meanwhile.
-if(NOT PERDURE_SANITIZER AND NOT PERDURE_QUICK)
+if(NOT PERDURE_SANITIZER)
   perdure_program(test_retry_services SOURCES services/services.cpp PARTS retry)
   add_test(NAME retry/services COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/services/services.sh $<TARGET_FILE:test_retry_services>)
   set_tests_properties(retry/services PROPERTIES LABELS "services" TIMEOUT 300 SKIP_RETURN_CODE 77)

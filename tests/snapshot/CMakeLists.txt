@@ -18,10 +18,10 @@ perdure_test(slices.cpp PARTS snapshot LABELS asio threads)
 perdure_test(object_backend.cpp PARTS snapshot LABELS asio threads)
 perdure_test(http_object_client.cpp PARTS snapshot LABELS asio threads)
 perdure_test(s3.cpp PARTS snapshot_s3 LABELS asio threads)
-perdure_test(webhdfs.cpp PARTS replicated_etcd LABELS asio threads ALONE) # for Boost.JSON
+perdure_test(webhdfs.cpp PARTS replicated_etcd LABELS asio example ALONE) # The back end of an example; replicated_etcd brings Boost.JSON.
 
 # A real server that is killed meanwhile.
-if(NOT PERDURE_SANITIZER AND NOT PERDURE_QUICK)
+if(NOT PERDURE_SANITIZER)
   perdure_program(test_snapshot_s3_service SOURCES services/s3.cpp PARTS snapshot_s3)
   add_test(NAME snapshot/services COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/services/s3.sh $<TARGET_FILE:test_snapshot_s3_service>)
   set_tests_properties(snapshot/services PROPERTIES LABELS "services" TIMEOUT 300 SKIP_RETURN_CODE 77)

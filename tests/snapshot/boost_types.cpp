@@ -213,7 +213,7 @@ TEST_CASE("portable_archive: random states with pointers into themselves come ba
     auto const* const given = std::getenv("PERDURE_SEED");
     std::uint64_t const first = given ? std::strtoull(given, nullptr, 10) : 1;
     for (std::uint64_t seed = first; seed != first + 200; ++seed) {
-        INFO("replay: PERDURE_SEED=" << seed << " tests/snapshot/test_snapshot_boost_types");
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh snapshot/boost_types");
         shelf s;
         random_shelves(seed).fill(s, 3);
         check_same(s);

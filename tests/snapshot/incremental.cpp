@@ -168,7 +168,7 @@ TEST_CASE("incremental snapshots: old packs go when no snapshot needs them, and 
 {
     auto const objects = std::make_shared<perdure::memory_objects>();
     auto const seed = seed_of_this_run();
-    INFO("replay: PERDURE_SEED=" << seed << " tests/snapshot/test_snapshot_incremental");
+    INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh snapshot/incremental");
     random_bytes random{std::mt19937_64(seed)};
     auto state = random(400'000);
     std::uint64_t most = 0;

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include "support/http_object_server.hpp"
 #include "support/s3_front.hpp"
 #include "support/scripted_http_server.hpp"
@@ -15,7 +16,6 @@
 
 #include <chrono>
 #include <cstdio>
-#include <cstdlib>
 #include <functional>
 #include <future>
 #include <openssl/crypto.h>
@@ -140,7 +140,7 @@ TEST_CASE("S3: whichever request meets a fault, what was acknowledged stays, not
     auto const search = [](http_fault fault, std::uint64_t step) {
         std::string wrong;
         unsigned refused = 0;
-        for (std::uint64_t at = 1; at <= 50; at += step) {
+        for (std::uint64_t at = 1; at <= 50; at += step * by_depth(1u, 3u, 7u)) {
             test::s3_front front;
             test::http_object_server server(front);
             auto const check = [&](bool ok, std::string const& what) {

@@ -505,7 +505,7 @@ TEST_CASE(
                   restored = 0;
     for (auto const seed : seeds) {
         INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 PERDURE_TRACE=1 test_standby_search");
+                                    << " PERDURE_SEEDS=1 PERDURE_TRACE=1 tests/run.sh standby/search");
         run r(seed, seed % 2 == 0 ? scope::usual : scope::wide);
         CHECK_THAT(r.play(), Catch::Equals(""));
         r.add_to_tally();
@@ -655,7 +655,7 @@ TEST_CASE("standby search: a full disk only delays a standby, and a lost one doe
     auto const seeds = searched_seeds(40);
     std::size_t refusals = 0;
     for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 test_standby_search *full*");
+        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 tests/run.sh standby/search -- *full*");
         full_disk r(seed);
         CHECK_THAT(r.play(), Catch::Equals(""));
         refusals += r.refusals;
@@ -681,7 +681,7 @@ TEST_CASE("standby search: refused writes never put a command in the place of an
     auto const seeds = searched_seeds(30, {134});
     std::size_t compared = 0;
     for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 test_standby_search *refused*");
+        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 tests/run.sh standby/search -- *refused*");
         simulation::random_stream draw(seed, "test");
         simulation::options o;
         o.disk.no_space = 0.01 * static_cast<double>(draw.between(1, 15));

@@ -5,6 +5,7 @@
 #define PERDURE_TESTS_SUPPORT_LASTING_FAULTS_HPP
 
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include <perdure/simulation/cluster.hpp>
 
 #include <chrono>
@@ -72,16 +73,11 @@ struct kept_promises {
  *  all that happens is printed.
  */
 template <class Start>
-void search_lasting_faults(char const* program, std::uint64_t seeds, Start start,
+void search_lasting_faults(char const* program, std::uint64_t full, Start start,
                            std::set<std::string_view> const& except = {})
 {
     using namespace std::chrono_literals;
-    auto const number = [](char const* name, std::uint64_t otherwise) {
-        auto const* const text = std::getenv(name);
-        return text ? std::strtoull(text, nullptr, 10) : otherwise;
-    };
-    seeds = number("PERDURE_SEEDS", seeds);
-    auto const only = number("PERDURE_SEED", 0);
+    auto const seeds = searched_seeds(full);
     for (auto const& fault : lasting_faults()) {
         if (except.contains(fault.name))
             continue;
@@ -89,7 +85,7 @@ void search_lasting_faults(char const* program, std::uint64_t seeds, Start start
         {
             kept_promises sum;
             simulation::counters happened;
-            for (auto seed = only ? only : 1; seed <= (only ? only : seeds); ++seed) {
+            for (auto const seed : seeds) {
                 INFO("replay: PERDURE_SEED=" << seed << ' ' << program << " -c '" << fault.name
                                              << "'");
                 kept_promises p;
@@ -117,13 +113,14 @@ void search_lasting_faults(char const* program, std::uint64_t seeds, Start start
                 sum.kept += p.kept;
                 sum.losses += p.losses;
             }
-            if (only)
-                return;
+            auto const n = seeds.size();
+            if (n < full)
+                continue;
             // The search has been where it should go.
             CAPTURE(sum.openings, sum.kept, sum.losses);
-            CHECK(happened[fault.shows] > seeds / 4);
-            CHECK(sum.openings > 4 * seeds);
-            CHECK(sum.kept > 50 * seeds);
+            CHECK(happened[fault.shows] > n / 4);
+            CHECK(sum.openings > 4 * n);
+            CHECK(sum.kept > 50 * n);
             CHECK((sum.losses != 0) == fault.damages);
         }
     }

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import NoReturn
 
 # Tests with these labels run only on request: .ci/run asks for the first row, and tests/full.sh for all.
-SLOW = {"compiler", "fuzz", "headers", "programs", "tools", "tutorial",
+SLOW = {"compiler", "fuzz", "headers", "long", "programs", "tools", "tutorial",
         "benchmark", "example", "packages", "services"}
 COMPILER_BYTES = 4 << 30  # The memory that a shared test program may take to compile.
 

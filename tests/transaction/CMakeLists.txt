@@ -5,10 +5,10 @@ foreach(test machines transactions)
   perdure_test(${test}.cpp PARTS transaction simulation LABELS sim)
 endforeach()
 perdure_test(group.cpp PARTS transaction simulation LABELS sim)
-perdure_test(paxos_commit.cpp PARTS transaction simulation LABELS core)
+perdure_test(paxos_commit.cpp PARTS transaction simulation LABELS core long)
 
 # A real PostgreSQL.
-if(NOT PERDURE_SANITIZER AND NOT PERDURE_QUICK)
+if(NOT PERDURE_SANITIZER)
   perdure_program(test_transaction_postgresql SOURCES postgresql.cpp PARTS transaction transaction_postgresql LINK perdure_test_main)
   add_test(NAME transaction/postgresql
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/postgresql.sh $<TARGET_FILE:test_transaction_postgresql>)

@@ -5,6 +5,7 @@
 // frequent.
 
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include "transaction/branches.hpp"
 #include <perdure/transaction/replicated_transactions.hpp>
 
@@ -16,7 +17,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <cstdlib>
 #include <functional>
 #include <map>
 #include <memory>
@@ -311,20 +311,17 @@ bool finds(mistake planted, std::uint64_t known)
 TEST_CASE("transaction group: whatever is lost, both or neither, once, and nothing stays in doubt",
           "[transaction][sim]")
 {
-    auto const* const only = std::getenv("PERDURE_SEED");
-    auto const* const many = std::getenv("PERDURE_SEEDS");
-    auto const first = only ? std::strtoull(only, nullptr, 10) : 1;
-    auto const last = only ? first : many ? std::strtoull(many, nullptr, 10) : 500;
-    for (auto seed = first; seed <= last; ++seed) {
-        INFO("PERDURE_SEED=" << seed << " repeats this");
+    auto const seeds = searched_seeds(500);
+    for (auto const seed : seeds) {
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh transaction/group -- '*whatever*'");
         auto const wrong = search(seed, mistake::none);
         INFO(wrong);
         CHECK(wrong.empty());
     }
-    if (!only && !many) {
-        CHECK(met.committed > 100);
-        CHECK(met.aborted > 100);
-        CHECK(met.unknown > 100);
+    if (seeds.size() >= 50) {
+        CHECK(met.committed > static_cast<int>(seeds.size()) / 5);
+        CHECK(met.aborted > static_cast<int>(seeds.size()) / 5);
+        CHECK(met.unknown > static_cast<int>(seeds.size()) / 5);
     }
 }
 
@@ -342,7 +339,7 @@ TEST_CASE(
     using money = basic_replicated_transactions<world>;
     int made = 0, given_up = 0;
     for (member_id lost = 1; lost <= 3; ++lost) // Machine 1 coordinates, and any may lead a group.
-        for (int moment = 0; moment != 30; ++moment) {
+        for (int moment = 0; moment < 30; moment += by_depth(1, 2, 14)) {
             CAPTURE(lost, moment);
             branches<money> all(7, [](auto& c, world const& w, member_id id) {
                 return std::make_shared<branch<money>>(
@@ -370,7 +367,7 @@ TEST_CASE(
             ++(left->a.state().cents == 5 ? made : given_up);
             CHECK(left->money.status().leader != lost);
         }
-    CHECK(made > 10);
+    CHECK(made > by_depth(10, 5, 0));
     CHECK(given_up > 0);
 }
 

@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include "transaction/branches.hpp"
 
 #include <chrono>
 #include <cstdint>
-#include <cstdlib>
 #include <memory>
 #include <random>
 #include <string>
@@ -22,11 +22,10 @@ using city = branches<basic_transactions<world>>;
 TEST_CASE("transactions over replicated states keep the sum, whichever machine is lost",
           "[transaction][sim]")
 {
-    auto const* const only = std::getenv("PERDURE_SEED");
-    auto const first = only ? std::strtoull(only, nullptr, 10) : 1;
+    auto const seeds = searched_seeds(20);
     int committed = 0, refused = 0;
-    for (auto seed = first; seed != first + (only ? 1 : 20); ++seed) {
-        INFO("PERDURE_SEED=" << seed << " repeats this");
+    for (auto const seed : seeds) {
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh transaction/machines");
         std::mt19937_64 chance(seed);
         city all(seed, [](city& all, world const& w, member_id id) {
             return std::make_shared<branch<basic_transactions<world>>>(
@@ -77,7 +76,7 @@ TEST_CASE("transactions over replicated states keep the sum, whichever machine i
             CHECK(b->a.state().held + b->b.state().held == 0);
         }
     }
-    if (!only) {
+    if (seeds.size() >= 20) {
         CHECK(committed > 100);
         CHECK(refused > 0);
     }

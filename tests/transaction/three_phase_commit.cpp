@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include <perdure/transaction/three_phase_commit.hpp>
 
 #include <algorithm>
@@ -185,7 +186,7 @@ TEST_CASE("three-phase commit: G16 majorities agree whatever the network does, t
 {
     auto const* const only = std::getenv("PERDURE_SEED");
     std::uint32_t const first = only ? static_cast<std::uint32_t>(std::atoll(only)) : 1;
-    std::uint32_t const last = only ? first : 20'000;
+    std::uint32_t const last = only ? first : by_depth(20'000u, 20'000u, 2'000u);
     int split = 0;
     for (auto seed = first; seed <= last; ++seed) {
         INFO("PERDURE_SEED=" << seed << " repeats this");

@@ -4,6 +4,7 @@
 // Two copies of a log that mend each other, with a power cut between any two operations on the disk.
 
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include "wal/damage_is_noticed.hpp"
 #include "wal/plain_log.hpp"
 #include <perdure/repair.hpp>
@@ -198,7 +199,7 @@ TEST_CASE("log copies: whatever is damaged, what one copy has the other gets, an
           "any moment loses little",
           "[wal][sim]")
 {
-    std::uint64_t const seeds = 300;
+    std::uint64_t const seeds = rounds(300);
     std::uint64_t whole = 0, still_lost = 0, cuts = 0, resumed = 0;
     for (std::uint64_t seed = 0; seed != seeds; ++seed) {
         INFO("seed " << seed);
@@ -278,10 +279,12 @@ TEST_CASE("log copies: whatever is damaged, what one copy has the other gets, an
             resumed += again.repair.items < r.repair.items;
         }
     }
-    CHECK(whole > 100);
-    CHECK(still_lost > 30);
-    CHECK(cuts > 1000);
-    CHECK(resumed > 200);
+    if (seeds >= 300) { // The search has been where it should go.
+        CHECK(whole > 100);
+        CHECK(still_lost > 30);
+        CHECK(cuts > 1000);
+        CHECK(resumed > 200);
+    }
 }
 
 TEST_CASE("log copies: what was found for a log that was cut since is forgotten", "[wal][sim]")

@@ -9,13 +9,13 @@
 
 #include "support/careless_files.hpp"
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_world.hpp>
 #include <perdure/wal/basic_wal.hpp>
 
 #include <boost/asio/io_context.hpp>
 
-#include <cstdlib>
 #include <map>
 #include <optional>
 #include <string>
@@ -86,12 +86,6 @@ struct life {
     basic_wal<world> log;
     error_code error;
 };
-
-// Minutes instead of seconds.
-bool thorough()
-{
-    return std::getenv("PERDURE_THOROUGH") != nullptr;
-}
 
 /// What the log has been asked for and has promised.
 struct promises {
@@ -204,7 +198,7 @@ simulation::crash_search_report search(mistake m = mistake::none, bool deeper = 
     simulation::crash_search search(
         d,
         [&](disk& left) { // Deeper takes long: a sample.
-            return check(left, p, deeper && (thorough() || ++states % 9 == 0));
+            return check(left, p, deeper && ++states % by_depth(1u, 61u, 601u) == 0);
         },
         {thorough() ? 1000u : 100u, 10, 1});
     std::string const big(1500, 'x');
@@ -363,7 +357,7 @@ TEST_CASE("wal: a power cut while evidence is put aside and a damaged log is ope
         if (e)
             return "it does not open: " + to_string(r);
         return found == expected ? "" : "it holds something else: " + to_string(r);
-    });
+    }, by_depth<simulation::crash_search_options>({}, {30, 5, 1}, {1, 1, 1}));
     open(search.files(), ec);
     search.cut();
     INFO(search.report());

@@ -7,11 +7,10 @@
 // That takes minutes, so it needs the environment variable PERDURE_THOROUGH, which tests/full.sh sets. Without it, a fixed sample of the
 // offsets and pairs is tried, in each shape of log (idle, busy, closed, reopened after a trim).
 
-#include "support/sanitized.hpp"
+#include "support/depth.hpp"
 #include "wal/damage_search.hpp"
 #include <perdure/wal/recovery.hpp>
 
-#include <cstdlib>
 #include <iostream>
 #include <random>
 
@@ -20,12 +19,6 @@ using namespace perdure;
 namespace {
 
 using log_type = damage_search::log_type;
-
-// All offsets and pairs, also of bytes that mean nothing.
-bool thorough()
-{
-    return std::getenv("PERDURE_THOROUGH") != nullptr;
-}
 
 enum class shape { idle, busy, closed, reopened };
 
@@ -88,11 +81,7 @@ void finish(damage_search const& search, char const* what, std::uint64_t least, 
 template <class F>
 void for_each_offset(shape s, memory_files::bytes const& content, F f)
 {
-    // Under a sanitizer a sample suffices: it looks at the code, not at the damage.
-    std::size_t const step = thorough() ? 1
-                             : sanitized                     ? 37
-                             : s == shape::idle              ? 7
-                                                             : 31;
+    auto const step = by_depth<std::size_t>(1, s == shape::idle ? 61 : 127, 1021);
     std::size_t met = 0;
     std::size_t used = content.size();
     while (used != 0 && content[used - 1] == std::byte{})
@@ -118,7 +107,7 @@ TEST_CASE("scenario I1, I2, I3, I4, I5, I6: every truncation", "[wal][core]")
             bytes.resize(n);
             search->with(name, bytes, {{name, n, size}}, at("truncation", name, n));
         });
-    finish(*search, "truncations", 700, false);
+    finish(*search, "truncations", by_depth(700u, 150u, 15u), false);
 }
 
 TEST_CASE("scenario I1, I2, I3, I4, I5, I6: every changed byte", "[wal][core]")
@@ -134,23 +123,24 @@ TEST_CASE("scenario I1, I2, I3, I4, I5, I6: every changed byte", "[wal][core]")
                              at("flip by " + std::to_string(flip), name, i));
             }
         });
-    finish(*search, "changed bytes", 2000, true);
+    finish(*search, "changed bytes", by_depth(2000u, 450u, 45u), true);
 }
 
 TEST_CASE("scenario I1, I2, I3, I4, I5, I6: every zeroed sector and page", "[wal][core]")
 {
     auto const s = GENERATE(shape::idle, shape::busy, shape::closed, shape::reopened);
     std::size_t const unit = GENERATE(std::size_t{64}, std::size_t{512}, std::size_t{4096});
+    std::size_t const step = unit == 64 ? by_depth(1u, 7u, 61u) : unit == 512 ? by_depth(1u, 1u, 7u) : 1;
     auto const search = make_log(s);
     for (auto const& name : search->segments())
-        for (std::size_t begin = 0; begin < search->content(name).size(); begin += unit) {
+        for (std::size_t begin = 0; begin < search->content(name).size(); begin += step * unit) {
             auto bytes = search->content(name);
             auto const end = std::min(begin + unit, bytes.size());
             std::fill(bytes.begin() + static_cast<std::ptrdiff_t>(begin),
                       bytes.begin() + static_cast<std::ptrdiff_t>(end), std::byte{});
             search->with(name, bytes, {{name, begin, end}}, at("zeros", name, begin));
         }
-    finish(*search, "zeroed blocks", 50'000 / unit, true);
+    finish(*search, "zeroed blocks", 50'000 / unit / step, true);
 }
 
 TEST_CASE("scenario I1, I2, I3, I4, I5, I6: every two swapped and every doubled page", "[wal][core]")
@@ -176,7 +166,7 @@ TEST_CASE("scenario I1, I2, I3, I4, I5, I6: every two swapped and every doubled 
         for (auto const& b : pages) {
             if (a.file == b.file && a.begin == b.begin)
                 continue;
-            if (++done % (thorough() ? 1 : sanitized ? 61 : unit == 512 ? 29 : 1) != 0)
+            if (++done % (unit == 512 ? by_depth(1u, 127u, 1021u) : by_depth(1u, 1u, 13u)) != 0)
                 continue; // A sample of the many pairs.
             auto doubled = search->content(b.file);
             copy(a, b, doubled);
@@ -189,7 +179,7 @@ TEST_CASE("scenario I1, I2, I3, I4, I5, I6: every two swapped and every doubled 
                              at("swap with page " + std::to_string(a.begin), b.file, b.begin));
             }
         }
-    finish(*search, "swapped and doubled pages", sanitized ? 1 : 90, true);
+    finish(*search, "swapped and doubled pages", by_depth(90u, 60u, 1u), true);
 }
 
 TEST_CASE("scenario I1, I2, I3, I4, I5, I6: every missing file", "[wal][core]")

@@ -1,1 +1,1 @@
-perdure_test(kill_soak.cpp PARTS wal LABELS asio ALONE)
+perdure_test(kill_soak.cpp PARTS wal LABELS asio)

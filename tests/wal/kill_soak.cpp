@@ -4,7 +4,7 @@
 // On the real system: a process that appends is killed at random moments, and what it was told to be
 // durable is there; and a real file system that is full.
 //
-//     PERDURE_CYCLES=2000 tests/wal/test_wal_kill_soak     (50 without)
+//     PERDURE_CYCLES=2000 tests/run.sh wal/kill_soak     (50 without)
 //     PERDURE_SEED=17 ...                                  replays one
 
 #include "support/catch.hpp"

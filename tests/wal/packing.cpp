@@ -3,6 +3,7 @@
 
 // Compressed and encrypted logs: what is read is what was appended, and no damage is believed.
 
+#include "support/depth.hpp"
 #include "wal/damage_search.hpp"
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/wal/closed_log.hpp>
@@ -10,7 +11,6 @@
 #include <perdure/wal/lz4.hpp>
 
 #include <algorithm>
-#include <cstdlib>
 #include <iostream>
 #include <random>
 #include <set>
@@ -522,7 +522,7 @@ TEST_CASE("packing: no damage of a packed log is believed", "[wal][core]")
                                 {"aes", with(false, keys())},
                                 {"lz4 and aes", with(true, keys())},
                                 {"xxh3", xxh3}};
-    std::size_t const thorough = std::getenv("PERDURE_THOROUGH") ? 1 : 11;
+    auto const step = by_depth<std::size_t>(1, 101, 1021);
     for (auto const& v : variants) {
         auto disk = std::make_shared<memory_files::disk>();
         test_log log(memory_files(disk), v.options);
@@ -540,7 +540,7 @@ TEST_CASE("packing: no damage of a packed log is believed", "[wal][core]")
             for (std::size_t i = 0; i < used + 16 && i < content.size(); ++i) {
                 if (i >= 256 && i < 4096)
                     continue;
-                if (++met % thorough != 0)
+                if (++met % step != 0)
                     continue;
                 auto changed = content;
                 changed[i] ^= static_cast<std::byte>(met % 3 == 0   ? 0x01

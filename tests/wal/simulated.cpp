@@ -6,6 +6,7 @@
 // In the end bits rot, and that loses nothing in silence.
 
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/disk_world.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -19,7 +20,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <functional>
 #include <map>
 #include <memory>
@@ -175,14 +175,12 @@ TEST_CASE("wal: on a disk that fails, stalls and loses power, what was acknowled
 {
     auto const after = GENERATE(perdure::after_failure::stop,
                                 perdure::after_failure::continue_elsewhere);
-    auto const* const only = std::getenv("PERDURE_SEED");
-    std::uint64_t const first = only ? std::strtoull(only, nullptr, 10) : 1;
-    std::uint64_t const last = only ? first : 60;
+    auto const seeds = searched_seeds(60);
     std::uint64_t openings = 0, continued = 0, failed = 0, stalled = 0, acknowledged = 0;
     std::uint64_t rot_noticed = 0;
-    for (std::uint64_t seed = first; seed <= last; ++seed) {
+    for (auto const seed : seeds) {
         promises p;
-        INFO("replay: PERDURE_SEED=" << seed << " tests/wal/test_wal_simulated");
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh wal/simulated");
         run_seed(seed, after, p);
         REQUIRE(p.violation == "");
         CHECK(p.answered <= p.stalled);
@@ -193,7 +191,7 @@ TEST_CASE("wal: on a disk that fails, stalls and loses power, what was acknowled
         acknowledged += p.acknowledged.size();
         rot_noticed += p.rot_noticed;
     }
-    if (only)
+    if (seeds.size() < 60)
         return;
     // The search has been where it should go.
     CAPTURE(openings, continued, failed, stalled, acknowledged);

@@ -270,7 +270,7 @@ TEST_CASE("wal: whatever outlasts the call in which it happens, what was acknowl
           "[wal][sim]")
 {
     perdure::test::search_lasting_faults(
-        "build/dev/tests/wal/test_wal_simulated_faults", 30,
+        "tests/run.sh wal/simulated_faults --", 30,
         [](simulation::cluster& cluster, lasting_fault const& f, kept_promises& p) {
             auto known = std::make_shared<knowledge>();
             auto const after = cluster.random().below(2) == 0

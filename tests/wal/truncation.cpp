@@ -7,11 +7,11 @@
 // 2000 times with the environment variable PERDURE_THOROUGH.
 
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include "wal/plain_log.hpp"
 #include <perdure/simulation/disk.hpp>
 #include <perdure/simulation/disk_files.hpp>
 
-#include <cstdlib>
 #include <iostream>
 #include <random>
 #include <set>
@@ -149,7 +149,7 @@ void search(simulation::disk const& before, position last, contents const& all, 
     };
     std::set<std::uint64_t> seen;
     auto draw = [&](simulation::disk const& now) {
-        for (int i = std::getenv("PERDURE_THOROUGH") ? 2000 : 40; i != 0; --i) {
+        for (int i = by_depth(2000, 40, 4); i != 0; --i) {
             simulation::disk left = now;
             left.watch(nullptr);
             left.crash({}, [&](simulation::crash_question, std::size_t answers) {
@@ -192,8 +192,8 @@ TEST_CASE("truncation: no power cut leaves anything but the whole or the cut log
     for (position last = 0; last != 24; ++last)
         search(d, last, all, bug::none, found);
     CHECK(found.violation == "");
-    CHECK(found.whole > 500);
-    CHECK(found.cut > 500);
+    CHECK(found.whole > (sanitized ? 50 : 500));
+    CHECK(found.cut > (sanitized ? 50 : 500));
     std::cout << found.states << " states: " << found.whole << " whole, " << found.cut << " cut\n";
 }
 

@@ -11,6 +11,6 @@ if(Python3_FOUND)
   # Each wrong call causes one error.
   if(NOT MSVC)
     add_test(NAME workflow/refused COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/refused/check.py ${CMAKE_CXX_COMPILER})
-    set_tests_properties(workflow/refused PROPERTIES LABELS "core" TIMEOUT 300)
+    set_tests_properties(workflow/refused PROPERTIES LABELS compiler TIMEOUT 300)
   endif()
 endif()

@@ -2,13 +2,13 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include "workflow/shop.hpp"
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 
 #include <chrono>
 #include <cstdint>
-#include <cstdlib>
 #include <map>
 #include <memory>
 #include <optional>
@@ -247,15 +247,11 @@ TEST_CASE("workflow: the next leader continues to undo one whose result was too 
 
 TEST_CASE("workflow: all come to their end whatever befalls the machines", "[workflow][sim]")
 {
-    auto const* const only = std::getenv("PERDURE_SEED");
-    auto const* const count = std::getenv("PERDURE_SEEDS");
-    std::uint64_t const first = only ? std::strtoull(only, nullptr, 10) : 1;
-    std::uint64_t const last = only ? first : count ? std::strtoull(count, nullptr, 10) : 40;
+    auto const seeds = searched_seeds(40);
     std::size_t repeated = 0;
-    // A few more where none of them died with a step that nobody had heard of.
-    for (auto seed = first; seed <= last || (!only && repeated == 0 && seed <= 5 * last); ++seed) {
+    for (auto const seed : seeds) {
         INFO("replay: PERDURE_SEED=" << seed
-                                     << " tests/workflow/test_workflow_machines '*befalls*'");
+                                     << " tests/run.sh workflow/machines -- '*befalls*'");
         shops s(seed);
         s.machines.run_for(2s);
         std::vector<std::uint64_t> all;
@@ -263,9 +259,12 @@ TEST_CASE("workflow: all come to their end whatever befalls the machines", "[wor
             all.push_back(which);
         for (auto which : all)
             s.flows[1].lock()->async_start(std::to_string(which), &shops::draw, which)(ignore);
-        s.machines.run_for(500ms);
+        s.machines.run_for(100ms);
         auto& draw = s.machines.random();
         for (int fault = 0; fault != 12; ++fault) {
+            // Let the fault strike between a step's effect and its record.
+            auto const steps_done = out->order.size();
+            s.machines.run_until([&] { return out->order.size() != steps_done; }, 200ms);
             auto const who = shops::name(1 + static_cast<member_id>(draw.below(3)));
             bool const up = s.machines.is_up(who);
             switch (draw.below(5)) {
@@ -306,6 +305,6 @@ TEST_CASE("workflow: all come to their end whatever befalls the machines", "[wor
         for (auto const& [key, times] : out->effects)
             repeated += times > 1;
     }
-    if (!only)
+    if (seeds.size() >= 40)
         CHECK(repeated > 0);
 }

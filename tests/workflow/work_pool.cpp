@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/seeds.hpp"
 #include <perdure/retry/detail/retried.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/workflow/work_pool.hpp>
@@ -14,7 +15,6 @@
 
 #include <chrono>
 #include <cstdint>
-#include <cstdlib>
 #include <exception>
 #include <map>
 #include <memory>
@@ -282,14 +282,11 @@ TEST_CASE("work pool: the task of a stopped step has no effect after its undo", 
 TEST_CASE("work pool: each result counts once, whoever dies, hangs or is cut off",
           "[workflow][sim]")
 {
-    auto const* const only = std::getenv("PERDURE_SEED");
-    auto const* const count = std::getenv("PERDURE_SEEDS");
-    std::uint64_t const first = only ? std::strtoull(only, nullptr, 10) : 1;
-    std::uint64_t const last = only ? first : count ? std::strtoull(count, nullptr, 10) : 50;
+    auto const seeds = searched_seeds(50);
     int repeated = 0;
-    for (auto seed = first; seed <= last; ++seed) {
+    for (auto const seed : seeds) {
         INFO("replay: PERDURE_SEED=" << seed
-                                     << " tests/workflow/test_workflow_work_pool '*cut off*'");
+                                     << " tests/run.sh workflow/work_pool -- '*cut off*'");
         farm f(seed, 5);
         f.machines.run_for(100ms);
         auto numbers = up_to(60);
@@ -329,7 +326,7 @@ TEST_CASE("work pool: each result counts once, whoever dies, hangs or is cut off
         CHECK(f.result(60s) == std::to_string(60 * 61 * 121 / 6 - 169 + 6));
         repeated += begun - 61;
     }
-    if (!only)
+    if (seeds.size() >= 50)
         CHECK(repeated > 0);
 }
 
