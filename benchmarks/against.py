@@ -15,6 +15,7 @@ import sys
 import tempfile
 from collections import defaultdict
 from collections.abc import Iterable
+from itertools import pairwise
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -67,7 +68,7 @@ def compare(other: Path, benchmark: str, turns: int, under: Path) -> None:
     rows: list[tuple[float, ...]] = []
     for name, some in pairs.items():
         old = [theirs for _, theirs in some]
-        noise = [max(a / b, b / a) for a, b in zip(old, old[1:])]
+        noise = [max(a / b, b / a) for a, b in pairwise(old)]
         rows.append((statistics.median(a / b for a, b in some), statistics.median(noise)))
         print_row(benchmark, name, rows[-1])
     print_row(benchmark, "all, as the geometric mean", [statistics.geometric_mean(column) for column in zip(*rows)])

@@ -13,6 +13,7 @@ import resource
 import subprocess
 import sys
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -66,7 +67,7 @@ def planted_headers() -> dict[Path, str]:
             text = new.replace("BUG", f'::perdure_evidence::planted("{bug.name}")').replace("SAME", m[0])
             edits.append((path, m.start(), m.end(), text, bug.name))
     edits.sort(reverse=True)
-    for later, earlier in zip(edits, edits[1:]):
+    for later, earlier in pairwise(edits):
         if later[0] == earlier[0] and earlier[2] > later[1]:
             wrong.append(f"{earlier[4]} and {later[4]} edit the same text in {later[0]}")
     if wrong:

@@ -41,9 +41,9 @@ def needed_only_by(object_file: str, pattern: str) -> int:
     names = output("c++filt", "--no-params", given="\n".join(section_of)).splitlines()
     matching = {section for name, section in zip(names, section_of.values())
                 if section != ".text" and re.search(pattern, without_arguments(name))}
-    uses = collections.defaultdict(set)
+    uses: dict[str, set[str]] = collections.defaultdict(set)
     for part in output("objdump", "-r", object_file).split("RELOCATION RECORDS FOR [")[1:]:
-        uses[part[:part.index("]")]].update(section_of.get(name) for name in re.findall(r"^\w+ R_\w+ +([^-+\s]+)", part, re.M))
+        uses[part[:part.index("]")]].update(section_of.get(name, "") for name in re.findall(r"^\w+ R_\w+ +([^-+\s]+)", part, re.M))
 
     def reached(left_out: set[str]) -> int:
         seen: set[str] = set()

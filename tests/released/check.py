@@ -42,7 +42,7 @@ def extract(commit: str, tree: pathlib.Path, *, without_headers: bool) -> None:
 
 
 def configure(source: pathlib.Path, build: pathlib.Path, *options: str) -> None:
-    command = ["cmake", "-S", source, "-B", build, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release", "-DCMAKE_CXX_FLAGS_RELEASE=-O0"]
+    command = ["cmake", "-S", str(source), "-B", str(build), "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release", "-DCMAKE_CXX_FLAGS_RELEASE=-O0"]
     done = subprocess.run([*command, *options], capture_output=True, text=True)
     if done.returncode:
         sys.exit(f"{source} cannot be configured:\n{done.stdout}{done.stderr}")

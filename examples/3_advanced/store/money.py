@@ -17,6 +17,7 @@ import random
 import sys
 import threading
 import time
+from typing import Any
 
 import redis
 
@@ -34,11 +35,11 @@ def client() -> redis.Redis:
     return redis.Redis(port=random.choice(ports), socket_timeout=15, decode_responses=True)
 
 
-def together(*commands: tuple[str | int, ...]) -> list[str | int | None]:
+def together(*commands: tuple[str | int, ...]) -> list[Any]:
     with client() as c, c.pipeline(transaction=True) as p:
         for command in commands:
             p.execute_command(*command)
-        return p.execute()
+        return list(p.execute())
 
 
 def answer_of(e: redis.RedisError) -> str:
