@@ -1,0 +1,100 @@
+#!/usr/bin/env bash
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+set -euo pipefail
+caller=$PWD
+cd "$(dirname "$0")/../.."
+source scripts/system.sh
+source scripts/toolchains.sh
+source tests/released/history.sh
+
+usage() {
+    cat <<'USAGE'
+tests/tidy/lint.sh checks the files that are newer than the first release: C++ with clang-format and clang-tidy, Python with
+ruff and mypy. Older files keep their style, even if they move.
+
+  tests/tidy/lint.sh                    checks all new files
+  tests/tidy/lint.sh FILE...            checks only these, new or not. Templates are checked as far as these files use them
+  tests/tidy/lint.sh --fix [FILE...]    only formats the C++ files, which takes seconds and needs no micromamba
+
+Exit status: 0 no findings, 1 findings, 2 wrong arguments, 3 a tool or the first release is missing.
+USAGE
+}
+
+fail() { echo "$2" >&2; exit "$1"; }
+
+fix=
+case ${1:-} in --help|-h) usage; exit 0 ;; --fix) fix=yes; shift ;; esac
+
+if (( $# )); then
+    files=$(cd "$caller" && realpath --canonicalize-existing --relative-to="$OLDPWD" -- "$@") || exit 2
+else
+    since=$(released_commits | awk 'NR == 1 {print $1}')
+    have_commit "$since" || fail 3 "This clone lacks commit $since, which decides which files are new. Run git fetch --unshallow."
+    patterns=('*.cpp' '*.hpp' '*.py')
+    files=$(git diff --name-only --diff-filter=A --find-renames -l0 "$since" -- "${patterns[@]}" &&
+            git ls-files --others --exclude-standard -- "${patterns[@]}")
+fi
+cpp=() python=()
+while read -r file; do
+    case $file in
+        *.[ch]pp) cpp+=("$file") ;;
+        *.py) python+=("$file") ;;
+        *) fail 2 "'$file' is neither a C++ file nor a Python file." ;;
+    esac
+done <<<"$files"
+
+if (( ${#cpp[@]} )); then
+    refresh_package_lists
+    need clang-format-16 clang-format-16
+    if [[ -z $fix ]]; then
+        need_build_tools
+        need x86_64-w64-mingw32-g++-posix g++-mingw-w64-x86-64-posix # Its headers serve the code for Windows.
+        compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null || perdure_packages+=(catch2)
+    fi
+    install_needed
+fi
+if [[ -n $fix ]]; then
+    (( ${#cpp[@]} )) || fail 2 "--fix formats only C++ files."
+    exec clang-format-16 -i "${cpp[@]}"
+fi
+
+# Each release of these tools finds something new, so their versions are fixed.
+conda_packages lint clang-22=22.1.0 clang-tools=22.1.0 ruff=0.16.9 mypy=2.3.0
+PATH=$toolchains/lint/bin:$PATH
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# A test is a script that CTest runs. The scripts in tests/evidence are tools, although CTest runs one of them.
+is_test() {
+    [[ $1 != tests/evidence/* && $1 =~ ^(tests/[^/]+)(/.+)$ ]] && grep -qsF "}${BASH_REMATCH[2]}" "${BASH_REMATCH[1]}/CMakeLists.txt"
+}
+
+# mypy takes one script at a time, because scripts in different directories have the same name.
+check_types() {
+    local script status=0
+    for script; do mypy --config-file .mypy.ini --cache-dir "$work/mypy" --no-error-summary "$script" || status=1; done
+    return $status
+}
+
+failed=()
+# check <name> <command...> -- <files...>
+check() {
+    local name=$1 command=()
+    shift
+    until [[ $1 == -- ]]; do command+=("$1"); shift; done
+    shift
+    (( $# )) || return 0
+    say "$name: $# files"
+    "${command[@]}" "$@" || failed+=("$name")
+}
+
+scripts=()
+for file in "${python[@]}"; do is_test "$file" || scripts+=("$file"); done
+check ruff ruff check --config .ruff.toml --no-cache --quiet -- "${python[@]}"
+check mypy check_types -- "${scripts[@]}"
+check clang-format clang-format-16 --dry-run -Werror -- "${cpp[@]}"
+check clang-tidy python3 tests/tidy/clang_tidy.py -- "${cpp[@]}"
+if [[ ${failed[*]} == *clang-format* ]]; then echo "tests/tidy/lint.sh --fix formats the C++ files." >&2; fi
+(( ${#failed[@]} == 0 )) || fail 1 "lint failed: ${failed[*]}"
+echo "lint passed"
