@@ -23,6 +23,11 @@ FLAGS = ["--no-default-config", "-std=c++20", "-Wreserved-identifier", "-Iinclud
          "-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_BOOST_DATE_TIME", "-DBOOST_ASIO_SEPARATE_COMPILATION"]
 LINUX = [f"--target={os.uname().machine}-linux-gnu", "--sysroot=/", "-isystem/usr/include/postgresql"]
 WINDOWS = ["--target=x86_64-w64-mingw32", "--sysroot=/usr", "-idirafter/usr/include", "-D_WIN32_WINNT=0x0A00"]
+REPLACED_HEADERS = {
+    # With src.hpp, these functions are not inline, and clang-tidy would report each as a definition in a header.
+    "perdure/config.hpp": "#include_next <perdure/config.hpp>\n#if PERDURE_BODIES\n#undef PERDURE_DECL\n#define PERDURE_DECL inline\n#endif\n",
+    "sys/event.h": "",  # support/macos.hpp declares what macOS has there.
+}
 
 
 class Unit(NamedTuple):
@@ -36,9 +41,10 @@ UNITS = [
     Unit("Windows", r".*/windows\.[ch]pp"),
     Unit("macOS", r".*/macos\.hpp", ("perdure/world/detail/posix.hpp", "sys/random.h", "support/macos.hpp")),
     Unit("renamed library", r"tests/placement/owners_fast\.cpp"),
+    Unit("data program", r"tests/released/data/main\.cpp"),  # Its read and write would clash with those of <unistd.h>.
     Unit("library", r"include/|cmake/", ("perdure/src.hpp",)),  # That header instantiates the engines.
     Unit("tests of groups", r"tests/(evidence|replicated|standby|transaction)/"),
-    Unit("other tests", r"tests/(?!fuzz/|headers/|released/)"),
+    Unit("other tests", r"tests/(?!fuzz/|headers/|released/|tools/)"),
     Unit("programs", r""),
 ]
 
@@ -81,7 +87,7 @@ def combine(unit: Unit, files: list[str]) -> list[Line]:
         includes += [line for line in lines if re.match(r"#(include|if|el|endif)", line.text)]
         body = [line for line in lines if not line.text.startswith("#include")]
         if NEEDS_GLOBAL_SCOPE.search(Path(file).read_text()):
-            last += body
+            last += [line._replace(text=line.text.replace("int main(", f"int main_{index}(")) for line in body]
         else:
             enclosed += [Line(f"namespace source_{index} {{", file), *body, body[-1]._replace(text="}")]
     return includes + enclosed + last
@@ -94,10 +100,11 @@ def linux_flags(work: Path) -> list[str]:
     """
     header, precompiled = work / "common.hpp", work / "common.pch"
     header.write_text('#include <bits/stdc++.h>\n#include "support/catch.hpp"\n')
-    subprocess.run(["clang-22", "-x", "c++-header", *FLAGS, *LINUX, "-Xclang", "-skip-function-bodies", header, "-o", precompiled],
-                   check=True)
-    (work / "sys").mkdir()
-    (work / "sys/event.h").touch()  # support/macos.hpp declares what macOS has in this header.
+    subprocess.run(["clang-22", "-x", "c++-header", *LINUX, *FLAGS, "-Xclang", "-skip-function-bodies", "-Xclang",
+                    "-setup-static-analyzer", header, "-o", precompiled], check=True)  # clang-tidy defines __clang_analyzer__ too.
+    for name, text in REPLACED_HEADERS.items():
+        (work / name).parent.mkdir()
+        (work / name).write_text(text)
     return [*LINUX, "-include-pch", str(precompiled), f"-I{work}"]
 
 
@@ -107,7 +114,7 @@ def check(unit: Unit, files: list[str], flags: list[str], work: Path) -> list[st
     lines = combine(unit, files)
     source = work / f"{unit.name.replace(' ', '_')}.cpp"
     source.write_text("".join(line.text + "\n" for line in lines))
-    done = subprocess.run(["clang-tidy", "--quiet", "--config-file=.clang-tidy", "--header-filter=.*", source, "--", *FLAGS, *flags],
+    done = subprocess.run(["clang-tidy", "--quiet", "--config-file=.clang-tidy", "--header-filter=.*", source, "--", *flags, *FLAGS],
                           capture_output=True, text=True)
     print(f"{unit.name}: {len(files)} files in {time.monotonic() - began:.0f} s", flush=True)
 
@@ -115,20 +122,28 @@ def check(unit: Unit, files: list[str], flags: list[str], work: Path) -> list[st
         line = lines[int(place[1]) - 1]
         return f"{line.file}:{line.number}"
 
-    diagnostics = DIAGNOSTIC.split(re.sub(rf"{re.escape(str(source))}:(\d+)", origin, done.stdout))
+    output = re.sub(r"^ +\d* \|", "    |", done.stdout, flags=re.M)  # The numbers beside quoted lines are those of the combined source.
+    diagnostics = DIAGNOSTIC.split(re.sub(rf"{re.escape(str(source))}:(\d+)", origin, output))
     if done.returncode:
         diagnostics.append(f"clang-tidy could not check the unit '{unit.name}', and exited with {done.returncode}.\n{done.stderr}"
                            "If a file passes alone, rename what clashes, or give the file its own unit in tests/tidy/clang_tidy.py.")
     return [diagnostic.rstrip() for diagnostic in diagnostics if diagnostic.strip()]
 
 
-def counts(diagnostic: str, files: set[str]) -> bool:
+def counts(diagnostic: str, unit: Unit, files: set[str]) -> bool:
     """Errors count everywhere, and warnings only in these files."""
     warning = re.match(r"(\S+):\d+:\d+: warning: ", diagnostic)
-    return not warning or os.path.relpath(warning[1]) in files
+    if not warning:
+        return True
+    file = os.path.relpath(warning[1])
+    # The library's templates take values and move them on, which is right even if some types of a test gain nothing by it.
+    if "[performance-unnecessary-value-param]" in diagnostic and file.startswith("include/") and unit.name != "library":
+        return False
+    return file in files
 
 
 def main(files: set[str]) -> int:
+    os.environ.setdefault("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1")  # A unit needs up to 3 GB, which huge pages supply faster.
     members: dict[Unit, list[str]] = {}
     for file in sorted(files):
         members.setdefault(next(unit for unit in UNITS if re.match(unit.paths, file)), []).append(file)
@@ -139,7 +154,7 @@ def main(files: set[str]) -> int:
         linux = linux_flags(work)
         results = jobs.map(lambda unit: check(unit, members[unit], WINDOWS if unit.name == "Windows" else linux, work), units)
         # Several units may report the same line of a header.
-        findings = {found.split("\n")[0]: found for result in results for found in result if counts(found, files)}
+        findings = {found.split("\n")[0]: found for unit, result in zip(units, results) for found in result if counts(found, unit, files)}
     for finding in findings.values():
         print(finding)
     return 1 if findings else 0
