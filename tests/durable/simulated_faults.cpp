@@ -30,8 +30,8 @@ namespace simulation = perdure::simulation;
 using namespace std::chrono_literals;
 using perdure::errc;
 using perdure::error_code;
-using perdure::test::kept_promises;
-using perdure::test::lasting_fault;
+using perdure::tests::kept_promises;
+using perdure::tests::lasting_fault;
 
 template <class T>
 std::string text(T const& value)
@@ -251,7 +251,7 @@ private:
 template <class Service>
 void search(std::set<std::string_view> const& except = {})
 {
-    perdure::test::search_lasting_faults(
+    perdure::tests::search_lasting_faults(
         "build/dev/tests/durable/test_durable_simulated_faults", 30,
         [](simulation::cluster& cluster, lasting_fault const& f, kept_promises& p) {
             auto known = std::make_shared<knowledge>();

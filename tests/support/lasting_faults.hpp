@@ -18,7 +18,7 @@
 
 // A search over disks whose faults outlast the call in which they happen, with losses of power and of
 // the process, for whatever keeps promises on a disk.
-namespace perdure::test {
+namespace perdure::tests {
 
 struct lasting_fault {
     char const* name;
@@ -129,6 +129,6 @@ void search_lasting_faults(char const* program, std::uint64_t seeds, Start start
     }
 }
 
-} // namespace perdure::test
+} // namespace perdure::tests
 
 #endif

@@ -23,8 +23,8 @@ using namespace std::chrono_literals;
 using perdure::errc;
 using perdure::error_code;
 using perdure::position;
-using perdure::test::kept_promises;
-using perdure::test::lasting_fault;
+using perdure::tests::kept_promises;
+using perdure::tests::lasting_fault;
 using log_type = perdure::basic_wal<simulation::world>;
 
 /// What the process knows of its log, across all its lives.
@@ -269,7 +269,7 @@ TEST_CASE("wal: a log that waits for space gets what its own trim gives back", "
 TEST_CASE("wal: whatever outlasts the call in which it happens, what was acknowledged is there",
           "[wal][sim]")
 {
-    perdure::test::search_lasting_faults(
+    perdure::tests::search_lasting_faults(
         "build/dev/tests/wal/test_wal_simulated_faults", 30,
         [](simulation::cluster& cluster, lasting_fault const& f, kept_promises& p) {
             auto known = std::make_shared<knowledge>();
