@@ -72,7 +72,7 @@ template <class Operation>
 void wait_for(asio::io_context& io, Operation operation)
 {
     bool done = false;
-    operation([&](error_code ec, auto const&...) {
+    std::move(operation)([&](error_code ec, auto const&...) {
         check(ec, "opening");
         done = true;
     });

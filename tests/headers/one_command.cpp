@@ -11,10 +11,10 @@
 #include <cstdlib>
 #include <iostream>
 
-// NOLINTBEGIN(bugprone-reserved-identifier,readability-identifier-naming): GCC's names
+// NOLINTBEGIN(clang-diagnostic-reserved-identifier): GCC's names
 extern "C" void __gcov_reset();
 extern "C" void __gcov_dump();
-// NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming)
+// NOLINTEND(clang-diagnostic-reserved-identifier)
 
 struct counter {
     long value = 0;

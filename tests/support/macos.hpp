@@ -13,11 +13,13 @@
 #include <fcntl.h>
 #include <sys/types.h>
 
+// NOLINTBEGIN(clang-diagnostic-reserved-macro-identifier)
 #undef __linux__
 #undef __linux
 #undef linux
 #define __APPLE__ 1
 #define __MACH__ 1
+// NOLINTEND(clang-diagnostic-reserved-macro-identifier)
 
 // What it lacks. Members of that name get the new one everywhere; the system's function is not found.
 #define accept4 macos_lacks_accept4

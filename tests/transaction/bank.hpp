@@ -56,7 +56,8 @@ public:
 
 private:
     template <class... Results>
-    void answer(bool comes, std::function<void(error_code, Results...)> f, Results... results)
+    void answer(bool comes, std::function<void(error_code, Results...)> const& f,
+                Results const&... results)
     {
         if (comes)
             asio::post(world_.get_executor(), [=] { f({}, results...); });
@@ -66,20 +67,20 @@ private:
     {
         if (there_.hears_prepare && there_.votes == vote::yes)
             there_.promised.insert(key);
-        answer(there_.hears_prepare && there_.answers_vote, std::move(voted), there_.votes);
+        answer(there_.hears_prepare && there_.answers_vote, voted, there_.votes);
     }
     void decide(std::string const& key, bool commit,
                 std::function<void(error_code, bool)> done) override
     {
         if (there_.hears_decision && there_.promised.erase(key) != 0)
             ++(commit ? there_.made : there_.given_up);
-        answer(there_.hears_decision && there_.answers_decision, std::move(done), there_.agrees);
+        answer(there_.hears_decision && there_.answers_decision, done, there_.agrees);
     }
     void in_doubt(std::function<void(error_code, std::vector<std::string>)> told) override
     {
         std::vector<std::string> keys(there_.promised.begin(), there_.promised.end());
         keys.emplace_back("somebody else's");
-        answer(there_.answers_questions, std::move(told), std::move(keys));
+        answer(there_.answers_questions, told, keys);
     }
 
     world world_;

@@ -102,6 +102,7 @@ private:
     void ask(redis::request words, bool changes, F f)
     {
         asio::co_spawn(executor_, ask_(shard_, std::move(words), changes),
+                       // NOLINTNEXTLINE(performance-unnecessary-value-param): it is moved
                        [f = std::move(f)](std::exception_ptr const&, std::string text) {
                            f(std::move(text));
                        });

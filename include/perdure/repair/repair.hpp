@@ -196,7 +196,7 @@ public:
             return std::nullopt;
         auto const& all = wanted_[stage_];
         asked_ = (std::min)(all.size(), repair_format::ranges_max);
-        auto const message = encode(repair_format::question{
+        auto message = encode(repair_format::question{
             kind_of(stage_),
             options_.answer_bytes,
             piece_bytes[stage_],

@@ -34,6 +34,7 @@ protected:
         return asio::bind_executor(
             executor_,
             [ weak = this->weak_from_this(), f = std::move(f) ](
+                // NOLINTNEXTLINE(performance-unnecessary-value-param): they are moved
                 auto... results) mutable requires std::invocable<F&, decltype(results)...> {
                 if (auto const self = weak.lock(); self && !self->has_ended())
                     f(std::move(results)...);

@@ -106,10 +106,10 @@ inline std::wstring full_path(std::wstring const& path)
 // A path as the system's calls take it, however long it is.
 inline std::wstring system_path(std::string_view path)
 {
-    auto const name = utf16(path);
+    auto name = utf16(path);
     if (name.size() < 240)
         return name;
-    auto const full = full_path(name);
+    auto full = full_path(name);
     if (full.starts_with(LR"(\\?\)"))
         return full;
     return full.starts_with(LR"(\\)") ? LR"(\\?\UNC)" + full.substr(1) : LR"(\\?\)" + full;
@@ -339,6 +339,7 @@ private:
 
     static HANDLE handle(int fd) noexcept
     {
+        // NOLINTNEXTLINE(performance-no-int-to-ptr): the C library returns handles as integers.
         return fd < 0 ? INVALID_HANDLE_VALUE : reinterpret_cast<HANDLE>(::_get_osfhandle(fd));
     }
 
