@@ -7,9 +7,11 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/log_operation.hpp>
-#include <perdure/wal/detail/log_state.hpp>
+#include <perdure/wal/detail/log_view.hpp>
 #include <perdure/wal/scrub.hpp>
+#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/associated_cancellation_slot.hpp>
@@ -49,14 +51,12 @@ struct scrub_options {
  */
 template <class World>
 class basic_log_scrubber {
-    using state = detail::log_state<any_world>;
-
 public:
     using executor_type = typename detail::executor_of_world<World>::type;
 
     /// @throws std::invalid_argument for a rate below 1 KiB a second.
     explicit basic_log_scrubber(basic_wal<World>& log, scrub_options options = {})
-        : me_(std::make_shared<core>(std::static_pointer_cast<state>(log.engine_), options))
+        : me_(std::make_shared<core>(log.engine_.shared(), options))
     {
         if (options.bytes_per_second < 1024)
             detail::throw_bad_value("scrub_options::bytes_per_second", options.bytes_per_second,
@@ -80,25 +80,28 @@ public:
     [[nodiscard]] auto async_pass(Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, scrub_report)>(
-            [](auto handler, std::shared_ptr<core> me) {
-                assert(!me->busy && "one pass at a time");
-                me->busy = true;
-                me->pass = scrub_pass();
-                me->cancelled = false;
-                hear_cancellation(me, handler);
-                auto ex = basic_wal<World>::executor_of(handler, *me->log);
-                auto const pump = me->log->executor();
-                asio::post(pump,
-                           step<decltype(handler)>{{me, std::move(handler), std::move(ex)}});
-            },
-            token, me_.shared());
+            detail::initiation(
+                me_.shared(),
+                [](auto handler, std::shared_ptr<core> me) {
+                    assert(!me->busy && "one pass at a time");
+                    me->busy = true;
+                    me->pass = scrub_pass();
+                    me->cancelled = false;
+                    hear_cancellation(me, handler);
+                    auto ex = basic_wal<World>::executor_of(handler, *me->log);
+                    auto const pump = me->log->executor();
+                    asio::post(pump,
+                               step<decltype(handler)>{{me, std::move(handler), std::move(ex)}});
+                }),
+            token);
     }
 
 private:
     static constexpr std::size_t chunk = 256 * 1024;
 
     struct core {
-        std::shared_ptr<state> log;
+        std::shared_ptr<detail::log_engine> log;
+        detail::log_view<any_world> view{*log};
         scrub_options options;
         any_world::timer timer;
         scrub_pass pass;
@@ -106,10 +109,12 @@ private:
         bool stopped = false;
         bool cancelled = false;
 
-        core(std::shared_ptr<state> of, scrub_options o)
-            : log(std::move(of)), options(o), timer(log->world())
+        core(std::shared_ptr<detail::log_engine> of, scrub_options o)
+            : log(std::move(of)), options(o), timer(view.world())
         {
         }
+
+        asio::any_io_executor const& executor() const noexcept { return log->executor(); }
 
         void abandon()
         {
@@ -141,12 +146,12 @@ private:
                 ec = asio::error::operation_aborted;
             if (!ec && !me->log->is_open())
                 ec = errc::closed;
-            if (ec || !me->pass.begin(me->log->chain()))
+            if (ec || !me->pass.begin(me->view.chain()))
                 return finish(ec);
             hear_cancellation(me, this->handler);
-            auto& world = me->log->world();
+            auto& world = me->view.world();
             // This step owns the pass, and outlives the job.
-            auto job = [pass = &me->pass, directory = me->log->directories()](
+            auto job = [pass = &me->pass, directory = me->view.directories()](
                            any_files& files, error_code& read_ec) {
                 detail::directory_source source(files, directory);
                 return pass->read(source, chunk, read_ec);
@@ -163,7 +168,7 @@ private:
             ec = this->unless_stopped(ec);
             // A segment that was trimmed meanwhile is not missed.
             if (ec && ec != asio::error::operation_aborted && me->log->is_open() &&
-                me->pass.give_up(me->log->chain()))
+                me->pass.give_up(me->view.chain()))
                 ec = {};
             if (!ec && me->cancelled)
                 ec = asio::error::operation_aborted;
