@@ -5,7 +5,6 @@
 // prints, how it ends, and what it leaves alone: check PATH-OF-PERDURE-INSPECT
 
 #include "checking.hpp"
-
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -36,7 +35,8 @@ void look()
     auto const before = contents(root / "clean");
     expect("verify clean", 0);
     auto r = expect("stat clean --json", 0);
-    check(r.lines() >= 4 && r.says("\"kind\":\"segment\",\"sequence\":1"), "stat lists segments", r);
+    check(r.lines() >= 4 && r.says("\"kind\":\"segment\",\"sequence\":1"), "stat lists segments",
+          r);
     r = expect("dump clean --from 11 --to 20 --json", 0);
     check(r.lines() == 10 && r.says("{\"kind\":\"record\",\"position\":11,\"written_ms\":1011,"
                                     "\"size\":9,\"text\":\"record 11\"}\n"),
@@ -70,9 +70,11 @@ void comparison()
     check(r.says("equal_commands  3"), "compare counts what is equal", r);
     expect("compare old.txt windows.txt", 0);
     r = expect("compare old.txt new.txt --json", 1);
-    check(r.says("\"differs_at\":7,\"first\":\"7 20\",\"second\":\"7 21\""), "compare names the first difference", r);
+    check(r.says("\"differs_at\":7,\"first\":\"7 20\",\"second\":\"7 21\""),
+          "compare names the first difference", r);
     r = expect("compare old.txt type.txt", 1);
-    check(r.says("state_differs_after") && r.says("may have changed"), "compare tells states from results", r);
+    check(r.says("state_differs_after") && r.says("may have changed"),
+          "compare tells states from results", r);
     write("one.txt", "5 17\n6 workflow a waits for 'a state of mind'\n");
     write("two.txt", "5 17\n6 workflow a is parked: no state of this type\n");
     r = expect("compare one.txt two.txt", 1);
@@ -114,20 +116,23 @@ void options()
             if (own.find(' ' + name + '=') != own.npos || own.find(' ' + name + ' ') != own.npos)
                 continue;
             auto const r = expect(command + ' ' + o, 64);
-            check(r.says(command.substr(0, command.find(' ')) + " has no option " + name + "; it has --json, "),
+            check(r.says(command.substr(0, command.find(' ')) + " has no option " + name +
+                         "; it has --json, "),
                   "the option is refused by name", r);
         }
     check(!fs::exists(root / "scratch"), "nothing was written", {});
     for (auto const& [command, own] : commands) {
-        if (command.starts_with("cut") || command.starts_with("repair") || command.starts_with("alone"))
+        if (command.starts_with("cut") || command.starts_with("repair") ||
+            command.starts_with("alone"))
             continue;
         expect(command + own, 0);
         fs::remove_all(root / "scratch");
     }
     // Empty: a variable of a script that was not set.
     for (std::string const wrong :
-         {"dump clean --to ''", "dump clean --to 1e3", "repair clean --apply --from ''", "verify ''",
-          "restore clean scratch --time ''", "dump clean --hex=1", "dump clean --to", "look clean"})
+         {"dump clean --to ''", "dump clean --to 1e3", "repair clean --apply --from ''",
+          "verify ''", "restore clean scratch --time ''", "dump clean --hex=1", "dump clean --to",
+          "look clean"})
         expect(wrong, 64);
     check(inspect("dump clean --to x").says("--to is 'x'; it takes the number of a record"),
           "what an option takes is said", {});
@@ -139,7 +144,8 @@ void times()
     // Records 1 to 400, a second apart, from 2026-12-22T15:00:01Z on.
     constexpr std::uint64_t begin = 1'797'951'600'000;
     make_log("dated", 400, true, false, begin, 1000);
-    auto const last = [](std::string const& log, std::string const& when, std::string const& before = {}) {
+    auto const last = [](std::string const& log, std::string const& when,
+                         std::string const& before = {}) {
         fs::remove_all(root / "as-of");
         auto const r = inspect("restore " + log + " as-of --json --time " + when, before);
         if (r.code != 0)
@@ -149,31 +155,41 @@ void times()
     };
     for (std::string const when :
          {"2026-12-22T15:04:00Z", "2026-12-22T15:04:00.999Z", "2026-12-22T16:04+01:00",
-          "'2026-12-22 15:04'", "'2026-12-22 10:04:00 -0500'", "'22 Dec 2026 3:04 PM'", "20261222T150400Z", "' 1797951840 '", "1797951840",
-          "1797951840.25", "1797951840000", "1797951840000000", "1797951840000000000"})
+          "'2026-12-22 15:04'", "'2026-12-22 10:04:00 -0500'", "'22 Dec 2026 3:04 PM'",
+          "20261222T150400Z", "' 1797951840 '", "1797951840", "1797951840.25", "1797951840000",
+          "1797951840000000", "1797951840000000000"})
         check(last("dated", when, "TZ=UTC") == "240", when + " is understood", {});
     // Without a zone it is the time of this machine.
-    check(last("dated", "'2026-12-22 10:04'", "TZ=EST5EDT,M3.2.0,M11.1.0") == "240", "a local time", {});
-    for (std::string const when : {"yesterday", "2026-12-22", "'2/3/2026 10:00'", "15:04", "-5",
-                                   "'2026-11-01 01:30'" /* comes twice */, "'2026-03-08 02:30'" /* never */})
-        check(last("dated", when, "TZ=EST5EDT,M3.2.0,M11.1.0").find("2026-12-22T15:04:05Z, '2026") != std::string::npos,
-              when + " is refused with the forms that are not", {});
-    check(last("dated", "2026-12-22T15:00:00Z").starts_with("64: perdure-inspect: no record of dated is as old"),
+    check(last("dated", "'2026-12-22 10:04'", "TZ=EST5EDT,M3.2.0,M11.1.0") == "240", "a local time",
+          {});
+    for (std::string const when :
+         {"yesterday", "2026-12-22", "'2/3/2026 10:00'", "15:04", "-5",
+          "'2026-11-01 01:30'" /* comes twice */, "'2026-03-08 02:30'" /* never */})
+        check(
+            last("dated", when, "TZ=EST5EDT,M3.2.0,M11.1.0").find("2026-12-22T15:04:05Z, '2026") !=
+                std::string::npos,
+            when + " is refused with the forms that are not", {});
+    check(last("dated", "2026-12-22T15:00:00Z")
+              .starts_with("64: perdure-inspect: no record of dated is as old"),
           "nothing is that old", {});
     check(last("clean", "0").starts_with("64"), "0 is a time, and not none", {});
     check(last("clean", "2026-12-22T15:04:00Z").starts_with("64"), "a log with another clock", {});
 
     // After a crash the end of a log is read another way; its times count all the same.
     make_log("crashed", 50, false, false, begin, 1000);
-    check(last("crashed", "1797951649") == "49", "the last record after a crash has its own time", {});
+    check(last("crashed", "1797951649") == "49", "the last record after a crash has its own time",
+          {});
 
     // Where records have no times nobody knows which are older.
     make_log("timeless", 50, true, false, 0, 0);
-    check(last("timeless", "2026-12-22T15:04:00Z").find("have no time, so --time cannot") != std::string::npos,
+    check(last("timeless", "2026-12-22T15:04:00Z").find("have no time, so --time cannot") !=
+              std::string::npos,
           "a log without times is refused", {});
     make_state("undated", 40);
-    check(last("undated", "1797951840").starts_with("64"), "a durable state without a clock is refused", {});
-    check(!fs::exists(root / "as-of") && !fs::exists(root / "as-of.unfinished"), "nothing is left", {});
+    check(last("undated", "1797951840").starts_with("64"),
+          "a durable state without a clock is refused", {});
+    check(!fs::exists(root / "as-of") && !fs::exists(root / "as-of.unfinished"), "nothing is left",
+          {});
 }
 
 void copies()
@@ -186,9 +202,11 @@ void copies()
     check(r.says("\"text\":\"record 123\""), "the restored log ends at that time", r);
     make_log("trimmed", 2000, true);
     trim("trimmed", 1900);
-    for (std::string const command : {"restore trimmed none --position 5", "cut trimmed --position 5 --apply"}) {
+    for (std::string const command :
+         {"restore trimmed none --position 5", "cut trimmed --position 5 --apply"}) {
         r = expect(command, 64);
-        check(r.says("begins at record") && !fs::exists(root / "none"), "what was trimmed cannot be had", r);
+        check(r.says("begins at record") && !fs::exists(root / "none"),
+              "what was trimmed cannot be had", r);
     }
     expect("convert clean other --checksum xxh3 --segment-bytes 8192", 0);
     r = expect("dump other --json", 0);
@@ -267,7 +285,8 @@ void mistake_in_snapshot()
     io.restart();
     io.run();
     auto const& values = state.state().values;
-    check(values.at(1) == 1 && values.at(2) == 1 && values.at(mistake) == 0, "the mistake is undone", r);
+    check(values.at(1) == 1 && values.at(2) == 1 && values.at(mistake) == 0,
+          "the mistake is undone", r);
 }
 
 /// Backups while snapshots come and go, and the log with them.
@@ -309,7 +328,8 @@ void stores()
     std::ofstream(root / "store/snapshot-00000000000000000009.pack") << "nobody's";
     r = expect("backup store store-again --json", 0);
     check(r.says("\"copied\":2,\"left_out\":0"), "what is being written is not counted", r);
-    check(contents(root / "store-again") == contents(root / "store-backup"), "only what is needed", r);
+    check(contents(root / "store-again") == contents(root / "store-backup"), "only what is needed",
+          r);
     // Files may have 4 KiB: the error of a copy is the one that is reported.
     r = expect("backup store store-full", 3, "trap '' XFSZ; ulimit -f 8;");
     check(r.says("too large") && !fs::exists(root / "store-full"), "a failed copy is reported", r);
@@ -331,18 +351,19 @@ void unknown()
 {
     make_log("secret", 20, true, true);
     auto const before = contents(root / "secret");
-    for (std::string const command : {"verify", "stat", "dump", "tail", "repair", "repair --apply"}) {
+    for (std::string const command :
+         {"verify", "stat", "dump", "tail", "repair", "repair --apply"}) {
         auto const r = expect(command + " secret", 3);
         check(r.says("key") || command == "stat", "the reason is said", r);
     }
     expect("backup secret secret-backup", 3);
-    check(contents(root / "secret") == before && !fs::exists(root / "secret.copy1"), "it is left alone",
-          {});
+    check(contents(root / "secret") == before && !fs::exists(root / "secret.copy1"),
+          "it is left alone", {});
 
     make_log("newer", 20, true);
     for (std::size_t const copy : {std::size_t{0}, perdure::wal_format::header_copy})
-        patch(root / "newer/wal-00000000000000000001.seg", copy, perdure::wal_format::header_bytes, 8,
-              9);
+        patch(root / "newer/wal-00000000000000000001.seg", copy, perdure::wal_format::header_bytes,
+              8, 9);
     auto r = expect("verify newer", 3);
     check(r.says("newer than this"), "a newer log is called so", r);
     expect("backup newer newer-backup", 3);
@@ -447,7 +468,8 @@ void pair()
     fs::remove(root / "two/wal-00000000000000000003.seg");
     auto const before = contents(root / "one");
     auto r = expect("repair one --from two", 2);
-    check(r.says("--apply does it") && contents(root / "one") == before, "a dry run changes nothing", r);
+    check(r.says("--apply does it") && contents(root / "one") == before,
+          "a dry run changes nothing", r);
     for (std::string const which : {"one --from two", "two --from one"}) {
         r = expect("repair " + which + " --apply", 0);
         expect("verify " + which.substr(0, 3), 0);
@@ -475,8 +497,8 @@ void group(bool has_snapshot)
         using boost::asio::ip::tcp;
         std::vector<tcp::acceptor> taken; // So that the ports differ.
         for (perdure::member_id id = 1; id <= 3; ++id) {
-            auto const& port = taken.emplace_back(
-                io, tcp::endpoint(boost::asio::ip::address_v4::loopback(), 0));
+            auto const& port =
+                taken.emplace_back(io, tcp::endpoint(boost::asio::ip::address_v4::loopback(), 0));
             members.push_back({id, "127.0.0.1:" + std::to_string(port.local_endpoint().port())});
         }
     }
@@ -540,7 +562,8 @@ void group(bool has_snapshot)
         fs::remove_all(root / "bare/snapshots");
         auto const bare = contents(root / "bare");
         r = expect("alone bare --apply", 3);
-        check(r.says("no snapshot") && contents(root / "bare") == bare, "without its snapshot it cannot go on", r);
+        check(r.says("no snapshot") && contents(root / "bare") == bare,
+              "without its snapshot it cannot go on", r);
     }
     r = expect("alone member1 --apply", 0);
     auto const one = begin(1);

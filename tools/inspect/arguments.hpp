@@ -166,7 +166,8 @@ private:
 inline arguments parse(std::vector<std::string> const& words)
 {
     arguments a;
-    std::vector<std::pair<std::string, std::string>> given; // The command may come after its options.
+    std::vector<std::pair<std::string, std::string>>
+        given; // The command may come after its options.
     for (std::size_t i = 0; i != words.size(); ++i) {
         auto const& w = words[i];
         if (!w.starts_with("--")) {
