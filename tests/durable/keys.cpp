@@ -179,7 +179,8 @@ TEST_CASE("keys: results are those of a plain map, through crashes and snapshots
           "[durable][sim]")
 {
     for (auto const seed : searched_seeds(10)) {
-        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 tests/run.sh durable/keys -- 'keys: results*'");
+        INFO("again: PERDURE_SEED="
+             << seed << " PERDURE_SEEDS=1 tests/run.sh durable/keys -- 'keys: results*'");
         keyed k(seed, {.keys_for = 1min});
         simulation::random_stream draw(seed, "keys");
         slots model;

@@ -31,7 +31,8 @@ TEST_CASE("cut write search: a log opens with all that was acknowledged, whereve
     auto const seeds = searched_seeds(100, {723});
     std::size_t cuts = 0;
     for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 tests/run.sh evidence/cut_write_search");
+        INFO("again: PERDURE_SEED=" << seed
+                                    << " PERDURE_SEEDS=1 tests/run.sh evidence/cut_write_search");
         simulation::random_stream draw(seed, "test");
         simulation::options faults;
         (draw.chance(0.5) ? faults.disk.write_error : faults.disk.no_space) = 0.1;

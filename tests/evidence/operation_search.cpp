@@ -252,8 +252,8 @@ TEST_CASE("operation search: a group stays one counter, whatever its operator ch
           "[replicated][sim]")
 {
     for (auto const seed : searched_seeds(30, {72, 127, 965888553})) {
-        INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 tests/run.sh evidence/operation_search -- oper*");
+        INFO("again: PERDURE_SEED="
+             << seed << " PERDURE_SEEDS=1 tests/run.sh evidence/operation_search -- oper*");
         operated_group(seed).play();
     }
 }
@@ -262,8 +262,8 @@ TEST_CASE("lock search: the first who asks has a lock, whatever other locks and 
           "[replicated][sim]")
 {
     for (auto const seed : searched_seeds(30)) {
-        INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 tests/run.sh evidence/operation_search -- lock*");
+        INFO("again: PERDURE_SEED="
+             << seed << " PERDURE_SEEDS=1 tests/run.sh evidence/operation_search -- lock*");
         simulation::cluster machines(seed);
         auto& draw = machines.random();
         machines.add("a", [](simulation::world const&) {});

@@ -310,7 +310,8 @@ TEST_CASE("workflow search: signals are heard once, payments are refunded, and i
     auto const seeds = searched_seeds(50);
     std::size_t signals = 0, cancelled = 0;
     for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 tests/run.sh evidence/workflow_search");
+        INFO("again: PERDURE_SEED=" << seed
+                                    << " PERDURE_SEEDS=1 tests/run.sh evidence/workflow_search");
         run r(seed);
         CHECK_THAT(r.play(), Catch::Equals(""));
         signals += r.signals();
@@ -476,8 +477,8 @@ TEST_CASE(
     "[workflow][sim]")
 {
     for (auto const seed : searched_seeds(50)) {
-        INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 tests/run.sh evidence/workflow_search -- deploy*");
+        INFO("again: PERDURE_SEED="
+             << seed << " PERDURE_SEEDS=1 tests/run.sh evidence/workflow_search -- deploy*");
         CHECK_THAT(deployments(seed).play(), Catch::Equals(""));
     }
 }
@@ -533,8 +534,8 @@ TEST_CASE("pool search: every task ends once and leaves nothing behind, whenever
           "[workflow][sim]")
 {
     for (auto const seed : searched_seeds(50)) {
-        INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 tests/run.sh evidence/workflow_search -- pool*");
+        INFO("again: PERDURE_SEED="
+             << seed << " PERDURE_SEEDS=1 tests/run.sh evidence/workflow_search -- pool*");
         effects done;
         outside = &done;
         simulation::cluster machines(seed);

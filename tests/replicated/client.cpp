@@ -488,7 +488,8 @@ TEST_CASE("client: each command takes effect as its end says, whatever happens",
 {
     std::size_t acknowledged = 0, refused = 0, unknown = 0;
     for (auto const seed : searched_seeds(30)) {
-        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 tests/run.sh replicated/client -- 'client: each*'");
+        INFO("again: PERDURE_SEED="
+             << seed << " PERDURE_SEEDS=1 tests/run.sh replicated/client -- 'client: each*'");
         std::map<long, std::pair<error_code, std::uint64_t>> ends;
         std::uint64_t newest = 0; // The highest result so far.
         bool stale = false;

@@ -203,7 +203,8 @@ TEST_CASE("replicated log: while it is written again in parts, the disk has all 
     std::size_t parts = 0, trims = 0;
     auto const seeds = searched_seeds(300);
     for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 tests/run.sh replicated/log -- '*in parts*'");
+        INFO("again: PERDURE_SEED="
+             << seed << " PERDURE_SEEDS=1 tests/run.sh replicated/log -- '*in parts*'");
         std::mt19937_64 random(seed);
         records disk;
         std::size_t began = 0;

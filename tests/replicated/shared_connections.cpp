@@ -226,7 +226,8 @@ TEST_CASE("shared connections: no group loses a command or gets another one's, w
     for (auto const seed : searched_seeds(20)) {
         INFO("again: PERDURE_SEED="
              << seed
-             << " PERDURE_SEEDS=1 tests/run.sh replicated/shared_connections -- 'shared connections: no*'");
+             << " PERDURE_SEEDS=1 tests/run.sh replicated/shared_connections -- 'shared "
+                "connections: no*'");
         std::array<std::set<long>, shards> acknowledged;
         sharded c(seed);
         simulation::random_stream draw(seed, "faults");

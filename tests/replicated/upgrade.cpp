@@ -414,8 +414,8 @@ TEST_CASE("upgrade: no member stops or differs, whatever else happens to the mac
     auto const seeds = searched_seeds(100);
     std::uint64_t done = 0;
     for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 tests/run.sh replicated/upgrade -- '*whatever*'");
+        INFO("again: PERDURE_SEED="
+             << seed << " PERDURE_SEEDS=1 tests/run.sh replicated/upgrade -- '*whatever*'");
         upgrade_search s(seed);
         done += s.run();
         INFO(s.g.stopped);

@@ -504,8 +504,8 @@ TEST_CASE(
     std::uint64_t acknowledged = 0, promotions = 0, wiped = 0, parted = 0, rotten = 0, repeated = 0,
                   restored = 0;
     for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 PERDURE_TRACE=1 tests/run.sh standby/search");
+        INFO("again: PERDURE_SEED="
+             << seed << " PERDURE_SEEDS=1 PERDURE_TRACE=1 tests/run.sh standby/search");
         run r(seed, seed % 2 == 0 ? scope::usual : scope::wide);
         CHECK_THAT(r.play(), Catch::Equals(""));
         r.add_to_tally();
@@ -655,7 +655,8 @@ TEST_CASE("standby search: a full disk only delays a standby, and a lost one doe
     auto const seeds = searched_seeds(40);
     std::size_t refusals = 0;
     for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 tests/run.sh standby/search -- *full*");
+        INFO("again: PERDURE_SEED=" << seed
+                                    << " PERDURE_SEEDS=1 tests/run.sh standby/search -- *full*");
         full_disk r(seed);
         CHECK_THAT(r.play(), Catch::Equals(""));
         refusals += r.refusals;
@@ -681,7 +682,8 @@ TEST_CASE("standby search: refused writes never put a command in the place of an
     auto const seeds = searched_seeds(30, {134});
     std::size_t compared = 0;
     for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed << " PERDURE_SEEDS=1 tests/run.sh standby/search -- *refused*");
+        INFO("again: PERDURE_SEED=" << seed
+                                    << " PERDURE_SEEDS=1 tests/run.sh standby/search -- *refused*");
         simulation::random_stream draw(seed, "test");
         simulation::options o;
         o.disk.no_space = 0.01 * static_cast<double>(draw.between(1, 15));

@@ -250,8 +250,7 @@ TEST_CASE("workflow: all come to their end whatever befalls the machines", "[wor
     auto const seeds = searched_seeds(40);
     std::size_t repeated = 0;
     for (auto const seed : seeds) {
-        INFO("replay: PERDURE_SEED=" << seed
-                                     << " tests/run.sh workflow/machines -- '*befalls*'");
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh workflow/machines -- '*befalls*'");
         shops s(seed);
         s.machines.run_for(2s);
         std::vector<std::uint64_t> all;

@@ -285,8 +285,7 @@ TEST_CASE("work pool: each result counts once, whoever dies, hangs or is cut off
     auto const seeds = searched_seeds(50);
     int repeated = 0;
     for (auto const seed : seeds) {
-        INFO("replay: PERDURE_SEED=" << seed
-                                     << " tests/run.sh workflow/work_pool -- '*cut off*'");
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh workflow/work_pool -- '*cut off*'");
         farm f(seed, 5);
         f.machines.run_for(100ms);
         auto numbers = up_to(60);
