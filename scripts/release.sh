@@ -13,21 +13,16 @@ documents | the reference has no warning, and no public name lacks a comment | p
 documents | every published scenario for logs has a test here, or a reason | python3 tests/wal/coverage.py
 documents | every published case for availability has a test here | python3 tests/availability/coverage.py
 quick | users' projects build with CMake 3.16 | tests/packages/oldest_cmake.sh
-quick | users' projects build against the installed package, a subdirectory, a copy and pkg-config | tests/run.sh --filter packages
+quick | users' projects build against the installed package, a subdirectory, a copy and pkg-config | tests/run.sh --label packages
 quick | conan create runs with every installed compiler | packaging/conan/run.sh
 quick | vcpkg installs the port | packaging/vcpkg/run.sh
 quick | the headers compile without the calls that macOS lacks | tests/macos.sh
 quick | what each header costs a compiler | python3 tests/headers/cost.py
-full | every compiler and sanitizer, released programs and their data, and the long searches | tests/full.sh
-full | formats, hashes and golden files on a big-endian and on a 32-bit machine | tests/foreign.sh
+full | everything that a change must pass | .ci/run
+full | real servers, examples, long searches, other compilers and systems, and released programs | tests/full.sh
 full | README's commands on bare Debian 12 and 13 | tests/bare.sh
-full | ten parts on Windows, by MinGW-w64 and Wine | tests/windows.sh
-full | a service stops in bounded time | tests/run.sh --filter 'world/shutdown|example/orders'
-full | `retry` keeps its promises while Redis and PostgreSQL are killed, frozen and restarted | tests/run.sh --filter retry/services
-full | Redis clients and a browser use the store while its nodes are killed, frozen and lose a disk | tests/run.sh --filter example/store
 full | processes that are killed, frozen and restarted lose nothing acknowledged | examples/run.sh
-full | 200 recoveries take as long as predicted | build/dev/examples/3_advanced/failover/failover_recoveries
-full | repeated commands have one effect across 5 000 simulated losses of power | env PERDURE_SEEDS=5000 build/dev/tests/durable/test_durable_exactly_once_simulated
+full | repeated commands have one effect across 5 000 simulated losses of power | env PERDURE_SEEDS=5000 tests/run.sh durable/exactly_once_simulated
 full | the tables of docs/choosing_avoidance.md | examples/tools/choosing_avoidance.sh
 full | the longest pause while a snapshot of 1 GiB is taken | build/dev/benchmarks/benchmark_snapshot_taking
 full | restart time of four ways to recover | build/dev/benchmarks/benchmark_recovery

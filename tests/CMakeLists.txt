@@ -1,11 +1,12 @@
 # A test is one source file that mirrors a header: tests/<part>/<header>.cpp.
 #
-#   perdure_test(<source> PARTS <parts> [LABELS core|asio|sim|format|threads ...] [LINK <targets>] [ALONE])
+#   perdure_test(<source> PARTS <parts> [LABELS <labels>] [LINK <targets>] [ALONE])
 #
 # Each file is a target, test_<part>_<header>, for work on that file. A run of many tests takes them from a few shared programs instead,
 # because a file costs less to compile than the templates that it has in common with others.
 # ALONE keeps a file out of these programs. Use it if the file adds to another namespace, replaces a function, or needs its own flags.
-# Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer). support/run.py lists those that tests/run.sh leaves out.
+# Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer), search (CI also runs it with all its seeds).
+# support/run.py lists those that tests/run.sh leaves out.
 find_package(Catch2 3 CONFIG QUIET)
 if(NOT Catch2_FOUND)
   find_package(Catch2 2.13.5 CONFIG REQUIRED)

@@ -15,7 +15,7 @@ tests/windows.sh: compiles tests for Windows by mingw-w64, and runs them by Wine
 
 Each part's headers are compiled behind windows.h and its macros, too. A killed durable counter is started again, with the part durable.
 Left out are files of tests that include headers of POSIX, OpenSSL, pugixml, LZ4 or Zstandard, which mingw-w64 does not bring, and those
-that search long or in the simulator, where nothing depends on the system. Also tests marked [posix], and those marked [derived]: beside types
+that run in the simulator, where nothing depends on the system. Also tests marked [posix], and those marked [derived]: beside types
 of anonymous namespaces GCC's std::type_info::before is no order there, and Boost.Serialization does not find derived classes.
 
 Exit status: 0 all passed, 1 not, 2 wrong usage, 3 something cannot be installed here.
@@ -100,7 +100,7 @@ for part in "${parts[@]}"; do
     if [[ $part =~ ^(retry|detector|wal|snapshot|durable)$ ]]; then flags=(-O0 -DPERDURE_SEPARATE_COMPILATION); fi
     if [[ $part == wal ]]; then flags+=(-DEDQUOT=ENOSPC); fi # The tests know of quotas.
 
-    mapfile -t tests < <(grep -LE "$left_out" "tests/$part"/*.cpp | grep -vFf <(marked LONG) || true)
+    mapfile -t tests < <(grep -LE "$left_out" "tests/$part"/*.cpp || true)
     # Files that do not go with others, and those that compile as one, of 64 kB at most each.
     printf '%s\n' "${tests[@]}" | grep -Ff <(marked ALONE) >"$build/$part.list" || true
     mapfile -t tests < <(printf '%s\n' "${tests[@]}" | grep -vFf <(marked ALONE))

@@ -71,17 +71,12 @@ ROWS = [
 
 
 def build(rows: list[Row], jobs: int) -> dict[str, Path]:
-    """The program or script that runs the cases of each test."""
-    if subprocess.run(["cmake", "--preset", "dev"], cwd=ROOT, stdout=subprocess.DEVNULL).returncode != 0:
-        sys.exit(3)
-    programs = {"evidence/killed": BUILD / "tests/evidence/test_evidence_killed"}
-    for file in (BUILD / "tests").glob("*/CTestTestfile.cmake"):
-        for name, program in re.findall(r'^add_test\((?:\[=\[)?(.+?)(?:\]=\])? "([^"]*)"', file.read_text(), re.MULTILINE):
-            programs[name] = Path(program)
-    targets = sorted({programs[row.test].name for row in rows})
-    if subprocess.run(["cmake", "--build", BUILD, "-j", str(jobs), "--target", *targets], stdout=sys.stderr).returncode != 0:
-        sys.exit(3)
-    return {name: program.with_name("test_" + name.replace("/", "_")) for name, program in programs.items()}
+    """The program of each test."""
+    programs = {row.test: Path("tests", row.test).with_name("test_" + row.test.replace("/", "_")) for row in rows}
+    for command in (["cmake", "--preset", "dev"], ["ninja", "-C", str(BUILD), f"-j{jobs}", *map(str, programs.values())]):
+        if subprocess.run(command, cwd=ROOT, stdout=sys.stderr).returncode != 0:
+            sys.exit(3)
+    return {name: BUILD / program for name, program in programs.items()}
 
 
 def run(row: Row, program: Path, seed: int, directory: Path) -> Counter[str]:

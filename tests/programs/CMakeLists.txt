@@ -8,7 +8,7 @@ perdure_link(test_programs_kernel PARTS simulation)
 perdure_optimise(test_programs_kernel)
 
 perdure_test(conformance.cpp PARTS simulation LINK test_programs_kernel LABELS programs)
-perdure_test(process.cpp PARTS simulation LINK test_programs_kernel LABELS programs)
+perdure_test(process.cpp PARTS simulation LINK test_programs_kernel LABELS programs search)
 perdure_test(planted.cpp PARTS simulation LINK test_programs_kernel LABELS programs)
 perdure_test(s3.cpp PARTS simulation snapshot_s3 LINK test_programs_kernel LABELS programs ALONE)
 

@@ -24,20 +24,19 @@ namespace {
 bool choose_cases_of(std::string const& file)
 {
     bool found = false;
-    auto const& registry = Catch::getRegistryHub().getTestCaseRegistry();
+    for (auto const& test : Catch::getRegistryHub().getTestCaseRegistry().getAllTests()) {
 #ifdef CATCH_CONFIG_RUNNER
-    for (auto const& test : registry.getAllTests())
-        if (std::string_view(test.lineInfo.file).ends_with('/' + file)) {
-            const_cast<Catch::TestCase&>(test).lcaseTags.emplace_back("chosen");
-            found = true;
-        }
+        auto& info = const_cast<Catch::TestCase&>(test);
+        auto& tags = info.lcaseTags;
 #else
-    for (auto* const test : registry.getAllInfos())
-        if (std::string_view(test->lineInfo.file).ends_with('/' + file)) {
-            test->tags.emplace_back("chosen");
+        auto& info = const_cast<Catch::TestCaseInfo&>(test.getTestCaseInfo());
+        auto& tags = info.tags;
+#endif
+        if (std::string_view(info.lineInfo.file).ends_with('/' + file)) {
+            tags.emplace_back("chosen");
             found = true;
         }
-#endif
+    }
     return found;
 }
 

@@ -1,6 +1,8 @@
-foreach(test workflow scenarios attempts own_state machines upgrade golden work_pool undos events)
+foreach(test workflow scenarios attempts own_state upgrade golden undos events)
   perdure_test(${test}.cpp PARTS workflow simulation LABELS sim)
 endforeach()
+perdure_test(machines.cpp PARTS workflow simulation LABELS sim search)
+perdure_test(work_pool.cpp PARTS workflow simulation LABELS sim search)
 
 # Every scenario that others test has a test, or a reason why not.
 find_package(Python3 COMPONENTS Interpreter QUIET)
