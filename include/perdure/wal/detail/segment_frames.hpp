@@ -21,8 +21,8 @@ inline std::uint64_t segment_size(wal_options const& o, std::uint64_t before) no
 {
     if (o.segment_bytes != wal_options::segments_that_grow)
         return o.segment_bytes;
-    return std::clamp<std::uint64_t>((std::min)(before, o.segment_bytes) * 4, 256 * 1024,
-                                     o.segment_bytes);
+    return std::clamp<std::uint64_t>((std::min)(before, o.segment_bytes) * 4,
+                                     std::uint64_t{256} * 1024, o.segment_bytes);
 }
 
 /// A segment's header as the options say, without sequence, predecessor and salt.
