@@ -41,15 +41,15 @@ UNITS = [
     Unit("Windows", r".*/windows\.[ch]pp"),
     Unit("macOS", r".*/macos\.hpp", ("perdure/world/detail/posix.hpp", "sys/random.h", "support/macos.hpp")),
     Unit("renamed library", r"tests/placement/owners_fast\.cpp"),
-    Unit("data program", r"tests/released/data/main\.cpp"),  # Its read and write would clash with those of <unistd.h>.
     Unit("library", r"include/|cmake/", ("perdure/src.hpp",)),  # That header instantiates the engines.
     Unit("tests of groups", r"tests/(evidence|replicated|standby|transaction)/"),
-    Unit("other tests", r"tests/(?!fuzz/|headers/|released/|tools/)"),
+    Unit("tests of headers and tools", r"tests/(headers|tools)/"),
+    Unit("other tests", r"tests/(?!fuzz/|released/)"),
     Unit("programs", r""),
 ]
 
 # A source with such a line adds to a namespace or a class of a header, so it cannot get its own namespace.
-NEEDS_GLOBAL_SCOPE = re.compile(r"^(namespace [\w:]+ \{|BOOST_CLASS_|(\w+)::\2\()", re.M)
+NEEDS_GLOBAL_SCOPE = re.compile(r"^(namespace [\w:]+ \{|BOOST_CLASS_|(class|struct) \w+::|(\w+)::\3\()", re.M)
 DIAGNOSTIC = re.compile(r"^(?=(?:\S+:\d+:\d+: )?(?:warning|error|fatal error): )", re.M)
 
 
