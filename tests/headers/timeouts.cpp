@@ -20,7 +20,6 @@
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
-using perdure::error_code;
 
 namespace {
 
@@ -57,6 +56,8 @@ TEST_CASE("an operation reports the executor of its object")
 }
 
 #if __has_include(<boost/asio/cancel_after.hpp>)
+
+using perdure::error_code;
 
 namespace {
 
