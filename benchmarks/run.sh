@@ -55,9 +55,8 @@ cmake --build "$build" --target "${targets[@]}"
 # The page's sections, a file each, so that those that are not measured now stay as they are.
 sections=$(mktemp -d)
 trap 'rm -rf "$sections"' EXIT
-if [[ -e benchmarks/RESULTS.md ]]; then
-    awk -v to="$sections/" '/^Not measured yet/ { exit } /^## / { file = to $2 } file { print >file }' benchmarks/RESULTS.md
-fi
+awk -v to="$sections/" 'BEGIN { file = to ".introduction" } /^Not measured yet/ { exit } /^## / { file = to $2 } { print >file }' \
+    benchmarks/RESULTS.md
 for name in "${names[@]}"; do
     say "$name"
     out=$(mktemp)
@@ -100,12 +99,7 @@ done
 
 if [[ -z $print ]]; then
     {
-        echo "# Benchmark results"
-        echo
-        echo "Written by \`benchmarks/run.sh\`: each section by one program, in one run, from ours, the peers and the floors in turns."
-        echo "The machine is shared and noisy; the ratios are what counts."
-        echo
-        cat "$sections"/*
+        cat "$sections/.introduction" "$sections"/*
         missing=()
         for fragment in benchmarks/*.cmake; do
             name=$(basename "$fragment" .cmake)

@@ -121,7 +121,7 @@ def main():
         return 3
     shutil.rmtree(root / "build/doxygen", ignore_errors=True)
     (root / "build/doxygen").mkdir(parents=True)
-    run = subprocess.run(["doxygen", "docs/Doxyfile"], cwd=root, capture_output=True, text=True)
+    run = subprocess.run(["doxygen", "docs/site/Doxyfile"], cwd=root, capture_output=True, text=True)
     warnings = [w.replace(str(root) + "/", "") for w in run.stderr.split("\n") if w.strip()]
     missing, total = names()
     print("\n".join(warnings) + "\n" if warnings else "", end="")

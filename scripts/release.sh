@@ -9,7 +9,7 @@ claims() {
     cat <<'CLAIMS'
 documents | licences, guards, includes, links and quoted code | python3 tests/tidy/tidy.py
 documents | the Conan recipe and the vcpkg port are ready for their registries | packaging/check.py --release
-documents | the reference has no warning, and no public name lacks a comment | python3 scripts/reference.py
+documents | the site has no broken link, the reference no warning, and no public name lacks a comment | scripts/site.sh
 documents | every published scenario for logs has a test here, or a reason | python3 tests/wal/coverage.py
 documents | every published case for availability has a test here | python3 tests/availability/coverage.py
 quick | users' projects build with CMake 3.16 | tests/packages/oldest_cmake.sh

@@ -13,7 +13,7 @@ tests/bare.sh: makes bare Debian systems and runs README's commands in each, fro
   tests/bare.sh trixie                       only that one (bookworm is 12, trixie is 13)
   tests/bare.sh trixie -- COMMAND            another command in the clone, e.g. tests/run.sh --filter '^ring/'
   tests/bare.sh --reader [SYSTEM]            as a reader: the time from nothing to a running ring (docs/packages.md), and to
-                                             README's counter, which is killed and goes on
+                                             the counter of docs/tutorial.md, which is killed and goes on
   --boost VERSION      that Boost, where the system has several (Debian 13: 1.83 and 1.88)
   --write              keeps what was printed in build/bare/verified.md, where scripts/release.sh looks for it
 
@@ -129,7 +129,7 @@ $shown
 lines_of() { sed -n '/^<!-- reader -->/,/^```$/p' "$1" | sed '1,2d; $d; s/sudo //g'; }
 reader_of() { # <suite>
     local suite=$1 ring counter
-    ring=$(lines_of docs/packages.md) counter=$(lines_of README.md)
+    ring=$(lines_of docs/packages.md) counter=$(lines_of docs/tutorial.md)
     run_in "$suite" "ring: from nothing to a running program" bash -exc "export DEBIAN_FRONTEND=noninteractive; $ring
         test ! -e /usr/include/boost" || return 1
     # Being killed is no failure; a number that is missing or comes twice is one.

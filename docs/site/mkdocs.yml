@@ -1,0 +1,105 @@
+# scripts/site.sh builds the site. scripts/manual.py first collects its pages in docs_dir, in the layout of the repository.
+site_name: perdure
+docs_dir: ../../build/site-source
+site_dir: ../../build/site
+use_directory_urls: false
+strict: true
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+theme:
+  name: material
+  font: false # The theme's own fonts would come from another server.
+  features: [navigation.sections, navigation.footer, content.code.copy, search.highlight]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default, primary: blue grey, accent: indigo}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: blue grey, accent: indigo}
+extra_css: [docs/site/manual.css]
+plugins:
+  - search:
+      separator: '[\s\-,:!=\[\]()"/<>]+|\.(?!\d)'
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}} # The anchors that GitHub makes.
+
+not_in_nav: |
+  /LICENSE.md
+  /examples/
+  /tests/
+  /tools/
+  /scripts/
+  /packaging/
+
+nav:
+  - Home: README.md
+  - Start:
+      - Overview: docs/index.md
+      - Installing: docs/packages.md
+      - Tutorial: docs/tutorial.md
+  - Components:
+      - Failure detector: docs/detector.md
+      - Snapshots: docs/snapshots.md
+      - Log: docs/wal.md
+      - Hash ring: docs/ring/index.md
+      - Placement: docs/placement.md
+      - Availability: docs/availability/index.md
+  - Services:
+      - Durable state: docs/state.md
+      - Replicated state: docs/machines.md
+      - Upgrading a group: docs/upgrading.md
+      - Standby and backup: docs/standby.md
+      - Coordination: docs/coordination.md
+      - Transactions: docs/transaction.md
+      - Retry: docs/retry.md
+      - Workflows: docs/workflow.md
+      - Messages and TLS: docs/peer_link.md
+      - Repair: docs/repair.md
+  - Test and operate:
+      - Simulation: docs/simulation.md
+      - Unchanged programs: docs/programs.md
+      - Worlds: docs/world.md
+      - Running a service: docs/operations.md
+      - Monitoring: docs/monitoring.md
+      - perdure-inspect: docs/inspect.md
+      - perdure-availability: docs/availability/tool.md
+      - External services: docs/engines.md
+  - Guarantees:
+      - Your event loop: docs/event_loop.md
+      - Guarantees and faults: docs/assumptions.md
+      - How perdure is tested: docs/evidence.md
+      - Versions: docs/versions.md
+      - Security: SECURITY.md
+  - Reference:
+      - Essential names: docs/reference.md
+      - All names: names.md
+      - Benchmark results: benchmarks/RESULTS.md
+      - Changelog: CHANGELOG.md
+  - Internals:
+      - Architecture: docs/architecture.md
+      - Consensus protocol: docs/replicated.md
+      - Glossary: docs/glossary.md
+      - Benchmarks: benchmarks/performance.md
+      - Contributing: CONTRIBUTING.md
+  - Formats:
+      - Log: docs/formats/wal.md
+      - Snapshot: docs/formats/snapshot.md
+      - Archive: docs/formats/archive.md
+      - Durable state: docs/formats/durable.md
+      - Workflow journal: docs/formats/workflow.md
+      - Object store: docs/formats/object_store.md
+      - Backup: docs/formats/backup.md
+      - Hashes: docs/formats/hashes.md
+      - Placement map: docs/formats/placement.md
+      - Availability evidence: docs/formats/availability_evidence.md
+      - Heartbeat: docs/protocols/heartbeat.md
+      - Heartbeat trace: docs/formats/heartbeat_trace.md
+      - Peer link: docs/formats/peer_link.md
+      - Replicated group: docs/formats/replicated.md
+      - Standby: docs/formats/standby.md
+      - Repair: docs/formats/repair.md
