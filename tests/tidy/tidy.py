@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: BSL-1.0
 """Habits of the repository that a compiler does not check. Prints each breach as file:line; exits 1 if there is one."""
 
+import os
 import pathlib
 import re
 import subprocess
@@ -98,9 +99,29 @@ def check_markdown(path, text):
     if sum(1 for line in outside_code(text) if line.startswith("# ")) != 1:
         breach(path, 1, "a page has exactly one heading of the first level")
     for number, line in enumerate(text.split("\n"), 1):
-        for target in re.findall(r"\]\(([^)#\s]+)(?:#[^)]*)?\)", line):
-            if "://" not in target and not (path.parent / target).exists():
-                breach(path, number, f"the link to {target} leads nowhere")
+        for file, anchor in re.findall(r"\]\(([^)#:\s]*)(?:#([^)\s]*))?\)", line):
+            if file or anchor:
+                check_target(path, number, path.parent / file if file else path, anchor)
+
+
+def check_mentions(path: pathlib.Path, text: str) -> None:
+    """Comments, messages and scripts name pages by their path in the repository."""
+    for number, line in enumerate(text.split("\n"), 1):
+        for file, anchor in re.findall(r"\b(docs/[\w/]+\.(?:md|svg))(?:#([\w-]+))?", line):
+            check_target(path, number, root / file, anchor)
+
+
+def check_target(path: pathlib.Path, number: int, target: pathlib.Path, anchor: str) -> None:
+    if not target.exists():
+        breach(path, number, f"{os.path.relpath(target, root)} does not exist")
+    elif anchor and target.suffix == ".md" and anchor not in anchors(target):
+        breach(path, number, f"{os.path.relpath(target, root)} has no heading #{anchor}")
+
+
+def anchors(page: pathlib.Path) -> set[str]:
+    """As GitHub and the site make them from the headings."""
+    headings = (line.lstrip("#").strip() for line in outside_code(page.read_text()) if line.startswith("#"))
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
 def outside_code(text):
@@ -167,6 +188,8 @@ for path in tracked("*.md"):
     check_markdown(path, text)
     check_quoted_code(path, text)
     check_places(path, text)
+for path in tracked("*.md", "*.hpp", "*.cpp", "*.py", "*.sh", "*.cmake", "*.txt", "*.in", "*.yml", "*.yaml", "*.json", ".ci/run"):
+    check_mentions(path, path.read_text(errors="replace"))
 
 # Every page of docs/ is linked from the reading order, docs/index.md, or from an index.md beside it.
 for path in tracked("docs/*.md"):
