@@ -79,7 +79,8 @@ def page_of_all_names(headers: dict[str, dict[str, Name]]) -> str:
             summary = re.sub(r"([\\`*_\[\]])", r"\\\1", html.escape(n.summary, quote=False))
             members = f"<br><small>{', '.join(f'`{m}`' for m in n.members)}</small>" if n.members else ""
             lines.append(f"- [`{n.name}`]({n.address}) {summary}{members}")
-    page = "# All names\n\nEvery public name, by part and header. Most programs need only [the essential ones](docs/reference.md).\n"
+    page = "---\nsearch: {boost: 0.3}\n---\n"  # The manual's own pages come first.
+    page += "# All names\n\nEvery public name, by part and header. Most programs need only [the essential ones](docs/reference.md).\n"
     return page + "".join(f"\n## {part}\n" + "\n".join(lines) + "\n" for part, lines in sorted(parts.items()))
 
 
@@ -115,7 +116,8 @@ class Site:
         text, file = link[1], os.path.relpath(page.parent / link[2], root)
         if file.startswith("include/") and (name := re.fullmatch(r"`(\w+)`", text)):
             names = self.headers.get(file, {})
-            found = names.get("basic_" + name[1]) or names.get(name[1])
+            is_alias = name[1] in self.headers["include/perdure/fwd.hpp"]  # Such as wal, for basic_wal.
+            found = names.get("basic_" + name[1] if is_alias else name[1]) or names.get(name[1])
             target = found.address if found else None
         elif file == "include/perdure":
             target = "names.md"

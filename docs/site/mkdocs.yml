@@ -20,6 +20,7 @@ theme:
 extra_css: [docs/site/manual.css]
 plugins:
   - search:
+      fields: {title: {boost: 3.0}} # By default, one word in a heading beats all words in the text.
       separator: '[\s\-,:!=\[\]()"/<>]+|\.(?!\d)'
 markdown_extensions:
   - pymdownx.highlight
@@ -30,6 +31,7 @@ markdown_extensions:
 
 not_in_nav: |
   /LICENSE.md
+  /include/
   /examples/
   /tests/
   /tools/

@@ -1,0 +1,8 @@
+# Doxygen reads the headers through this filter.
+
+# In the headers, a paragraph's text begins on the line of its title. Doxygen would take the whole line for the title.
+s/@par (Complexity|Errors) ([^ ])/@par \1  \2/
+s/(@par [^ ]+( [^ ]+){0,4})  +/\1 \\ilinebr /
+
+# A comment that names a page of the manual links to it.
+s,docs/([a-z_/]+)\.md(#[a-z0-9-]+)?,<a href="../docs/\1.html\2">&</a>,g
