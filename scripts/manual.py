@@ -16,8 +16,8 @@ import pathlib
 import re
 import shutil
 import sys
-import xml.etree.ElementTree as ElementTree
 from collections.abc import Iterator
+from xml.etree import ElementTree
 
 root = pathlib.Path(__file__).resolve().parents[1]
 doxygen = root / "build/doxygen"
