@@ -28,7 +28,7 @@ full | Redis clients and a browser use the store while its nodes are killed, fro
 full | processes that are killed, frozen and restarted lose nothing acknowledged | examples/run.sh
 full | 200 recoveries take as long as predicted | build/dev/examples/3_advanced/failover/failover_recoveries
 full | repeated commands have one effect across 5 000 simulated losses of power | env PERDURE_SEEDS=5000 build/dev/tests/durable/test_durable_exactly_once_simulated
-full | the tables of docs/choosing_avoidance.md | examples/tools/choosing_avoidance.sh
+full | the tables of benchmarks/RESULTS.md | examples/tools/choosing_avoidance.sh
 full | the longest pause while a snapshot of 1 GiB is taken | build/dev/benchmarks/benchmark_snapshot_taking
 full | restart time of four ways to recover | build/dev/benchmarks/benchmark_recovery
 full | how soon each detector model notices a crash, and how often it is wrong | build/dev/benchmarks/benchmark_detector_quality --svg docs

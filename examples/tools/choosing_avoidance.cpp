@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// The table of docs/choosing_avoidance.md: ways to place the same data on the same nodes, and what
+// The table of benchmarks/RESULTS.md: ways to place the same data on the same nodes, and what
 // each costs, moves and loses.
 //
 //   choosing_avoidance [nodes [zones [failed nodes]]]

@@ -7,7 +7,7 @@ source scripts/system.sh
 
 if [[ ${1:-} == --help || ${1:-} == -h ]]; then
     cat <<'USAGE'
-The tables of docs/choosing_avoidance.md:
+The tables of benchmarks/RESULTS.md:
 
   examples/tools/choosing_avoidance.sh [NODES [ZONES [FAILED]]]       ways to place data
   examples/tools/choosing_avoidance.sh --copies [ROUND_TRIP [SYNC]]   ways to keep one state on several machines; both in us

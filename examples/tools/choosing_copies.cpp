@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* The table in docs/machines.md: the same state on one machine, with a standby, and replicated. Simulated clients
+/* The table in benchmarks/RESULTS.md: the same state on one machine, with a standby, and replicated. Simulated clients
  * give commands, and then the machine that takes them is gone with its disk.
  *
  *   choosing_copies [round trip of the network in us [sync of a disk in us]]

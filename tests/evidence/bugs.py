@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Plants the bugs of famous.py and own.py in a copy of the headers, and checks whether perdure's searches find them: docs/evidence.md.
+"""Plants the bugs of famous.py and own.py in a copy of the headers, and checks whether perdure's searches find them: tests/evidence/README.md.
 
 A bug counts as found if a search reports a violation at a seed, and passes at the same seed without the bug. A crash does not count.
 Exit status: 0 done, 1 a bug is no longer found or a search fails without a bug, 2 wrong usage, 3 the copy cannot be made or built.

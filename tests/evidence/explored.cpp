@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-/* Three real replicas, and every way to place a bounded number of commands and faults among their steps: docs/evidence.md.
+/* Three real replicas, and every way to place a bounded number of commands and faults among their steps: tests/evidence/README.md.
  *
  * Messages and disk writes wait in one queue, and the oldest happens next unless it is delayed. Before each of them, the exploration
  * tries every command and fault that the bounds still allow, at the member whose turn it is. When the queue is empty, it tries them at

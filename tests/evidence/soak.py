@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Runs the searches at new seeds, and kills real processes on the disk of this checkout. Prints one table: docs/evidence.md.
+"""Runs the searches at new seeds, and kills real processes on the disk of this checkout. Prints one table: tests/evidence/README.md.
 
 All rows get about the same time. A dash means that a search does not count this; it still fails if a command is lost or doubled.
 Exit status: 0 nothing failed, 1 something did, 2 wrong usage, 3 the programs cannot be built.

@@ -152,7 +152,7 @@ auto propagate(Model&& model, std::span<Input const> inputs, propagation_options
 /** The same for a model of a few inputs of different kinds, each an argument of its own.
  *
  *  Every model of this part takes its inputs as arguments, so that its answer carries their
- *  intervals by a lambda around it; docs/availability/uncertainty.md has one for each.
+ *  intervals by a lambda around it; tests/availability/propagate_models.cpp has one for each.
  *
  *  @code
  *      // Two nodes and one crew; 8 failures in 8000 h, and a repair that takes "3 to 30 h".

@@ -37,7 +37,7 @@ struct traced_heartbeat {
  *  beats ten times a second fills 40 MB a day. A stream to a file may block the event loop when the
  *  disk is slow; where that matters, write to memory and store it elsewhere.
  *
- *  @par Format         version 1; see "A recorded trace" in docs/detector.md.
+ *  @par Format         version 1; see docs/formats/heartbeat_trace.md.
  *  @par Errors         those of the stream; look at its state.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */

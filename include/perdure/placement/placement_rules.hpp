@@ -33,7 +33,7 @@ struct placement_rules {
     std::uint32_t slots = 16384;
     /// With how many others a node may share data: few, and data are seldom lost when many nodes
     /// fail at once, but a failed node has few helpers for its repair. 0 for no limit; else from
-    /// copies - 1 to 65535. See docs/choosing_avoidance.md.
+    /// copies - 1 to 65535. See docs/placement.md.
     std::uint32_t scatter_width = 0;
     /// Another seed is another placement.
     std::uint64_t seed = 0;

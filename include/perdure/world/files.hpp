@@ -79,7 +79,7 @@ struct directory_entry {
  *                                if another open file has it; released by close or the end of
  *                                the process. After a fork it is the parent's: close there
  *                                releases it while the child lives. A child that goes on with the
- *                                file (see notify_fork in docs/world.md) has it when the parent ends
+ *                                file (see docs/event_loop.md#forking) has it when the parent ends
  *      f.close(ec)               closes it; closed also if it fails
  *
  *  A full disk or quota is errc::no_space.
