@@ -9,7 +9,7 @@ claims() {
     cat <<'CLAIMS'
 documents | licences, guards, includes, links and quoted code | python3 tests/tidy/tidy.py
 documents | the Conan recipe and the vcpkg port are ready for their registries | packaging/check.py --release
-documents | the reference has no warning, and no public name lacks a comment | python3 scripts/reference.py
+documents | the site has no broken link, the reference no warning, and no public name lacks a comment | scripts/site.sh
 documents | every published scenario for logs has a test here, or a reason | python3 tests/wal/coverage.py
 documents | every published case for availability has a test here | python3 tests/availability/coverage.py
 quick | users' projects build with CMake 3.16 | tests/packages/oldest_cmake.sh
@@ -23,7 +23,7 @@ full | real servers, examples, long searches, other compilers and systems, and r
 full | README's commands on bare Debian 12 and 13 | tests/bare.sh
 full | processes that are killed, frozen and restarted lose nothing acknowledged | examples/run.sh
 full | repeated commands have one effect across 5 000 simulated losses of power | env PERDURE_SEEDS=5000 tests/run.sh durable/exactly_once_simulated
-full | the tables of docs/choosing_avoidance.md | examples/tools/choosing_avoidance.sh
+full | the tables of benchmarks/RESULTS.md | examples/tools/choosing_avoidance.sh
 full | the longest pause while a snapshot of 1 GiB is taken | build/dev/benchmarks/benchmark_snapshot_taking
 full | restart time of four ways to recover | build/dev/benchmarks/benchmark_recovery
 full | how soon each detector model notices a crash, and how often it is wrong | build/dev/benchmarks/benchmark_detector_quality --svg docs
