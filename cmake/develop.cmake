@@ -71,7 +71,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_FLAGS_RELEASE MATCHES "-Og
 endif()
 
 # What most programs include of other libraries is parsed once. A file that forgets to include some of it compiles here all the same,
-# but not in tests/tidy/clang.sh, which does without. GCC takes the level of optimisation from the precompiled header and ignores -O1 on
+# but not with Clang, which does without. GCC takes the level of optimisation from the precompiled header and ignores -O1 on
 # the command line, so optimised programs use another one.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PERDURE_SANITIZER)
   file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/common_headers.cpp CONTENT "")

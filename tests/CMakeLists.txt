@@ -30,6 +30,9 @@ function(perdure_share_program name)
       -P ${CMAKE_CURRENT_SOURCE_DIR}/support/together.cmake
     DEPENDS support/together.cmake "$<TARGET_PROPERTY:${target},PERDURE_TESTS>")
   perdure_program(${target} SOURCES ${file} LINK perdure_test_main)
+  # As part of the program, the command would wait for the libraries, and the longest compilations would start last.
+  add_custom_target(${target}_source DEPENDS ${file})
+  add_dependencies(${target} ${target}_source)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # Templates of headers for types of a source file: there is only one.
     target_compile_options(${target} PRIVATE -Wno-subobject-linkage)

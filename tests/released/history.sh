@@ -1,6 +1,6 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# Sourced by tests/released.sh and tests/tidy/clang.sh: the released commits, and whether git has them.
+# Sourced by tests/released.sh and tests/tidy/lint.sh: the released commits, and whether git has them.
 
 # Lines of a commit and its version, the oldest first.
 released_commits() { grep -v '^#' tests/released/commits.txt; }

@@ -5,6 +5,7 @@
 // its text of a value shows the content, the order of elements, and which object each pointer names.
 
 #include "snapshot/support.hpp"
+#include "support/boost_unordered_map.hpp"
 #include "support/catch.hpp"
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
@@ -30,7 +31,6 @@
 #include <boost/ptr_container/serialize_ptr_map.hpp>
 #include <boost/ptr_container/serialize_ptr_vector.hpp>
 #include <boost/serialization/boost_array.hpp>
-#include <boost/serialization/boost_unordered_map.hpp>
 #include <boost/serialization/deque.hpp>
 #include <boost/serialization/list.hpp>
 #include <boost/serialization/map.hpp>

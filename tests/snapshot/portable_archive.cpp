@@ -2,11 +2,11 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "snapshot/support.hpp"
+#include "support/boost_unordered_map.hpp"
 #include "support/catch.hpp"
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 
-#include <boost/serialization/boost_unordered_map.hpp>
 #include <boost/serialization/optional.hpp>
 #include <boost/serialization/split_member.hpp>
 #include <boost/serialization/variant.hpp>
