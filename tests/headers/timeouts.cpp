@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "support/ask_executor.hpp"
 #include "support/cancel_after.hpp"
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
@@ -27,19 +28,7 @@ struct counter {
     void serialize(auto& archive, unsigned) { archive& total; }
 };
 
-/// A completion token that starts nothing, and returns the executor on which asio::cancel_after would make its timer.
-struct ask_executor {};
-
 } // namespace
-
-template <class Signature>
-class asio::async_result<ask_executor, Signature> {
-public:
-    static asio::any_io_executor initiate(auto const& initiation, ask_executor, auto&&...)
-    {
-        return initiation.get_executor();
-    }
-};
 
 TEST_CASE("an operation reports the executor of its object")
 {

@@ -646,7 +646,6 @@ TEST_CASE("stream: through a black hole small writes pass, and a large one break
     pair p(o);
     auto const send = [&](std::size_t n) {
         std::string const text(n, 'x');
-        error_code ec;
         std::optional<std::size_t> written;
         p.a->async_write_some(asio::buffer(text), [&](error_code, std::size_t k) { written = k; });
         REQUIRE(p.c.run_until([&] { return written.has_value(); }, 1s));

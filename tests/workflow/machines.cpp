@@ -263,7 +263,7 @@ TEST_CASE("workflow: all come to their end whatever befalls the machines", "[wor
         for (int fault = 0; fault != 12; ++fault) {
             // Let the fault strike between a step's effect and its record.
             auto const steps_done = out->order.size();
-            s.machines.run_until([&] { return out->order.size() != steps_done; }, 200ms);
+            (void)s.machines.run_until([&] { return out->order.size() != steps_done; }, 200ms);
             auto const who = shops::name(1 + static_cast<member_id>(draw.below(3)));
             bool const up = s.machines.is_up(who);
             switch (draw.below(5)) {

@@ -117,7 +117,7 @@ linearizability_report check_linearizability(history<Command, Result> const& h,
     auto const& all = h.operations();
     std::vector<std::size_t> which(all.size());
     std::iota(which.begin(), which.end(), std::size_t(0));
-    auto const before = [&all](std::size_t a, std::size_t b) {
+    auto const before = [&](std::size_t a, std::size_t b) {
         if constexpr (requires { State::key(all[a].command); })
             return State::key(all[a].command) < State::key(all[b].command);
         else
