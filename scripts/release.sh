@@ -24,10 +24,8 @@ full | README's commands on bare Debian 12 and 13 | tests/bare.sh
 full | processes that are killed, frozen and restarted lose nothing acknowledged | examples/run.sh
 full | repeated commands have one effect across 5 000 simulated losses of power | env PERDURE_SEEDS=5000 tests/run.sh durable/exactly_once_simulated
 full | the tables of benchmarks/RESULTS.md | examples/tools/choosing_avoidance.sh
-full | the longest pause while a snapshot of 1 GiB is taken | build/dev/benchmarks/benchmark_snapshot_taking
-full | restart time of four ways to recover | build/dev/benchmarks/benchmark_recovery
-full | how soon each detector model notices a crash, and how often it is wrong | build/dev/benchmarks/benchmark_detector_quality --svg docs
 full | the figures of benchmarks/RESULTS.md | benchmarks/run.sh
+full | the pictures of how soon each detector model notices a crash | build/benchmarks/benchmarks/benchmark_detector_quality --svg docs
 CLAIMS
 }
 

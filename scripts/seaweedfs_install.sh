@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# Builds SeaweedFS, a second S3 server to try things on, unless it is there. It takes Go 1.25 and half an hour of a core.
+# Builds SeaweedFS, a second S3 server to try things on, unless it is there. It takes half an hour of a core.
 set -euo pipefail
 source "$(dirname "$0")/seaweedfs.sh"
 if [[ -x $seaweedfs ]]; then exit; fi
+source "$(dirname "$0")/toolchains.sh"
+need_go
 module=$(mktemp -d)
 trap 'rm -rf "$module"' EXIT
 mkdir -p "$(dirname "$seaweedfs")"

@@ -34,3 +34,10 @@ need_newest_clang() {
     conda_packages clang clangxx=22 compiler-rt=22 libcxx-devel=22 lld=22 llvm-tools=22
     newest_clang=$toolchains/clang/bin/clang++
 }
+
+# Puts a Go on PATH that can fetch the version which a module asks for. Debian 12's cannot.
+need_go() {
+    if [[ $(go env GOTOOLCHAIN 2>/dev/null) == *auto ]]; then return; fi
+    conda_packages go go-nocgo
+    export PATH=$toolchains/go/bin:$PATH
+}

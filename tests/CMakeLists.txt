@@ -73,7 +73,7 @@ function(perdure_test source)
     perdure_link(${program} PARTS ${arg_PARTS} LINK ${arg_LINK})
   endif()
   add_test(NAME ${name} COMMAND ${program} --file ${name}.cpp)
-  set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}" TIMEOUT 600)
+  set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}")
 endfunction()
 
 # Every folder with a CMakeLists.txt is a part's tests.

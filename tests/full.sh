@@ -12,7 +12,7 @@ parts=(bytes ring placement availability world detector retry repair wal snapsho
 checks() {
     local part
     for part in "${parts[@]}"; do
-        echo "$part | $part: long searches, examples and benchmarks | PERDURE_THOROUGH=1 tests/run.sh --all --without services '$part\\b' '${part}_'"
+        echo "$part | $part: long searches, examples and benchmarks | PERDURE_THOROUGH=1 tests/run.sh --all --without services '$part(\\b|_)'"
     done
     cat <<'CHECKS'
 searches replicated workflow retry | long searches across parts | PERDURE_THOROUGH=1 tests/run.sh evidence/

@@ -200,7 +200,7 @@ def executables_of_tests(directory: pathlib.Path) -> dict[str, set[str]]:
     """The programs of a build that each test runs, or passes to a script. ctest does not list them before they exist."""
     found = {}
     for file in directory.rglob("CTestTestfile.cmake"):
-        for name, command in re.findall(r"^add_test\((?:\[=\[)?(.+?)(?:\]=\])? (\".*)\)$", file.read_text(), re.M):
+        for name, command in re.findall(r'^add_test\((?:\[=\[|")?(.+?)(?:\]=\]|")? (".*)\)$', file.read_text(), re.M):
             paths = re.findall(rf"{re.escape(str(directory))}/([\w./-]+)", command)
             found[name] = {path for path in paths if not (directory / path).exists()}
     return found
@@ -229,7 +229,7 @@ def run_tests(check: Check, tree: pathlib.Path, wanted: Callable[[str], bool], *
             output = (test.findtext("system-out") or "").strip().split("\n")
             results[test.get("name", "")] = "" if test.get("status") == "run" else (
                 "fails\n" + "".join(f"    {line}\n" for line in output[-25:]))
-    return results
+    return {name: results.get(name, "did not run\n") for name in names}
 
 
 def first_release_of(program: pathlib.Path) -> str:

@@ -58,12 +58,14 @@ int main(int argc, char* argv[])
     if (int const wrong = session.applyCommandLine(static_cast<int>(arguments.size()), arguments.data()); wrong != 0)
         return wrong;
 #ifdef CATCH_CONFIG_RUNNER
-    // A name that matches no case must not pass.
-    session.configData().warnings = static_cast<Catch::WarnAbout::What>(session.configData().warnings | Catch::WarnAbout::NoTests);
+    auto const no_match = Catch::WarnAbout::NoTests;
 #else
+    auto const no_match = Catch::WarnAbout::UnmatchedTestSpec;
     // A file whose cases all skip, because what they need is not on this machine, has not failed.
     session.configData().allowZeroTests = argc == (of_one_file ? 3 : 1);
 #endif
+    // A name that matches no case must not pass.
+    session.configData().warnings = static_cast<Catch::WarnAbout::What>(session.configData().warnings | no_match);
     return session.run();
 }
 

@@ -17,8 +17,10 @@ from pathlib import Path
 from typing import NoReturn
 
 # Tests with these labels run only on request: .ci/run asks for the first row, and tests/full.sh for all.
-SLOW = {"compiler", "fuzz", "headers", "long", "programs", "tools", "tutorial",
-        "benchmark", "example", "packages", "services"}
+SLOW = {"compiler", "fuzz", "long", "programs", "tools", "tutorial",
+        "benchmark", "example", "headers", "packages", "services"}
+LONGER_SEARCHES = {"PERDURE_THOROUGH", "PERDURE_SEEDS", "PERDURE_CYCLES", "PERDURE_BOUNDS"}  # These variables lift the time limit.
+SKIPPED = r"(?:warning:\s+skipped: |SKIPPED:\s+explicitly with message:\s+)(.*)"  # As Catch2 2 and 3 print it.
 COMPILER_BYTES = 4 << 30  # The memory that a shared test program may take to compile.
 
 
@@ -36,13 +38,15 @@ def refuse(why: str) -> NoReturn:
 
 def tests_of(build: Path) -> list[Test]:
     """Read from CMake's files, because `ctest --show-only` omits the command of a test whose program is not built yet."""
+    # CMake writes paths as it was given them, which may be through a symbolic link.
+    written = (build / "CMakeCache.txt").read_text().partition("\nCMAKE_CACHEFILE_DIR:INTERNAL=")[2].partition("\n")[0]
     tests = []
     for file in sorted(build.rglob("CTestTestfile.cmake")):
         if not (file.parent / "CMakeCache.txt").exists() or file.parent == build:
             for name, command, properties in re.findall(
-                    r'^add_test\((?:\[=\[)?(.+?)(?:\]=\])? (".*?)\)\nset_tests_properties\((.*?) _BACKTRACE', file.read_text(), re.M | re.S):
+                    r'^add_test\((?:\[=\[|")?(.+?)(?:\]=\]|")? (".*?)\)\nset_tests_properties\((.*?) _BACKTRACE', file.read_text(), re.M | re.S):
                 labels = re.search(r' LABELS "([^"]*)"', properties)
-                paths = re.findall(rf'"{re.escape(str(build))}/([^"]*)"', command)
+                paths = re.findall(rf'"{re.escape(written)}/([^"]*)"', command)
                 tests.append(Test(name, frozenset(labels[1].split(";") if labels else ()), frozenset(paths)))
     return tests
 
@@ -122,7 +126,9 @@ def run(build: Path, tests: list[Test]) -> tuple[Counter[str], list[str]]:
     # CMake's regular expressions have a limit on their length, so choose the tests by number.
     listing = subprocess.run(["ctest", "--test-dir", build, "-N"], check=True, capture_output=True, text=True).stdout
     numbers = {name: number for number, name in re.findall(r"Test +#(\d+): (\S+)", listing)}
+    limit = 600 if os.environ.keys().isdisjoint(LONGER_SEARCHES) else 24 * 3600
     subprocess.run(["ctest", "--test-dir", build, "--output-on-failure", "--no-label-summary", f"-j{processors()}", "--output-junit", report,
+                    "--timeout", str(limit), "--test-output-size-passed", "65536",
                     "-I", "0,0,0," + ",".join(numbers[test.name] for test in tests)])
     seconds: Counter[str] = Counter()
     passed = set()
@@ -131,6 +137,8 @@ def run(build: Path, tests: list[Test]) -> tuple[Counter[str], list[str]]:
         seconds[name.partition("/")[0]] += round(1000 * float(case.attrib["time"]))
         if case.attrib["status"] == "run":
             passed.add(name)
+        for reason in sorted(set(re.findall(SKIPPED, case.findtext("system-out") or ""))):
+            print(f"{name} skipped a case: {reason}")
     return Counter({part: round(ms / 1000) for part, ms in seconds.items()}), [test.name for test in tests if test.name not in passed]
 
 
