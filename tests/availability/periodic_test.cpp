@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "availability/support.hpp"
+#include "support/depth.hpp"
 #include <perdure/availability/periodic_test.hpp>
 #include <perdure/availability/two_state.hpp>
 
@@ -64,8 +65,9 @@ TEST_CASE("periodic_test: the rule of thumb, l every / 2 + l / m", "[availabilit
     CHECK_THAT(unit(1e-7, 0.1, 720, 720).mean_until(72000h).value(),
                WithinRel(1e-7 * 720 / 2 + 1e-7 / 0.1 * 0.99, 1e-3));
     // Tests that overlook half of the failures leave them for about one and a half intervals.
-    double const all = unit(1e-9, 10, 720, 720).mean_until(720000h).value();
-    double const half = unit(1e-9, 10, 720, 720, 0.5).mean_until(720000h).value();
+    double const repairs = by_depth(10., 0.5, 0.5); // The integral takes steps as short as a repair.
+    double const all = unit(1e-9, repairs, 720, 720).mean_until(720000h).value();
+    double const half = unit(1e-9, repairs, 720, 720, 0.5).mean_until(720000h).value();
     CHECK_THAT(half / all, WithinRel(3, 0.01));
     CHECK_THAT(unit(1e-3, 10, 720, 720, 0).at(5000h).value(), WithinRel(-std::expm1(-5.), 1e-13));
 }

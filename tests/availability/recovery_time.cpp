@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "availability/support.hpp"
+#include "support/depth.hpp"
 #include <perdure/availability/recovery_time.hpp>
 
 #include <cmath>
@@ -62,8 +63,9 @@ TEST_CASE("recovery_time: agrees with simulated recoveries of all kinds of phase
         sum += t;
     }
     CHECK_THAT(predicted.mean().count(), WithinRel(sum / 20000, 0.01));
+    took.resize(by_depth(20000u, 800u, 800u)); // Each recovery costs an evaluation of the distribution.
     auto const check = check_prediction(predicted, took);
-    CHECK(check.distance < 0.015);
+    CHECK(check.distance < 0.015 * std::sqrt(20000.0 / static_cast<double>(took.size())));
     CHECK(check.p_value > 0.001);
     // A prediction that forgets a phase is refuted by 200 recoveries.
     recovery_time const hasty({detection_phase(200ms, 1s), measured_phase("load", loads),

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "availability/structure_support.hpp"
+#include "support/depth.hpp"
 #include <perdure/availability/structure/diagram.hpp>
 
 #include <algorithm>
@@ -41,10 +42,10 @@ TEST_CASE("diagram: agrees with the enumeration of all states", "[availability]"
     }
 }
 
-TEST_CASE("diagram: agrees with the enumeration of 20 events", "[availability]")
+TEST_CASE("diagram: agrees with the enumeration of up to 20 events", "[availability]")
 {
     random_numbers random(Catch::rngSeed() + 1);
-    auto const tree = random_tree(random, 20, 30, false);
+    auto const tree = random_tree(random, by_depth(20u, 16u, 16u), 30, false);
     CHECK_THAT(diagram(tree).evaluate().yes,
                WithinRel(by_enumeration(tree, tree.chances()).yes, 1e-12));
 }

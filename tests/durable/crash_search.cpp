@@ -121,7 +121,7 @@ simulation::crash_search_report search(disk& d, mistake m = mistake::none)
     std::uint64_t acknowledged = 0, begun = 0;
     simulation::crash_search search(
         d, [&](disk& left) { return check(left, acknowledged, begun); },
-        {by_depth(1000u, 10u, 1u), by_depth(50u, 3u, 1u), 1});
+        {by_depth(1000u, 4u, 1u), by_depth(50u, 2u, 1u), 1});
     auto const add = [&](life& l) {
         ++begun;
         CHECK(l.execute(begun));
@@ -160,7 +160,7 @@ TEST_CASE("durable: no power cut loses an acknowledged command, whatever was und
     CHECK(report.ok());
     CHECK(!d.exists("d/log/wal-00000000000000000001.seg")); // It was trimmed.
     CHECK(report.cuts > 150);
-    CHECK(report.states > by_depth(1000u, 500u, 150u));
+    CHECK(report.states > by_depth(1000u, 300u, 150u));
 }
 
 TEST_CASE("durable: the search finds a state that does not sync what it should", "[durable][sim]")

@@ -1,6 +1,6 @@
 perdure_test(workflow_search.cpp PARTS workflow simulation LABELS sim search)
 perdure_test(operation_search.cpp PARTS replicated simulation LABELS sim search)
-perdure_test(call_search.cpp PARTS retry detector simulation LABELS sim search ALONE)
+perdure_test(call_search.cpp PARTS retry detector simulation LABELS sim long ALONE)
 perdure_test(cut_write_search.cpp PARTS wal simulation LABELS sim search)
 perdure_test(conformance.cpp PARTS workflow simulation LABELS sim)
 perdure_test(explored.cpp PARTS replicated LABELS core)

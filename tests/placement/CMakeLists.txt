@@ -1,4 +1,4 @@
-perdure_test(compiler_flags.cpp PARTS placement ring_ketama LABELS core format ALONE)
+perdure_test(compiler_flags.cpp PARTS placement ring_ketama LABELS core format compiler ALONE)
 if(TARGET test_placement_compiler_flags)
   target_sources(test_placement_compiler_flags PRIVATE owners_fast.cpp)
   set_source_files_properties(owners_fast.cpp PROPERTIES COMPILE_OPTIONS "-O3;-ffast-math" SKIP_PRECOMPILE_HEADERS ON)

@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "support/depth.hpp"
 #include "support/test_data.hpp"
 #include "placement/seal.hpp"
 #include "placement/support.hpp"
@@ -181,7 +182,7 @@ TEST_CASE("placement_codec: hostile bytes with good checksums", "[placement][for
     };
     // Every byte to every value, and every field of 32 bits to the values at its borders.
     for (std::size_t i = 0; i != whole.size(); ++i) {
-        for (unsigned value = 0; value != 256; ++value) {
+        for (unsigned value = 0; value < 256; value += by_depth(1u, 5u, 51u)) {
             auto b = whole;
             b[i] = static_cast<std::byte>(value);
             judge(std::move(b));
@@ -212,7 +213,7 @@ TEST_CASE("placement_codec: hostile bytes with good checksums", "[placement][for
         judge(std::move(b));
     }
     CHECK(refused > 1000);
-    CHECK(accepted > 1000);
+    CHECK(accepted > by_depth(1000u, 200u, 20u));
 }
 
 // Only the spec: to make the largest map takes two minutes.

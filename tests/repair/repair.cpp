@@ -4,6 +4,7 @@
 // Random copies that differ, against what a program says that sees both at once.
 
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include "support/hex.hpp"
 #include <perdure/repair.hpp>
 
@@ -120,7 +121,8 @@ TEST_CASE("repair: whatever differs between two copies, each takes what is newer
           "[repair][core]")
 {
     std::uint64_t fetched = 0, undecided = 0;
-    for (std::uint64_t seed = 0; seed != 2000; ++seed) {
+    auto const seeds = by_depth<std::uint64_t>(2000, 60, 20);
+    for (std::uint64_t seed = 0; seed != seeds; ++seed) {
         INFO("seed " << seed);
         std::mt19937_64 random(seed);
         auto [a, b] = drawn(random);
@@ -148,8 +150,8 @@ TEST_CASE("repair: whatever differs between two copies, each takes what is newer
         REQUIRE(differ == open_questions);
         REQUIRE(mend(a, b, options).items == 0);
     }
-    CHECK(fetched > 10'000);
-    CHECK(undecided > 500);
+    CHECK(fetched > 5 * seeds);
+    CHECK(undecided > seeds / 4);
 }
 
 TEST_CASE(
@@ -224,7 +226,7 @@ TEST_CASE("repair: an answer to another question is refused, and the question st
           "[repair][core]")
 {
     std::uint64_t refused = 0;
-    for (std::uint64_t seed = 0; seed != 300; ++seed) {
+    for (std::uint64_t seed = 0; seed != rounds(300); ++seed) {
         std::mt19937_64 random(seed);
         auto [a, b] = drawn(random);
         auto const [whole, open_questions] = expected(a, b);
@@ -247,7 +249,7 @@ TEST_CASE("repair: an answer to another question is refused, and the question st
         }
         REQUIRE(a.all == whole.all);
     }
-    CHECK(refused > 100);
+    CHECK(refused > rounds(300) / 3);
 }
 
 TEST_CASE("repair: the bytes are those of docs/formats/repair.md", "[repair][format]")

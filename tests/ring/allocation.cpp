@@ -6,9 +6,9 @@
 #include "ring/hashes.hpp"
 #include "ring/support.hpp"
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include <perdure/ring/bounded_loads.hpp>
 
-#include <cstdlib>
 #include <new>
 #include <string>
 #include <vector>
@@ -114,7 +114,7 @@ TEMPLATE_TEST_CASE("a change that runs out of memory has changed nothing", "[rin
                    perdure::weighted_rendezvous_hash, perdure::multi_probe_hash,
                    perdure::slot_table)
 {
-    auto const nodes = GENERATE(1, 16, 33);
+    auto const nodes = GENERATE(take(by_depth(3u, 1u, 1u), values({16, 1, 33})));
     auto const change = GENERATE(0, 1, 2);
     int failures = 0;
     for (long n = 0; n < 400; ++n) {

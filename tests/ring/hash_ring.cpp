@@ -3,6 +3,7 @@
 
 #include "ring/support.hpp"
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include <perdure/ring/hash_ring.hpp>
 
 #include <algorithm>
@@ -93,7 +94,7 @@ TEST_CASE("hash_ring: every key has the owner of the textbook ring", "[ring][cor
     CAPTURE(nodes, seed);
     generator random(seed);
     int wrong = 0;
-    for (int k = 0; k != 200000; ++k) {
+    for (int k = 0; k != by_depth(200000, 20000, 2000); ++k) {
         key_hash const h{random()};
         wrong += ring.node_for(h) != naive.owner(h.value);
     }
@@ -115,11 +116,12 @@ TEST_CASE("hash_ring: after any history of joins, leaves and weights it is the t
     hash_ring ring({.compact = GENERATE(false, true)});
     naive_ring<std::string> naive;
     std::vector<std::pair<hash_ring, naive_ring<std::string>>> kept; // snapshots must not change
-    for (int step = 0; step != 160; ++step) {
+    int const steps = by_depth(160, 60, 60);
+    for (int step = 0; step != steps; ++step) {
         auto const node = name(static_cast<int>(random.below(60)));
         auto const weight = 0.01 * static_cast<double>(1 + random.below(200));
         auto const points = static_cast<std::uint32_t>(std::llround(weight * 100));
-        switch (random.below(step < 80 ? 3 : 4)) {
+        switch (random.below(step < steps / 2 ? 3 : 4)) {
         case 0:
         case 1:
             if (!naive.nodes.contains(node)) {

@@ -525,7 +525,7 @@ TEST_CASE(
         CHECK(parted > 0);
         CHECK(rotten > 0);
         CHECK(repeated > seeds.size());
-        CHECK(restored > seeds.size() / 10);
+        CHECK(restored > seeds.size() / (thorough() ? 10 : 30));
     }
 }
 

@@ -1,6 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
-#pragma once
+
+#ifndef PERDURE_TESTS_SUPPORT_ASK_EXECUTOR_HPP
+#define PERDURE_TESTS_SUPPORT_ASK_EXECUTOR_HPP
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/async_result.hpp>
@@ -16,3 +18,5 @@ public:
         return initiation.get_executor();
     }
 };
+
+#endif

@@ -5,6 +5,7 @@
 // frequent.
 
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include "support/seeds.hpp"
 #include "transaction/branches.hpp"
 #include <perdure/transaction/replicated_transactions.hpp>
@@ -297,15 +298,6 @@ std::string search(std::uint64_t seed, mistake planted)
     return "";
 }
 
-/// Whether one of 2 000 seeds shows half of a transaction, beginning with one that is known to do so.
-bool finds(mistake planted, std::uint64_t known)
-{
-    for (std::uint64_t i = 0; i != 2'000; ++i)
-        if (search(known + i, planted) == "half of a transaction was made")
-            return true;
-    return false;
-}
-
 } // namespace
 
 TEST_CASE("transaction group: whatever is lost, both or neither, once, and nothing stays in doubt",
@@ -374,7 +366,16 @@ TEST_CASE(
 TEST_CASE("transaction group: who ends a transaction without a fence does harm",
           "[transaction][sim]")
 {
-    CHECK(finds(mistake::no_fence, 2392)); // Others are explored: see shared_log.cpp.
+    if (!thorough())
+        SKIP("a long search, which runs with PERDURE_THOROUGH=1");
+    // One seed in hundreds shows it, and any change of the schedule moves that seed. shared_log.cpp explores other mistakes.
+    auto const known = 2392;
+    auto seed = std::uint64_t(known);
+    while (seed != known + 2'000 && search(seed, mistake::no_fence) != "half of a transaction was made")
+        ++seed;
+    CHECK(seed != known + 2'000);
+    if (seed != known)
+        WARN("This case is faster if it begins at seed " << seed);
 }
 
 TEST_CASE("transaction group: an id that is too large for the group leaves nothing in doubt",

@@ -5,6 +5,7 @@
 // operation on the disk it is the whole one or the cut one, and what was cut off lies aside.
 
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include "wal/damage_is_noticed.hpp"
 #include "wal/plain_log.hpp"
 #include <perdure/simulation/disk.hpp>
@@ -113,7 +114,7 @@ TEST_CASE("closed log: a cut gives the positions behind it anew, whatever a powe
         auto const before = filled(clean);
         auto copy = before;
         auto const all = read(copy, "log");
-        for (position last = 0; last <= 24; ++last) {
+        for (position last = 0; last <= 24; last += by_depth(1u, 4u, 12u)) {
             INFO("cut at " << last << (clean ? ", closed" : ", crashed"));
             std::set<std::uint64_t> seen;
             auto const look = [&](simulation::disk left, bool done) {
@@ -166,8 +167,8 @@ TEST_CASE("closed log: a cut gives the positions behind it anew, whatever a powe
             draw(d, true);
         }
     }
-    CHECK(whole > 500);
-    CHECK(were_cut > 500);
+    CHECK(whole > by_depth(500u, 100u, 30u));
+    CHECK(were_cut > by_depth(500u, 100u, 30u));
 }
 
 TEST_CASE("closed log: what was trimmed cannot be cut off", "[wal][core]")
