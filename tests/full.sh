@@ -35,8 +35,9 @@ services snapshot | a task of Spark, whose processes are killed | examples/3_adv
 services snapshot | a task of MapReduce, whose processes are killed | examples/3_advanced/batch/mapreduce.sh
 services snapshot | snapshots in HDFS, whose processes are killed | examples/3_advanced/hdfs/hdfs.sh
 examples | all examples that need no server | tests/run.sh --label example --without services
-examples | failover simulation, 2 000 seeds | tests/run.sh failover_simulation && build/dev/examples/3_advanced/failover/failover_simulation --seeds 2000
-examples | failover, random faults, 5 minutes | examples/run.sh --minutes 5
+examples system | system tests that need no server | tests/run.sh --label system --without services
+examples system | failover simulation, 2 000 seeds | tests/run.sh failover_simulation && build/dev/tests/system/failover/failover_simulation --seeds 2000
+examples system | failover, random faults, 5 minutes | examples/run.sh --minutes 5
 benchmarks | benchmarks, with tiny sizes | tests/run.sh --label benchmark
 bugs | planted bugs, at the recorded seeds | tests/evidence/bugs.sh replay
 bugs | planted bugs, searched anew | tests/evidence/bugs.sh search

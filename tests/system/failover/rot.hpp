@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_ROT_HPP
-#define FAILOVER_ROT_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_ROT_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_ROT_HPP
 
 #include <perdure/snapshot/format.hpp>
 #include <perdure/wal/format.hpp>

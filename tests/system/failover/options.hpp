@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_OPTIONS_HPP
-#define FAILOVER_OPTIONS_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_OPTIONS_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_OPTIONS_HPP
 
 #include <boost/asio/ip/address.hpp>
 

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_FORECAST_HPP
-#define FAILOVER_FORECAST_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_FORECAST_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_FORECAST_HPP
 
 #include "report.hpp"
 #include "shard_map.hpp"

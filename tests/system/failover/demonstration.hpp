@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_DEMONSTRATION_HPP
-#define FAILOVER_DEMONSTRATION_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_DEMONSTRATION_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_DEMONSTRATION_HPP
 
 #include "coordinator.hpp"
 #include "forecast.hpp"

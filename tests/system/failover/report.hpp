@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_REPORT_HPP
-#define FAILOVER_REPORT_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_REPORT_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_REPORT_HPP
 
 #include "workload.hpp"
 

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_TREE_HPP
-#define FAILOVER_TREE_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_TREE_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_TREE_HPP
 
 #include "shard_map.hpp"
 

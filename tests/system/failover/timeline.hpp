@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_TIMELINE_HPP
-#define FAILOVER_TIMELINE_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_TIMELINE_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_TIMELINE_HPP
 
 #include <chrono>
 #include <cstdio>

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_STORE_STATE_HPP
-#define FAILOVER_STORE_STATE_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_STORE_STATE_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_STORE_STATE_HPP
 
 #include "messages.hpp"
 

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_QUORUM_CLIENT_HPP
-#define FAILOVER_QUORUM_CLIENT_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_QUORUM_CLIENT_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_QUORUM_CLIENT_HPP
 
 #include "messages.hpp"
 #include "peers.hpp"

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_PEERS_HPP
-#define FAILOVER_PEERS_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_PEERS_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_PEERS_HPP
 
 #include "messages.hpp"
 #include <perdure/bytes/codec.hpp>

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_PLANTED_HPP
-#define FAILOVER_PLANTED_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_PLANTED_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_PLANTED_HPP
 
 #include "store_state.hpp"
 #include <perdure/durable/durable.hpp>

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_SHARD_MAP_HPP
-#define FAILOVER_SHARD_MAP_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_SHARD_MAP_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_SHARD_MAP_HPP
 
 #include <perdure/bytes/hash.hpp>
 

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_MESSAGES_HPP
-#define FAILOVER_MESSAGES_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_MESSAGES_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_MESSAGES_HPP
 
 #include "shard_map.hpp"
 #include <perdure/bytes/codec.hpp>

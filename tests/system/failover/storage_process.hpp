@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_STORAGE_PROCESS_HPP
-#define FAILOVER_STORAGE_PROCESS_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_STORAGE_PROCESS_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_STORAGE_PROCESS_HPP
 
 #include "options.hpp"
 #include "storage_node.hpp"

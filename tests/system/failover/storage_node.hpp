@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_STORAGE_NODE_HPP
-#define FAILOVER_STORAGE_NODE_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_STORAGE_NODE_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_STORAGE_NODE_HPP
 
 #include "messages.hpp"
 #include "quorum_client.hpp"

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_PAIR_MACHINE_HPP
-#define FAILOVER_PAIR_MACHINE_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_PAIR_MACHINE_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_PAIR_MACHINE_HPP
 
 #include "options.hpp"
 #include "peers.hpp"

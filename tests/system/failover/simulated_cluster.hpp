@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef FAILOVER_SIMULATED_CLUSTER_HPP
-#define FAILOVER_SIMULATED_CLUSTER_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_SIMULATED_CLUSTER_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_SIMULATED_CLUSTER_HPP
 
 #include "coordinator.hpp"
 #include "ledger.hpp"
