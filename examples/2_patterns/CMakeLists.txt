@@ -3,6 +3,6 @@ foreach(fragment IN LISTS fragments)
   include(${fragment})
 endforeach()
 
-set(with_servers coordination_etcd snapshot_s3 transaction_postgresql workflow_traces)
+set(with_servers coordination_etcd snapshot_s3)
 list(TRANSFORM with_servers PREPEND example/2_patterns/)
 set_property(TEST ${with_servers} APPEND PROPERTY LABELS services)

@@ -3,7 +3,6 @@ perdure_example(durable_commands.cpp PARTS durable EXPECT "lamps: 10.*lamps: 7")
 add_test(NAME example/2_patterns/empty_warehouse COMMAND ${CMAKE_COMMAND} -E rm -rf warehouse WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR})
 set_tests_properties(example/2_patterns/empty_warehouse PROPERTIES LABELS example FIXTURES_SETUP empty_warehouse)
 set_tests_properties(example/2_patterns/durable_commands PROPERTIES FIXTURES_REQUIRED empty_warehouse)
-perdure_example(durable_killed.cpp PARTS durable EXPECT "nothing is missing, nothing was done twice")
 perdure_example(durable_simulated.cpp PARTS durable simulation
                 EXPECT "seed [0-9]+: [0-9]+ deposits were acknowledged, the accounts hold [0-9]+.*each is there once.*was opened 6 times")
 perdure_example(linearizability.cpp PARTS durable simulation

@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* Would your durable state hold? The service of durable_killed.cpp as a template on World, on a simulated machine that
+/* Would your durable state hold? A service for deposits as a template on World, on a simulated machine that
  * loses its power at drawn moments. One client gives what got no answer again. A search over seeds finds the service that
  * forgets to say that it is the same command, and replays the seed; the right one has every deposit once. Prints
  *

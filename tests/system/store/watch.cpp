@@ -8,7 +8,7 @@
  * Any server that speaks Redis' protocol will do. Exit status: 0 it did; 1 it did not, and what nobody can explain is printed.
  */
 
-#include "redis.hpp"
+#include "examples/3_advanced/store/redis.hpp"
 #include <perdure/simulation/history.hpp>
 #include <perdure/simulation/key_value.hpp>
 #include <perdure/simulation/linearizability.hpp>

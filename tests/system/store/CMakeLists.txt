@@ -1,0 +1,9 @@
+# The example store, with real clients, while its nodes fail and are upgraded.
+perdure_program(store_before SOURCES ${PROJECT_SOURCE_DIR}/examples/3_advanced/store/main.cpp PARTS replicated ring transaction)
+target_compile_definitions(store_before PRIVATE STORE_VERSION=1)
+perdure_program(store_watch SOURCES watch.cpp PARTS simulation)
+target_include_directories(store_watch PRIVATE ${PROJECT_SOURCE_DIR})
+add_test(NAME system/store COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/store.sh
+  $<TARGET_FILE:store> $<TARGET_FILE:store_watch> $<TARGET_FILE:store_before>)
+set_tests_properties(system/store PROPERTIES LABELS "system" TIMEOUT 400
+  SKIP_RETURN_CODE 3) # The clients cannot be installed here.
