@@ -23,6 +23,12 @@ USAGE
 
 fail() { echo "$2" >&2; exit "$1"; }
 
+# later_names <commit>: the names that its files got since. One diff from there loses a moved file once half of it has changed.
+later_names() {
+    { git ls-tree -r --name-only "$1"; git log --reverse --topo-order --format= --name-status --diff-filter=R --find-renames -l0 "$1..HEAD"; } |
+        awk -F '\t' 'NF == 1 {old[$1]} NF == 3 && $2 in old {old[$3]; print $3}'
+}
+
 fix=
 case ${1:-} in --help|-h) usage; exit 0 ;; --fix) fix=yes; shift ;; esac
 
@@ -32,7 +38,7 @@ else
     since=$(released_commits | awk 'NR == 1 {print $1}')
     have_commit "$since" || fail 3 "This clone lacks commit $since, which decides which files are new. Run git fetch --unshallow."
     patterns=('*.cpp' '*.hpp' '*.py')
-    files=$(git diff --name-only --diff-filter=A --find-renames -l0 "$since" -- "${patterns[@]}" &&
+    files=$(git diff --name-only --diff-filter=A --find-renames -l0 "$since" -- "${patterns[@]}" | grep -vxFf <(later_names "$since") &&
             git ls-files --others --exclude-standard -- "${patterns[@]}")
 fi
 cpp=() python=()
