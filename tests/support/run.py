@@ -40,14 +40,15 @@ def tests_of(build: Path) -> list[Test]:
     """Read from CMake's files, because `ctest --show-only` omits the command of a test whose program is not built yet."""
     # CMake writes paths as it was given them, which may be through a symbolic link.
     written = (build / "CMakeCache.txt").read_text().partition("\nCMAKE_CACHEFILE_DIR:INTERNAL=")[2].partition("\n")[0]
-    tests = []
-    for file in sorted(build.rglob("CTestTestfile.cmake")):
-        if not (file.parent / "CMakeCache.txt").exists() or file.parent == build:
-            for name, command, properties in re.findall(
-                    r'^add_test\((?:\[=\[|")?(.+?)(?:\]=\]|")? (".*?)\)\nset_tests_properties\((.*?) _BACKTRACE', file.read_text(), re.M | re.S):
-                labels = re.search(r' LABELS "([^"]*)"', properties)
-                paths = re.findall(rf'"{re.escape(written)}/([^"]*)"', command)
-                tests.append(Test(name, frozenset(labels[1].split(";") if labels else ()), frozenset(paths)))
+    tests, folders = [], [build]
+    for folder in folders:
+        text = (folder / "CTestTestfile.cmake").read_text()
+        folders += [folder / name for name in re.findall(r'^subdirs\("(.*)"\)$', text, re.M)]
+        for name, command, properties in re.findall(
+                r'^add_test\((?:\[=\[|")?(.+?)(?:\]=\]|")? (".*?)\)\nset_tests_properties\((.*?) _BACKTRACE', text, re.M | re.S):
+            labels = re.search(r' LABELS "([^"]*)"', properties)
+            paths = re.findall(rf'"{re.escape(written)}/([^"]*)"', command)
+            tests.append(Test(name, frozenset(labels[1].split(";") if labels else ()), frozenset(paths)))
     return tests
 
 
