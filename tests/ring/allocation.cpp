@@ -114,7 +114,7 @@ TEMPLATE_TEST_CASE("a change that runs out of memory has changed nothing", "[rin
                    perdure::weighted_rendezvous_hash, perdure::multi_probe_hash,
                    perdure::slot_table)
 {
-    auto const nodes = GENERATE(take(by_depth(3u, 1u, 1u), values({16, 1, 33})));
+    auto const nodes = thorough() ? GENERATE(1, 16, 33) : 16;
     auto const change = GENERATE(0, 1, 2);
     int failures = 0;
     for (long n = 0; n < 400; ++n) {
