@@ -4,7 +4,7 @@
 #ifndef PERDURE_REPAIR_HPP
 #define PERDURE_REPAIR_HPP
 
-// What differs between two copies, and how one mends the other.
+// Anti-entropy: finds the differences between two copies, and repairs one from the other.
 
 #include <perdure/repair/copy.hpp>
 #include <perdure/repair/repair.hpp>

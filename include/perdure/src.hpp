@@ -28,7 +28,8 @@
 #define PERDURE_COMPILE_CALLS
 #endif
 
-// This share also has what all engines need: the system's World, and the body of every PERDURE_DECL function.
+// This share also compiles the code that all engines need: the system's World, and the body of
+// every PERDURE_DECL function.
 #if defined(PERDURE_COMPILE_STORAGE) || defined(PERDURE_COMPILE_SNAPSHOT)
 #define PERDURE_SOURCE
 #include <perdure/durable/report.hpp>

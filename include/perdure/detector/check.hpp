@@ -28,7 +28,8 @@ namespace perdure {
 
 namespace detail {
 
-/// With streams and datagrams: of who is given a World, else of the real one.
+/// Returns a World with streams and datagrams: the caller's World if it passed one, else the real
+/// one.
 template <class Source>
 any_world world_for_checks(Source&& where)
 {
@@ -66,7 +67,7 @@ auto start_check(any_world const& w, check_target target, check_options const& o
 
 } // namespace detail
 
-/** Asks now whether somebody is alive, and answers in bounded time.
+/** Runs one health check, and reports in bounded time whether the target is alive.
  *
  *      auto const health = co_await perdure::async_check(io, "db.internal:5432", {.attempts = 3, .timeout = 200ms});
  *      std::cout << health << '\n';   // alive after 1.2 ms | refused: nobody listens | silent for 600 ms, 3 attempts
@@ -76,7 +77,8 @@ auto start_check(any_world const& w, check_target target, check_options const& o
  *                 whether it answers an empty datagram.
  *  @throws std::invalid_argument if the target has another form, or an option is out of range
  *  @par Completion signature        void(error_code, check_result)
- *  @par Errors                      operation_aborted: cancelled. What is wrong with the target is the result.
+ *  @par Errors                      operation_aborted: cancelled. A failure of the target is not an
+ *                                   error; the check_result reports it.
  *  @par Per-operation cancellation  terminal, partial, total: no further attempt begins.
  *  @par Executor                    the handler's associated executor, else that of `where`; never inline.
  */
@@ -89,8 +91,9 @@ template <class Source,
                                o, std::forward<Token>(token));
 }
 
-/** The same by an operation of yours: `f()` returns an asio::awaitable<void>, which throws if somebody is not well. An attempt that takes too long does
- *  not count; its operation is not stopped.
+/** Runs a health check with your own operation. `f()` returns an asio::awaitable<void>, which
+ *  throws if the target is unhealthy. An attempt that takes too long does not count, but its
+ *  operation is not stopped.
  */
 template <class Source,
           asio::completion_token_for<void(error_code, check_result)> Token = asio::deferred_t>

@@ -12,30 +12,33 @@
 
 namespace perdure {
 
-/// What a check found.
+/// The verdict of a health check.
 enum class health : std::uint8_t {
-    alive,       ///< It answered as it should.
-    refused,     ///< The machine is there, and nobody listens: the process is gone.
-    silent,      ///< No answer in time: it may be dead, slow, or cut off.
-    unreachable, ///< There is no way to it, or no such host.
-    unwell,      ///< It answered, and said that it cannot work.
+    alive,       ///< The target answered as expected.
+    refused,     ///< The machine is up, but nothing listens: the process is gone.
+    silent,      ///< No answer came in time. The target may be dead, slow, or cut off.
+    unreachable, ///< There is no route to the target, or no such host.
+    unwell,      ///< The target answered, but reported that it cannot work.
 };
 
-/// How a check asks. An attempt that fails early waits for the end of its time, so that the next one has a chance.
+/// Attempts and timeout of a health check. After an early failure, the next attempt waits until the
+/// timeout has passed, which gives the target time to recover.
 struct check_options {
-    std::uint32_t attempts = 3;                                        ///< At most; from 1.
-    std::chrono::nanoseconds timeout = std::chrono::milliseconds(200); ///< Of each attempt.
+    std::uint32_t attempts = 3; ///< The maximum number of attempts; at least 1.
+    /// The timeout of each attempt.
+    std::chrono::nanoseconds timeout = std::chrono::milliseconds(200);
 };
 
-/// What a check found, and on what that rests.
+/// The verdict of a health check, and its evidence.
 struct check_result {
-    health found = health::silent;   ///< In a word.
-    std::chrono::nanoseconds took{}; ///< Until the answer came, or in all if none did.
-    std::uint32_t attempts = 0;      ///< That were made.
-    std::uint32_t http_status = 0;   ///< 0 if that was not asked for, or no answer came.
-    error_code cause{};              ///< What the system said last.
+    health found = health::silent; ///< The verdict.
+    /// The duration of the successful attempt, or of the whole check if none succeeded.
+    std::chrono::nanoseconds took{};
+    std::uint32_t attempts = 0;    ///< The number of attempts made.
+    std::uint32_t http_status = 0; ///< 0 if the check did not use HTTP, or no answer came.
+    error_code cause{};            ///< The last error that the system reported.
 
-    /// It answered as it should.
+    /// Whether the target answered as expected.
     bool alive() const noexcept { return found == health::alive; }
 
     /// "alive after 1.2 ms", "refused: nobody listens", "silent for 600 ms, 3 attempts"

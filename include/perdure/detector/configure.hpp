@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* From the quality that is wanted, and what the network does, to interval and margin.
+/* Computes the heartbeat interval and margin from the required quality and the network's behaviour.
  *
  * Heartbeat i is sent at i * interval and missed at tau_i = i * interval + delta, where delta is the
  * mean delay plus the margin. The peer is wrongly suspected at tau_i if it was trusted until then and
@@ -41,10 +41,10 @@
 
 namespace perdure {
 
-/// What happens to heartbeats on their way. Losses and delays are taken for independent.
+/// The loss and delay of heartbeats on a network. Losses and delays are assumed to be independent.
 struct heartbeat_network {
     double loss = 0;                             ///< The share that never arrives, in [0, 1).
-    std::chrono::nanoseconds delay_mean{0};      ///< Of those that arrive.
+    std::chrono::nanoseconds delay_mean{0};      ///< The mean delay of those that arrive.
     std::chrono::nanoseconds delay_deviation{0}; ///< Standard deviation of the delay.
     /** The share of delays that are longer than this. Empty: only mean and deviation are known, and the
      *  worst delays that have them are assumed [Cantelli's inequality]. That is safe, and much too
@@ -53,34 +53,36 @@ struct heartbeat_network {
     std::function<double(observed_quality::duration)> longer_than{};
 };
 
-/// What a user can ask of a detector.
+/// The quality of service that you require of a detector.
 struct wanted_quality {
-    /// A crash is to be known within this time, always.
+    /// Every crash must be detected within this time.
     std::chrono::nanoseconds detection_time{std::chrono::milliseconds(500)};
-    /// From one mistake about a peer to the next, on average at least.
+    /// The minimum mean time between two mistakes about one peer.
     std::chrono::nanoseconds mistake_recurrence{std::chrono::hours(7 * 24)};
-    /// How long a mistake may last, on average.
+    /// The maximum mean duration of a mistake.
     std::chrono::nanoseconds mistake_duration{std::chrono::seconds(1)};
 };
 
-/// What a detector with the model `chen` will achieve, as computed.
+/// The computed quality of service of a detector with the model `chen`.
 struct expected_quality {
     using duration = observed_quality::duration; ///< In seconds.
 
-    duration detection_time{0}; ///< At most.
-    duration mistake_recurrence{
-        0};                       ///< On average; with an unknown distribution of delays at least.
-    duration mistake_duration{0}; ///< On average; with an unknown distribution of delays at most.
+    duration detection_time{0}; ///< An upper bound.
+    /// The mean time between mistakes; a lower bound if the distribution of delays is unknown.
+    duration mistake_recurrence{0};
+    /// The mean duration of a mistake; an upper bound if the distribution of delays is unknown.
+    duration mistake_duration{0};
 };
 
-/// What configure_chen() has found.
+/// The result of configure_chen().
 struct chen_configuration {
-    /// For the detector. Its `interval` is also the one at which heartbeats have to be sent.
+    /// The detector's options. Senders must use the same `interval`.
     chen_options options{};
-    expected_quality expected{}; ///< What to expect of them.
-    std::string impossible{};    ///< Why nothing gives what is wanted; empty if something does.
+    expected_quality expected{}; ///< The quality that these options achieve.
+    /// The reason why no options achieve the required quality; empty if some do.
+    std::string impossible{};
 
-    /// Whether the options give what is wanted.
+    /// Whether the options achieve the required quality.
     explicit operator bool() const { return impossible.empty(); }
 };
 
@@ -122,7 +124,7 @@ public:
 
     duration recurrence() const
     {
-        // Of q only a lower bound is known with Cantelli's inequality, and here an upper one is needed.
+        // This formula needs an upper bound of q, but Cantelli's inequality gives a lower one.
         double const q = network_.longer_than ? trusted() : 1 - network_.loss;
         return interval_ / (q * none_came(duration(0)));
     }
@@ -172,10 +174,10 @@ private:
 
 } // namespace detail
 
-/** What the model `chen` achieves with these options on that network.
+/** Computes the quality that the model `chen` achieves with these options on that network.
  *
  *  Throws std::invalid_argument, naming the parameter that is out of range. O(margin / interval).
- *  The source of the formulas stands at the head of this file.
+ *  The comment at the top of this file cites the source of the formulas.
  */
 inline expected_quality expect_chen(chen_options const& options, heartbeat_network const& network)
 {
@@ -186,14 +188,15 @@ inline expected_quality expect_chen(chen_options const& options, heartbeat_netwo
             formulas.length()};
 }
 
-/** The longest heartbeat interval, and the margin, with which the model `chen` gives what is wanted.
+/** Finds the longest heartbeat interval, and the margin, with which the model `chen` achieves the
+ *  required quality.
  *
  *  The interval is found to 1 %, between 1 ms and an hour. If there is none, the result says why.
  *
  *  Throws std::invalid_argument, naming the parameter that is out of range.
- *  @par Algorithm  as the configurator of [Chen, Toueg, Aguilera, 2002, sections 4 and 5]: of the
- *                  detection time, what the interval leaves is the margin. Departure: the mean delay
- *                  counts into the detection time.
+ *  @par Algorithm  as the configurator of [Chen, Toueg, Aguilera, 2002, sections 4 and 5]: the
+ *                  margin is the part of the detection time that the interval leaves. Unlike there,
+ *                  the detection time includes the mean delay.
  */
 inline chen_configuration configure_chen(wanted_quality const& wanted,
                                          heartbeat_network const& network)
@@ -241,7 +244,7 @@ inline chen_configuration configure_chen(wanted_quality const& wanted,
     return best;
 }
 
-/** What the network did to the heartbeats of a trace: losses, and how much delays vary.
+/** Measures the loss rate and the variation of delays in a trace of heartbeats.
  *
  *  The mean delay cannot be known from arrivals and is left 0: detection times then lack it. A pause
  *  of a sender looks like loss, or like a long delay. Peers that promise no interval are left out.

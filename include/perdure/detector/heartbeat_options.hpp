@@ -18,41 +18,44 @@
 
 namespace perdure {
 
-/// Where to listen, to which cluster, and with which keys.
+/// The address, cluster and keys of a heartbeat listener.
 struct heartbeat_listener_options {
-    /// Where to listen; port 0 lets the system choose.
+    /// The local address; port 0 lets the system choose.
     asio::ip::udp::endpoint listen{asio::ip::udp::v4(), 0};
     /// Heartbeats of other clusters are counted and dropped.
     cluster_id cluster = 0;
-    /// The keys of which one must have signed; without keys, heartbeats must be unsigned.
+    /// One of these keys must have signed each heartbeat. Without keys, heartbeats must be
+    /// unsigned.
     authentication keys{};
-    /// If set, a detector calls it with every heartbeat that it counts in `heartbeats`, and the time of arrival, before
-    /// it judges; a heartbeat_trace_writer fits. Who has a listener without a detector sees the heartbeats itself.
+    /// If set, a detector calls it with every heartbeat that it counts in `heartbeats`, and the
+    /// time of arrival, before it judges the peer. A heartbeat_trace_writer fits here. A listener
+    /// without a detector passes the heartbeats directly to its caller instead.
     std::function<void(heartbeat const&, time_point)> heard{};
 };
 
-/// What came in; everything but `heartbeats` was dropped.
+/// Counts received datagrams. Only those in `heartbeats` were passed on; all others were dropped.
 struct heartbeat_listener_counters {
-    std::uint64_t heartbeats = 0;    ///< Well-formed ones of this cluster, handed on.
+    std::uint64_t heartbeats = 0;    ///< Valid ones of this cluster, passed on.
     std::uint64_t wrong_cluster = 0; ///< Dropped: of another cluster.
     std::uint64_t not_authentic = 0; ///< Dropped: without a signature by one of the keys.
-    std::uint64_t unreadable =
-        0; ///< Too short, too long, damaged, malformed, or of a newer major version.
-    std::uint64_t receive_errors = 0; ///< Failed receives; the listener goes on.
+    /// Dropped: too short, too long, damaged, malformed, or of a newer major version.
+    std::uint64_t unreadable = 0;
+    std::uint64_t receive_errors = 0; ///< Failed receives; the listener continues.
 };
 
-/// Who sends, to whom, how often, and with which key.
+/// The identity, listeners, interval and key of a heartbeat sender.
 struct heartbeat_sender_options {
     cluster_id cluster = 0; ///< Must equal the listeners'.
-    node_id node = 0;       ///< Who sends; unique in the cluster.
+    node_id node = 0;       ///< The sending node; unique in the cluster.
     /// Greater than at every earlier start of the node; 0 takes make_boot_id().
     boot_id boot = 0;
     /// Between heartbeats, at least 1 ms and at most an hour.
     std::chrono::microseconds interval{std::chrono::milliseconds(100)};
-    /// The address to send from; port 0 lets the system choose. Unless it is a certain address, as by default, listeners
-    /// may have IPv4 and IPv6 addresses side by side, and the port is that of its own family.
+    /// The address to send from; port 0 lets the system choose. If the address is unspecified, as
+    /// by default, listeners may mix IPv4 and IPv6. The port then applies only to the family of
+    /// this address.
     asio::ip::udp::endpoint from{asio::ip::udp::v4(), 0};
-    /// Who listens. More can be added later.
+    /// The addresses that receive the heartbeats. More can be added later.
     std::vector<asio::ip::udp::endpoint> listeners{};
     /// The first key signs; without keys, heartbeats are unsigned.
     authentication keys{};
@@ -60,11 +63,11 @@ struct heartbeat_sender_options {
     std::function<work_progress()> progress{};
 };
 
-/// What a sender has done since it was opened.
+/// Counts a sender's datagrams since its construction.
 struct heartbeat_sender_counters {
     std::uint64_t sent = 0;    ///< Datagrams that the system took.
-    std::uint64_t dropped = 0; ///< Datagrams for which it had no room at that moment.
-    std::uint64_t failed = 0;  ///< Datagrams that it refused; see last_error().
+    std::uint64_t dropped = 0; ///< Datagrams dropped because the system had no room.
+    std::uint64_t failed = 0;  ///< Datagrams that the system refused; see last_error().
     std::uint64_t skipped = 0; ///< Slots that had passed when the sender's timer was served.
 };
 

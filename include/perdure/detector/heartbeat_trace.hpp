@@ -25,17 +25,17 @@ namespace perdure {
 
 /// A heartbeat and when it arrived, by the observer's clock.
 struct traced_heartbeat {
-    heartbeat said{}; ///< Of a trace that was read: without cluster and progress.
+    heartbeat said{}; ///< The heartbeat. A trace does not store its cluster and progress.
     time_point at{};  ///< When it arrived.
 
     friend bool operator==(traced_heartbeat const&, traced_heartbeat const&) = default;
 };
 
-/** Writes down which heartbeats arrive when, as text that read_heartbeat_trace() reads.
+/** Records heartbeats and their arrival times, as text that read_heartbeat_trace() reads.
  *
- *  A detector has it as `heartbeat_listener_options::heard`. A line has some 50 bytes, so a peer that
- *  beats ten times a second fills 40 MB a day. A stream to a file may block the event loop when the
- *  disk is slow; where that matters, write to memory and store it elsewhere.
+ *  Give it to a detector as `heartbeat_listener_options::heard`. A line has some 50 bytes, so a
+ *  peer that beats ten times a second fills 40 MB a day. A stream to a file may block the event
+ *  loop when the disk is slow; where that matters, write to memory and store it elsewhere.
  *
  *  @par Format         version 1; see docs/formats/heartbeat_trace.md.
  *  @par Errors         those of the stream; look at its state.
@@ -49,7 +49,7 @@ public:
         out << "perdure heartbeat trace 1\n";
     }
 
-    /// Heartbeats come in the order of their arrival.
+    /// Records one heartbeat. Pass heartbeats in the order of their arrival.
     void operator()(heartbeat const& h, time_point at)
     {
         *out_ << std::chrono::nanoseconds(at.time_since_epoch()).count() << ' ' << h.node << ' '
@@ -63,8 +63,8 @@ private:
 
 /** Reads a trace to its end. A last line without a line feed, which a killed writer leaves, is left out.
  *
- *  Throws std::invalid_argument with the number of the first bad line and what is wrong with it.
- *  Memory in proportion to the trace.
+ *  Throws std::invalid_argument with the number of the first bad line and the reason. Memory in
+ *  proportion to the trace.
  */
 inline std::vector<traced_heartbeat> read_heartbeat_trace(std::istream& in)
 {

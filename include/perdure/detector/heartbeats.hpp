@@ -28,32 +28,34 @@ namespace perdure {
 
 namespace detail {
 
-/// The real World does; here it may be incomplete, and then nobody may ask what it has.
+/// Whether the World can resolve host names. The real World can; it is named explicitly because its
+/// type may be incomplete here.
 template <class World>
 concept looks_up_names = std::same_as<World, system_world> || has_streams<World>;
 
 } // namespace detail
 
-/// Who else sends and listens.
+/// A node that sends and receives heartbeats.
 struct heartbeat_peer {
-    node_id node = 0;             ///< Its number.
-    asio::ip::udp::endpoint at{}; ///< Where it listens,
-    /// or the same by name: "orders-3:7100". Looked up at once, and again while the node is not up or has restarted. This
-    /// node listens at that port on all its IPv4 addresses, if its own place is given by name.
+    node_id node = 0;             ///< The node's id.
+    asio::ip::udp::endpoint at{}; ///< The address at which it listens.
+    /// A host name and port instead of `at`: "orders-3:7100". The name is resolved at once, and
+    /// again while the node is not up or has restarted. If this node's own entry has a name, it
+    /// listens at that port on all its IPv4 addresses.
     std::string host{};
 };
 
-/// Who sends heartbeats to whom; the same on all nodes but for `node`.
+/// The nodes that exchange heartbeats, and their settings. Only `node` differs between nodes.
 template <class Estimator>
 struct basic_heartbeats_options {
-    cluster_id cluster = 0; ///< The same for all; others' heartbeats are dropped.
-    node_id node = 0;       ///< This one.
-    std::vector<heartbeat_peer>
-        peers{}; ///< All nodes. This one, which may be among them, listens where it says.
-    /// Between the heartbeats that it sends.
+    cluster_id cluster = 0; ///< The same on all nodes. Heartbeats of other clusters are dropped.
+    node_id node = 0;       ///< This node's id.
+    /// All nodes. If this node is in the list, it listens at the address of its entry.
+    std::vector<heartbeat_peer> peers{};
+    /// The time between two heartbeats of this node.
     std::chrono::microseconds interval = heartbeat_sender_options().interval;
-    authentication keys{};                        ///< The first one signs, any of them is believed.
-    monitor_options monitor{};                    ///< How peers are watched.
+    authentication keys{};     ///< The first key signs, and any of the keys is accepted.
+    monitor_options monitor{}; ///< How peers are watched.
     typename Estimator::options_type estimator{}; ///< When silence becomes suspicious.
 
     /** Returns this node's progress for each heartbeat: `[&] { return perdure::progress_of(orders); }`. It replaces set_progress().
@@ -68,7 +70,7 @@ struct basic_heartbeats_options {
     std::function<void(heartbeat const&, time_point)> heard{};
 };
 
-/** Tells the other nodes that this one is alive, and hears from them: a detector and a sender with one set of options.
+/** Exchanges heartbeats with the other nodes: a detector and a sender with one set of options.
  *
  *      perdure::heartbeats nodes(io, {.cluster = 1, .node = 2, .peers = {{1, at("10.0.0.1")}, {2, at("10.0.0.2")}, {3, at("10.0.0.3")}}});
  *      nodes.open();
@@ -76,7 +78,7 @@ struct basic_heartbeats_options {
  *
  *  It also reports peers that are up but hung or lagging: see the options `progress` and `on_work`, and work().
  *
- *  Who needs one side takes basic_detector or basic_heartbeat_sender alone.
+ *  If you need only one side, use basic_detector or basic_heartbeat_sender.
  *
  *  @par Thread safety  as basic_detector.
  */
@@ -110,7 +112,7 @@ public:
         if (hosts_)
             hosts_->open();
     }
-    /// Stops both, without a word. It may be opened again.
+    /// Stops listening and sending, without notifying the peers. The object may be opened again.
     void close()
     {
         if (hosts_)
@@ -118,10 +120,11 @@ public:
         sender_->close();
         detector::close();
     }
-    /// The others report this node as down at once. Goes on listening.
+    /// Makes the other nodes report this one as down at once. Listening continues.
     void leave() { sender_->leave(); }
 
-    using detector::add_peer; ///< Only watches it: for a node that is heard by hear().
+    /// Watches a node without sending to it. Use it for nodes that you report with hear().
+    using detector::add_peer;
     /// @returns false, without effect, if the node is watched already or too many are.
     /// @throws std::invalid_argument if `host` has another form than host:port, or cannot be looked up in this World
     bool add_peer(heartbeat_peer const& p)
@@ -140,7 +143,7 @@ public:
         listeners_->add(at);
         return true;
     }
-    /// Neither sends to it nor watches it any more. @returns false if it was not watched
+    /// Stops sending to the node and watching it. @returns false if it was not watched
     bool remove_peer(node_id node)
     {
         if (auto const found = at_.extract(node))
@@ -151,14 +154,14 @@ public:
         return detector::remove_peer(node);
     }
 
-    /// From the next heartbeat on, tells the others how far this node's work has come.
+    /// Reports this node's progress to the others, from the next heartbeat on.
     void set_progress(work_progress const& p) { sender_->set_progress(p); }
     /// Whether a peer is idle, working, lagging or hung, as of its last heartbeat. Nothing if it is not up, or sends no progress.
     std::optional<work_event> work(node_id node) const
     {
         return this->status(node) == peer_status::up ? work_->monitor.status(node) : std::nullopt;
     }
-    /// What it sends.
+    /// The sender of this node's heartbeats.
     basic_heartbeat_sender<World> const& sender() const noexcept { return *sender_; }
 
 private:
@@ -228,7 +231,7 @@ private:
                 add_peer(p);
     }
 
-    // Its address, or a name that has to be looked up.
+    // Returns the peer's address, or a name that must be resolved.
     static std::pair<asio::ip::udp::endpoint, detail::host_port> place_of(heartbeat_peer const& p)
     {
         detail::host_port name;

@@ -15,7 +15,8 @@
 
 namespace perdure {
 
-/// Adds what a detector knows; see write_metrics. Each peer adds one line, so with many thousands of peers, write only the metrics that you need yourself.
+/// Adds a detector's metrics; see write_metrics. Each peer adds one line, so with many thousands of
+/// peers, write only the metrics that you need yourself.
 template <class Estimator, class World>
 void collect_metrics(metric_set& m, basic_detector<Estimator, World> const& d,
                      std::string const& name)

@@ -10,9 +10,9 @@
 
 namespace perdure {
 
-/// How a monitor judges, beside the model of its estimators.
+/// A monitor's timeouts and limits. The estimator has separate options.
 struct monitor_options {
-    /// A peer of which nothing was ever heard is suspected this long after it was added.
+    /// A peer that has never been heard is suspected this long after it was added.
     std::chrono::nanoseconds startup_grace{std::chrono::seconds(5)};
     /// A suspected peer is declared down this long after the deadline that it missed; may be 0.
     std::chrono::nanoseconds down_after{std::chrono::seconds(1)};
@@ -21,29 +21,31 @@ struct monitor_options {
     std::chrono::nanoseconds stall_tolerance{std::chrono::milliseconds(100)};
     /// While a peer can be lost, the monitor wants a timeout at least this often, to notice stalls.
     std::chrono::nanoseconds pulse{std::chrono::seconds(1)};
-    /// After so many detection times of silence, stalls not counted, a peer is judged in spite of
+    /// After this many detection times of silence, not counting stalls, a peer is judged despite
     /// stalls; in [2, 1000].
     unsigned stall_patience = 3;
-    /// Whether a heartbeat of a node that nobody added makes it a peer. It stays one until it is removed, so with
-    /// peers that come and go remove those that are down, before there are peers_max.
+    /// Whether a heartbeat from an unknown node makes that node a peer. It stays a peer until you
+    /// remove it. If peers come and go, remove those that are down before their number reaches
+    /// peers_max.
     bool admit_unknown = false;
     /// How many peers may be watched, in [1, 2^31].
     std::size_t peers_max = 1'000'000;
     /// Above this many unfetched events (or twice the peers, if that is more) only each peer's
     /// latest is kept.
     std::size_t events_max = 65536;
-    /// A peer that is suspect or down is taken for restarted when heartbeats of an earlier boot, none of them heard
-    /// before, have come steadily for this long: the node's clock, from which make_boot_id() takes boot ids, had run ahead.
-    /// 0: never, right where boot ids come from a counter that is kept durably.
+    /// A suspect or down peer counts as restarted when new heartbeats with an earlier boot id have
+    /// arrived steadily for this long. This happens if the node's clock, from which make_boot_id()
+    /// takes boot ids, had run ahead.
+    /// 0 means never, which is right if boot ids come from a durable counter.
     std::chrono::nanoseconds earlier_boot_after{std::chrono::seconds(1)};
 };
 
-/// What a monitor has seen since it was made.
+/// Counts a monitor's heartbeats, stalls and events since its construction.
 struct monitor_counters {
-    std::uint64_t accepted = 0;   ///< News of a peer, given to its estimator.
+    std::uint64_t accepted = 0;   ///< New heartbeats, passed to the peer's estimator.
     std::uint64_t duplicates = 0; ///< Dropped: the sequence number had been seen.
-    std::uint64_t late = 0; ///< Overtaken by a newer one of the same boot: no news, yet not lost.
-    std::uint64_t old_boot = 0;     ///< Dropped: of a boot before the present one.
+    std::uint64_t late = 0;     ///< Overtaken by a newer heartbeat of the same boot, but not lost.
+    std::uint64_t old_boot = 0; ///< Dropped: of a boot before the present one.
     std::uint64_t unknown_peer = 0; ///< Dropped: of a node that is not watched.
     std::uint64_t stalls = 0;       ///< How often the observer itself was late.
     /// By how much the observer itself was late, all stalls together.

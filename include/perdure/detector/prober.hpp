@@ -24,18 +24,19 @@
 
 namespace perdure {
 
-/// How often peers are asked.
+/// The interval, limits and callback of a prober.
 struct prober_options {
-    std::chrono::nanoseconds interval =
-        std::chrono::seconds(1);        ///< From one check of a peer to the next.
-    check_options check{.attempts = 1}; ///< How each is made.
-    /// Checks at the same time of peers that did not answer the last one; more wait. Others are always asked in time.
+    /// The time between two checks of one peer.
+    std::chrono::nanoseconds interval = std::chrono::seconds(1);
+    check_options check{.attempts = 1}; ///< The options of each check.
+    /// Limits concurrent checks of peers that failed their last check; further ones wait. Other
+    /// peers are always checked on time.
     std::size_t running_max = 64;
-    /// Told of each check, on the prober's executor.
+    /// Called with the result of each check, on the prober's executor.
     std::function<void(node_id, check_result const&)> on_result{};
 };
 
-/** Asks many peers again and again whether they are alive: those that send no heartbeats, such as a database.
+/** Runs periodic health checks of peers that send no heartbeats, such as a database.
  *
  *      perdure::prober probes(io, {.on_result = [&](perdure::node_id node, perdure::check_result const& r) {
  *          if (r.alive())
@@ -60,12 +61,13 @@ public:
     prober(prober const&) = delete;
     prober& operator=(prober const&) = delete;
 
-    /// Asks `target`, see async_check, from now on; in place of an earlier one of that node. @throws std::invalid_argument
+    /// Checks `target` from now on; see async_check. It replaces any earlier target of that node.
+    /// @throws std::invalid_argument
     void add(node_id node, std::string const& target)
     {
         core_->add(node, detail::check_target::parse(target));
     }
-    /// Without a result of a check that is under way.
+    /// Stops checking the node. The result of a check in flight is discarded.
     void remove(node_id node) { core_->remove(node); }
 
 private:
@@ -109,7 +111,7 @@ private:
     private:
         struct peer {
             detail::check_target target;
-            std::uint64_t number = 0; ///< Of this addition.
+            std::uint64_t number = 0; ///< Distinguishes repeated additions of one node.
             bool silent = false;      ///< It did not answer the last check.
         };
 
@@ -154,7 +156,7 @@ private:
             };
             if (asked() && options_.on_result)
                 options_.on_result(node, r);
-            if (auto* const p = asked()) { // Who was told may have removed it.
+            if (auto* const p = asked()) { // on_result may have removed the peer.
                 p->silent = !r.alive();
                 due_.emplace(next, node);
             }
@@ -170,8 +172,8 @@ private:
         detail::alarm<any_world> turn_;
         std::map<node_id, peer> peers_;
         std::set<std::pair<time_point, node_id>> due_;
-        std::deque<node_id> waiting_;    ///< Silent ones that are due, for a place.
-        std::size_t silent_running_ = 0; ///< Checks of silent ones.
+        std::deque<node_id> waiting_;    ///< Silent peers that are due and wait for their turn.
+        std::size_t silent_running_ = 0; ///< Running checks of silent peers.
         std::uint64_t last_ = 0;
     };
 

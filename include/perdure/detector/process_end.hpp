@@ -62,12 +62,14 @@ struct process_end {
 
 } // namespace detail
 
-/** Waits until a process of this machine has ended, whoever started it: the system says so within a millisecond, where heartbeats take their time.
+/** Waits until the process `pid` on this machine has ended. It need not be a child process. The
+ *  system reports that within a millisecond, much sooner than heartbeats can.
  *
  *  On Linux 5.3 or newer. A process that its parent has not waited for has ended, too.
  *
  *  @par Completion signature        void(error_code)
- *  @par Errors                      what the system says, such as that it has no more descriptors; operation_aborted
+ *  @par Errors                      the system's errors, such as a lack of descriptors;
+ *                                   operation_aborted
  *  @par Per-operation cancellation  terminal, partial, total.
  */
 template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>

@@ -29,11 +29,11 @@ struct observed_quality {
     using duration = std::chrono::duration<double>; ///< In seconds.
 
     duration watched{0};        ///< How long living peers were watched.
-    std::uint64_t mistakes = 0; ///< How often one of them was suspected.
-    duration mistaken{0};       ///< For how long, of `watched`.
+    std::uint64_t mistakes = 0; ///< How often a living peer was suspected.
+    duration mistaken{0};       ///< The part of `watched` spent under suspicion.
     std::uint64_t failures = 0; ///< How many failures became known.
-    duration detecting{0};      ///< How long that took, all together.
-    duration detecting_max{0};  ///< How long it took at most.
+    duration detecting{0};      ///< The sum of their detection times.
+    duration detecting_max{0};  ///< The longest detection time.
 
     /// From a failure until it is known, on average [T_D]; 0 without failures.
     duration detection_time() const
@@ -56,7 +56,7 @@ struct observed_quality {
     /// The share of its life in which a peer was rightly trusted [P_A]; 1 if none was watched.
     double accuracy() const { return watched.count() > 0 ? 1 - mistaken / watched : 1; }
 
-    /// A failure became known so long after it happened.
+    /// Records a failure that was detected `took` after it happened.
     void add_failure(duration took)
     {
         ++failures;
@@ -64,7 +64,7 @@ struct observed_quality {
         detecting_max = (std::max)(detecting_max, took);
     }
 
-    /// As if both had been observed by one.
+    /// Combines two observations into one.
     observed_quality& operator+=(observed_quality const& other)
     {
         watched += other.watched;
@@ -82,11 +82,11 @@ struct observed_quality {
 /** Measures a detector's quality while it works: pass it every event that the detector gives.
  *
  *  Whether a suspicion was a mistake shows when the peer is heard again: as a new process, it had
- *  failed; as the same one, it had not. Until then the suspicion counts as neither. Who knows
- *  better, because it stopped the peer or is its supervisor, says so by handle_failure().
+ *  failed; as the same one, it had not. Until then the suspicion counts as neither. If you know
+ *  better, because you stopped the peer or supervise it, call handle_failure().
  *
- *  When a peer failed is not known either, unless it is said. Its last heartbeat stands for it, so
- *  measured detection times are too long by up to a heartbeat's interval.
+ *  The time of a failure is also unknown unless you report it. The meter uses the last heartbeat
+ *  instead, so measured detection times are too long by up to a heartbeat's interval.
  *
  *  Events that replace unfetched ones (peer_event::skipped) hide the mistakes among those.
  *
@@ -95,7 +95,7 @@ struct observed_quality {
  */
 class quality_meter {
 public:
-    /// Of one detector, in the order in which it gave them.
+    /// Takes an event. Pass the events of one detector, in their original order.
     void handle_event(peer_event const& e)
     {
         switch (e.change) {
@@ -116,21 +116,22 @@ public:
         }
     }
 
-    /// The peer failed at that time, whatever the detector thinks of it: it was killed, frozen, or
-    /// cut off on purpose. Holds until the detector hears it again. Without effect if it is not up.
+    /// Reports that the peer failed at that time, regardless of the detector's view: it was killed,
+    /// frozen, or cut off on purpose. The report holds until the detector hears the peer again. It
+    /// has no effect if the peer is not up.
     void handle_failure(node_id node, time_point at)
     {
         if (auto const found = peers_.find(node); found != peers_.end())
             found->second.fail(at);
     }
 
-    /// Of one peer until now; all 0 if it was never heard.
+    /// The quality for one peer until now; all 0 if it was never heard.
     observed_quality of(node_id node, time_point now) const
     {
         auto const found = peers_.find(node);
         return found == peers_.end() ? observed_quality() : found->second.until(now);
     }
-    /// Of all peers until now, those included that were removed from the detector. O(n).
+    /// The quality for all peers until now, including those removed from the detector. O(n).
     observed_quality total(time_point now) const
     {
         observed_quality all;
@@ -139,7 +140,7 @@ public:
         return all;
     }
 
-    /// Drops what is known of a peer.
+    /// Drops the figures of a peer.
     void forget(node_id node) { peers_.erase(node); }
 
 private:
@@ -158,7 +159,7 @@ private:
         {
             if (alive_since && (failed_at || restarted)) {
                 auto const died = failed_at.value_or(suspected_at ? heard_until : last_heard);
-                // One that is back before it was missed tells of its failure itself.
+                // A restart before any suspicion reveals the failure by itself.
                 if (!failed_at || !suspected_at)
                     past.add_failure(suspected_at.value_or(at) - died);
                 live_until(died);
@@ -175,7 +176,8 @@ private:
         {
             if (!alive_since || failed_at)
                 return;
-            if (suspected_at) { // Wrongly until now, and known at once.
+            // The suspicion was a mistake until now, and the failure is detected at once.
+            if (suspected_at) {
                 add_mistake(at);
                 past.add_failure({});
             }
@@ -213,7 +215,7 @@ private:
 
         observed_quality past{};
         std::optional<time_point> alive_since{};
-        std::optional<time_point> failed_at{}; // as somebody said who knows
+        std::optional<time_point> failed_at{}; // as reported by handle_failure()
         std::optional<time_point> suspected_at{};
         time_point heard_until{}; // before it was suspected
     };

@@ -15,9 +15,9 @@
 
 namespace perdure {
 
-/// What one model achieves with one option after the other, ordered by detection time.
+/// The quality of one model for a series of options, ordered by detection time.
 struct quality_curve {
-    std::string name{};                     ///< Of the model.
+    std::string name{};                     ///< The model's name.
     std::vector<observed_quality> points{}; ///< One for each option.
 };
 

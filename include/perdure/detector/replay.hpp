@@ -21,10 +21,10 @@ namespace perdure {
 
 /** Measures how well a model would have judged one peer, from the heartbeats of one boot.
  *
- *  Every suspicion that a later heartbeat ends is a mistake, as it would be for a `monitor`. For the
- *  detection time a crash is imagined right after each sending slot, which is the worst moment: it
- *  lasts from there to the deadline that the heartbeats until then have left. Of the last slot no
- *  crash is imagined.
+ *  Every suspicion that a later heartbeat ends is a mistake, as it would be for a `monitor`. For
+ *  the detection time a crash is imagined right after each sending slot, which is the worst moment:
+ *  it lasts from there to the deadline that the heartbeats until then have left. No crash is
+ *  imagined after the last slot.
  *
  *  @par Complexity     that of the estimator; memory O(1) beside it.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
@@ -32,13 +32,13 @@ namespace perdure {
 template <estimator Estimator>
 class quality_replay {
 public:
-    /// Throws what the estimator throws for a bad option.
+    /// Throws the estimator's exception for a bad option.
     explicit quality_replay(typename Estimator::options_type const& options) : estimator_(options)
     {
     }
 
     /** The next heartbeat. Duplicates, and those overtaken by newer ones, are passed over.
-     *  @param sent  when it was sent, by the observer's clock. Who cannot know it gives the time of
+     *  @param sent  when it was sent, by the observer's clock. If that is unknown, pass the time of
      *               arrival; detection times then lack the mean delay.
      */
     void handle_heartbeat(heartbeat_arrival const& a, time_point sent)
@@ -59,14 +59,14 @@ public:
         last_ = a.at;
         sent_ = sent;
         sequence_ = a.sequence;
-        // Some models know heartbeats that are too late to be news: they end no suspicion.
+        // Some models ignore heartbeats that are too late. These end no suspicion.
         if (suspected_at_ && *estimator_.deadline() > a.at) {
             quality_.mistaken += a.at - *suspected_at_;
             suspected_at_.reset();
         }
     }
 
-    /// From the first heartbeat to the last.
+    /// The quality from the first heartbeat to the last.
     observed_quality quality() const
     {
         auto result = quality_;
@@ -78,7 +78,8 @@ public:
     }
 
 private:
-    // One after the last heartbeat that came, and one after each that did not, up to the present one.
+    // Imagines a crash after the last received heartbeat, and after each missing one up to the
+    // current one.
     void imagine_crashes(time_point deadline, std::uint64_t slots, time_point sent)
     {
         using seconds = observed_quality::duration;
@@ -103,10 +104,10 @@ private:
 
 /** How well a model would have judged the peers of a trace, all together.
  *
- *  Each boot of a peer is judged for itself; heartbeats of a boot that another has replaced are
- *  passed over. When heartbeats were sent is not known, so detection times lack the mean delay.
+ *  Each boot of a peer is judged separately; heartbeats of a boot that another has replaced are
+ *  passed over. The sending times are unknown, so detection times lack the mean delay.
  *
- *  Throws what the estimator throws for a bad option.
+ *  Throws the estimator's exception for a bad option.
  */
 template <estimator Estimator>
 observed_quality replay_heartbeats(std::span<traced_heartbeat const> trace,

@@ -24,10 +24,12 @@
 
 namespace perdure {
 
-/// How long a loop or thread may say nothing.
+/// The time limit and callback of a watchdog.
 struct watchdog_options {
-    std::chrono::nanoseconds limit = std::chrono::seconds(5); ///< At least 1 ms.
-    /// Told once each time that one is stuck, on the watchdog's thread: log it, dump a stack, end the process for a supervisor to start it again.
+    /// The longest time that a loop or thread may be silent; at least 1 ms.
+    std::chrono::nanoseconds limit = std::chrono::seconds(5);
+    /// Called on the watchdog's thread, once each time a loop or thread hangs. It can log that,
+    /// dump a stack, or end the process so that a supervisor restarts it.
     std::function<void(std::string const& name, std::chrono::nanoseconds silent)> on_stuck{};
 };
 
@@ -37,8 +39,9 @@ struct watchdog_options {
  *      dog.watch("main loop", io.get_executor());
  *      auto const alive = dog.watch("importer");      // a thread of yours: call alive() now and then
  *
- *  It has a thread of its own. A loop is asked by posting to it, a tenth of the limit after its last answer; remove it before it ends, or it counts as
- *  stuck. Time in which the whole process was stopped, or the machine slept, does not count.
+ *  It has its own thread. It probes a loop by posting to it, a tenth of the limit after its last
+ *  answer; remove it before it ends, or it counts as stuck. Time in which the whole process was
+ *  stopped, or the machine slept, does not count.
  *
  *  @par Thread safety  Shared objects: safe.
  */
@@ -52,7 +55,7 @@ class watchdog {
     };
 
 public:
-    /// @throws std::invalid_argument if the limit is below 1 ms, or nobody would be told.
+    /// @throws std::invalid_argument if the limit is below 1 ms, or on_stuck is empty.
     explicit watchdog(watchdog_options o) : options_(std::move(o))
     {
         if (options_.limit < std::chrono::milliseconds(1))
@@ -73,7 +76,7 @@ public:
         thread_.join();
     }
 
-    /// An event loop, until remove().
+    /// Watches an event loop until remove().
     void watch(std::string name, asio::any_io_executor loop)
     {
         auto w = std::make_shared<watched>();
@@ -81,7 +84,8 @@ public:
         w->loop = std::move(loop);
         add(std::move(w));
     }
-    /// A thread, until remove(). @returns what it has to call more often than the limit
+    /// Watches a thread until remove().
+    /// @returns a function that the thread must call at intervals shorter than the limit
     std::function<void()> watch(std::string name)
     {
         auto w = std::make_shared<watched>();
@@ -89,7 +93,7 @@ public:
         add(w);
         return [w] { w->said = true; };
     }
-    /// Of all that have this name.
+    /// Stops watching all loops and threads with this name.
     void remove(std::string const& name)
     {
         std::lock_guard const lock(mutex_);
@@ -111,7 +115,7 @@ private:
         std::unique_lock lock(mutex_);
         while (!wake_.wait_for(lock, step, [this] { return stopping_; })) {
             auto const now = clock::now();
-            // Longer than two steps we were stopped, and so were they.
+            // A gap of more than two steps means that the whole process was stopped.
             auto const passed = (std::min<std::chrono::nanoseconds>)(now - last, 2 * step);
             last = now;
             // Under the lock, because a loop may be destroyed as soon as remove() returns.

@@ -17,35 +17,37 @@
 
 namespace perdure {
 
-/// How a node that is up gets on with its work.
+/// The state of the work on a node that is up.
 enum class work_status : std::uint8_t {
-    idle,    ///< Nothing waits.
-    working, ///< Something waits, and gets done.
-    lagging, ///< It gets done too slowly: what waits now takes longer than `lag_max`.
-    hung,    ///< Nothing got done for `hung_after`, although something waits.
+    idle,    ///< No work is pending.
+    working, ///< Work is pending, and the node makes progress.
+    lagging, ///< The pending work would take longer than `lag_max` at the current rate.
+    hung,    ///< Work is pending, but none was completed for `hung_after`.
 };
 
-/// In a word.
+/// Returns the name of the status.
 constexpr char const* to_string(work_status s)
 {
     constexpr char const* names[] = {"idle", "working", "lagging", "hung"};
     return names[static_cast<int>(s)];
 }
 
-/// When work counts as late.
+/// The thresholds for hung and lagging nodes.
 struct work_options {
-    std::chrono::nanoseconds hung_after = std::chrono::seconds(10); ///< Without anything done.
-    std::chrono::nanoseconds lag_max =
-        std::chrono::seconds(30); ///< For what waits now, at the present rate.
+    /// A node is hung after this long without progress.
+    std::chrono::nanoseconds hung_after = std::chrono::seconds(10);
+    /// A node is lagging if its pending work would take longer than this at the current rate.
+    std::chrono::nanoseconds lag_max = std::chrono::seconds(30);
 };
 
-/// How a node's work stands now, and on what that rests.
+/// The current state of a node's work, and its evidence.
 struct work_event {
-    node_id node = 0;                       ///< Whose work it is.
-    work_status status = work_status::idle; ///< In a word.
-    work_progress progress{};               ///< As the node said last.
-    std::chrono::nanoseconds stuck{};       ///< Since something got done, or nothing waited.
-    double rate = 0;                        ///< Done a second, of late; 0: not known.
+    node_id node = 0;                       ///< The node that does the work.
+    work_status status = work_status::idle; ///< The verdict.
+    work_progress progress{};               ///< The progress that the node last reported.
+    /// The time since work was last completed, or none was pending.
+    std::chrono::nanoseconds stuck{};
+    double rate = 0; ///< Recently completed work per second; 0 if unknown.
 
     /// "node 3 is hung: 17 wait, nothing was done for 12.1 s"
     friend std::ostream& operator<<(std::ostream& out, work_event const& e)
@@ -59,7 +61,8 @@ struct work_event {
     }
 };
 
-/** Tells nodes that work from those that only send heartbeats: hung, lagging, working, idle.
+/** Distinguishes nodes that make progress from those that only send heartbeats: hung, lagging,
+ *  working, idle.
  *
  *  basic_heartbeats contains one: see its options `progress` and `on_work`. With a separate sender and detector, set the sender's option `progress`, and
  *  pass the heartbeats to a work_monitor:
@@ -70,8 +73,8 @@ struct work_event {
  *              std::cout << *change << '\n';          // node 3 is hung: 17 wait, nothing was done for 12.1 s
  *      }}});
  *
- *  It needs no timer: a node that says nothing more is the detector's to report. What the listener slept does not count as the node's silence, since
- *  only heartbeats bring time.
+ *  It needs no timer, because the detector reports nodes that fall silent. Only heartbeats advance
+ *  its time, so a pause of the listener does not count against a node.
  *
  *  @par Complexity     O(log n) a heartbeat.
  *  @par Determinism    equal inputs give equal outputs.
@@ -88,7 +91,8 @@ public:
             throw std::invalid_argument("work_options::lag_max is not positive");
     }
 
-    /// @returns what changed for its sender; nothing if nothing did, or it does not say how its work stands.
+    /// @returns the sender's new state; nothing if its status is unchanged, or the heartbeat
+    /// carries no progress.
     std::optional<work_event> hear(heartbeat const& h, time_point now)
     {
         if (!h.progress)
@@ -117,7 +121,7 @@ public:
         n.sequence = h.sequence;
         n.last.progress = p;
         n.last.stuck = now - n.moved;
-        // If this process stood still, the heartbeat has waited. The sender's slots show how old it is.
+        // Heartbeats wait while this process is paused. The sender's slots show their true age.
         if (h.interval.count() > 0 && h.sequence - n.moved_in < 1'000'000)
             n.last.stuck =
                 (std::min<std::chrono::nanoseconds>)(n.last.stuck,
@@ -127,20 +131,20 @@ public:
         return before == n.last.status ? std::nullopt : std::optional(n.last);
     }
 
-    /// As it was when the node was heard last; nothing if it never said how its work stands.
+    /// The state at the node's last heartbeat; nothing if it never reported progress.
     std::optional<work_event> status(node_id node) const
     {
         auto const at = nodes_.find(node);
         return at == nodes_.end() ? std::nullopt : std::optional(at->second.last);
     }
-    /// A node that will not come back.
+    /// Drops a node that will not come back.
     void forget(node_id node) { nodes_.erase(node); }
 
 private:
     struct node {
         boot_id boot = 0;
         std::uint64_t sequence = 0;
-        time_point moved{};         ///< When something was done last, or nothing waited.
+        time_point moved{};         ///< The last time that work was completed, or none was pending.
         std::uint64_t moved_in = 0; ///< The sequence number of that heartbeat.
         work_event last{};
     };

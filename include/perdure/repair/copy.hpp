@@ -19,34 +19,37 @@ namespace perdure {
 /// The keys from `from` on and before `to`, ordered as bytes. An empty `to`: to the end of all keys.
 struct key_range {
     std::string from{}; ///< The first key.
-    std::string to{};   ///< Behind the last one.
+    std::string to{};   ///< The exclusive end.
 
-    /// Whether `key` stands behind the range.
+    /// Whether `key` lies after the range.
     bool ends_before(std::string_view key) const noexcept { return !to.empty() && key >= to; }
     friend bool operator==(key_range const&, key_range const&) = default;
 };
 
-/// Something that copies hold under a key. Views: whoever passes it keeps the bytes.
+/// A versioned value that copies hold under a key. The fields are views, so the caller owns the
+/// bytes.
 struct repair_item {
     std::string_view key{};             ///< Ordered as bytes.
-    std::uint64_t version = 0;          ///< A higher one takes the place of a lower one.
-    std::span<std::byte const> bytes{}; ///< What it holds.
+    std::uint64_t version = 0;          ///< A higher version replaces a lower one.
+    std::span<std::byte const> bytes{}; ///< The value.
 };
 
 /** One of several copies, as repair reads it.
  *
- *  Reading may block, and stands still while it does: nothing is written meanwhile.
+ *  A read may block. The copy must not change during a read.
  *
- *  @par Thread safety  as its maker says; repair uses it from one thread at a time.
+ *  @par Thread safety  depends on the implementation; repair uses it from one thread at a time.
  */
 class repair_copy {
 public:
     virtual ~repair_copy() = default;
-    /// Told of an item; false: that is enough.
+    /// Called with each item. It returns false to stop the read.
     using visitor = std::function<bool(repair_item const&)>;
-    /// Passes the items in `ranges`, which rise and do not overlap, by rising keys. `ec`: what could not be read.
+    /// Visits the items in `ranges` in ascending key order. The ranges ascend and do not overlap.
+    /// `ec` reports a read error.
     virtual void read(std::span<key_range const> ranges, visitor const& visit, error_code& ec) = 0;
-    /// Where this copy knows that it lost something, in order: all of that is asked for, without digests.
+    /// The ranges that this copy knows it has lost, in order. Repair fetches them whole, without
+    /// comparing digests.
     virtual std::vector<key_range> lost() const { return {}; }
 };
 

@@ -24,23 +24,25 @@
 
 namespace perdure {
 
-/// How a repair goes about it.
+/// The rate limit, message size and scope of a repair (anti-entropy).
 struct repair_options {
-    /// How fast it reads its copy and takes items, for pause(). 0: as fast as it can.
+    /// The rate at which the repair reads its copy and takes items; see pause(). 0: no limit.
     std::uint64_t bytes_per_second = 16u << 20;
     /// How long answers may be; only one that holds a single item is longer. From 4 KiB to 1 GiB.
     std::uint32_t answer_bytes = 1u << 20;
-    /// Look for differences too, not only for what the copy knows that it lost.
+    /// Whether to search for differences too. If false, only ranges that the copy knows it has lost
+    /// are fetched.
     bool compare = true;
 };
 
-/// What a repair came to.
+/// The result of a repair.
 struct repair_report {
-    std::uint64_t items = 0;        ///< Fetched, because they were newer or not here.
-    std::uint64_t item_bytes = 0;   ///< Of the answers that held them.
-    std::uint64_t digest_bytes = 0; ///< Of all other messages, both ways.
-    std::uint64_t compared = 0;     ///< Bytes read of this copy.
-    /// Items whose bytes differ under the same version. Nobody can tell which are right, so they stay as they are.
+    std::uint64_t items = 0;        ///< Items fetched because they were newer or missing here.
+    std::uint64_t item_bytes = 0;   ///< Bytes of the answers that held them.
+    std::uint64_t digest_bytes = 0; ///< Bytes of all other messages, in both directions.
+    std::uint64_t compared = 0;     ///< Bytes read from this copy.
+    /// Items whose bytes differ under the same version. Repair cannot tell which side is right, so
+    /// it leaves them unchanged.
     std::uint64_t undecided = 0;
     std::vector<std::string> undecided_keys{}; ///< The first 64 of them.
 
@@ -71,7 +73,7 @@ inline std::size_t size_of(repair_item const& item) noexcept
     return item.key.size() + item.bytes.size();
 }
 
-/// The shortest key behind `last` and not behind `next`.
+/// The shortest key after `last` and not after `next`.
 inline std::string key_between(std::string_view last, std::string_view next)
 {
     auto const same = std::ranges::mismatch(last, next).in2 - next.begin();
@@ -80,11 +82,13 @@ inline std::string key_between(std::string_view last, std::string_view next)
 
 } // namespace detail
 
-/** Answers a question of a repair from a copy that keeps nothing of it: any transport will do, and any answer may be lost.
+/** Answers a repair's question from a copy. The function is stateless, so any transport will do,
+ *  and any answer may be lost.
  *
- *  Reads at most 64 MiB for digests, and what it sends. `answer_bytes_max` bounds what the question asks for.
+ *  It reads at most 64 MiB for digests, and otherwise the items that it sends. `answer_bytes_max`
+ *  caps the size that the question asks for.
  *
- *  @par Errors  unsupported_version, malformed; and what the copy cannot read. Then there is no answer.
+ *  @par Errors  unsupported_version, malformed; the copy's read errors. Then there is no answer.
  */
 inline std::vector<std::byte> answer_repair(repair_copy& copy, std::span<std::byte const> question,
                                             error_code& ec,
@@ -120,7 +124,7 @@ inline std::vector<std::byte> answer_repair(repair_copy& copy, std::span<std::by
     std::size_t piece = 0, read = 0;
     std::string last;
     auto range = q.ranges.begin();
-    // False if that was enough.
+    // Returns false if the answer must end here.
     auto const end_piece = [&](std::string const& end) {
         out.add({end, 0, std::exchange(digest, 0), {}});
         read += std::exchange(piece, 0);
@@ -148,7 +152,7 @@ inline std::vector<std::byte> answer_repair(repair_copy& copy, std::span<std::by
     return ec ? std::vector<std::byte>() : out.finish(until);
 }
 
-/** Makes a copy whole again from another one, by question and answer.
+/** Anti-entropy: repairs a copy from another one, by question and answer.
  *
  *      repair mend(mine);
  *      while (auto const question = mend.next()) {
@@ -157,19 +161,22 @@ inline std::vector<std::byte> answer_repair(repair_copy& copy, std::span<std::by
  *          co_await wait(mend.pause());
  *      }
  *
- *  First it asks for what the copy knows that it lost. Then it compares digests of ever smaller pieces where they differ, in the
- *  manner of range-based set reconciliation (A. Meyer, 2022), and asks for the items that are newer there or not here. What is
- *  newer here stays, and so does what has another content under the same version. A repair that ends early is begun anew: what
- *  was mended does not differ any more.
+ *  First it fetches the ranges that the copy knows it has lost. Then it compares digests of ever
+ *  smaller pieces where they differ, in the manner of range-based set reconciliation (A. Meyer,
+ *  2022), and asks for the items that are newer there or not here. Items that are newer here stay,
+ *  and so do items with different content under the same version. If a repair ends early, start a
+ *  new one; the repaired items no longer differ.
  *
- *  Digests of 64 bits find what chance does, not what an enemy does: both copies are trusted.
+ *  The 64-bit digests detect accidental differences, but not deliberate ones. Both copies are
+ *  trusted.
  *
- *  @par Complexity     Reads both copies once, and again what differs. Memory: that of a few answers.
+ *  @par Complexity     Reads both copies once, and the differing ranges again. Memory: that of a
+ *                      few answers.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class repair {
 public:
-    /// Told of an item that this copy should have from now on.
+    /// Called with each item that this copy should store.
     using keeper = std::function<void(repair_item const&)>;
 
     /// `mine` outlives this object. @throws std::invalid_argument for answer_bytes out of bounds.
@@ -185,10 +192,11 @@ public:
             wanted_[coarse] = {key_range()};
     }
 
-    /// The next question; nothing: the repair is complete. The same one again until it was answered.
+    /// Returns the next question, or nothing if the repair is complete. A question repeats until it
+    /// is answered.
     std::optional<std::vector<std::byte>> next()
     {
-        // What was found is fetched before more is looked for, so that little has to be remembered.
+        // Known differences are fetched before the search continues, which keeps memory use low.
         stage_ = stages;
         while (stage_ != 0 && wanted_[stage_ - 1].empty())
             --stage_;
@@ -207,8 +215,8 @@ public:
 
     /** Takes the answer to the last question, and calls `keep` for each item that this copy should have.
      *
-     *  @par Errors  unsupported_version, malformed: not an answer to that question; and what this copy cannot read. Then nothing
-     *               was kept, and the question stands.
+     *  @par Errors  unsupported_version, malformed: not an answer to that question; this copy's
+     *               read errors. Then nothing was kept, and the question is still open.
      */
     void take(std::span<std::byte const> answer, keeper const& keep, error_code& ec)
     {
@@ -230,7 +238,7 @@ public:
         (a.has == repair_format::kind::items ? report_.item_bytes : report_.digest_bytes) +=
             answer.size();
         moved_ += answer.size();
-        // What is not answered is asked again.
+        // Unanswered ranges stay in the list, and are requested again.
         auto& all = wanted_[stage_];
         auto const done = std::find_if(ranges.begin(), ranges.end(), [&](key_range const& r) {
             return !a.until.empty() && !r.ends_before(a.until);
@@ -251,11 +259,12 @@ public:
                                             static_cast<double>(options_.bytes_per_second)));
     }
 
-    /// So far.
+    /// The result so far.
     repair_report const& report() const noexcept { return report_; }
 
 private:
-    // In which order ranges go through: each finds what the next one asks for. `lost` comes before all.
+    // The stages that a range passes through. Each finds the ranges that the next one requests.
+    // `lost` runs first.
     enum : std::size_t { coarse, medium, fine, heads, items, lost, stages };
     static constexpr std::array<std::uint32_t, stages> piece_bytes{512u << 10, 16u << 10, 1u << 10,
                                                                    0,          0,         0};
@@ -321,13 +330,15 @@ private:
                     std::move(pieces[i]));
     }
 
-    // Finds what is newer there or not here: heads are asked for, items kept.
+    // Finds the items that are newer there or missing here. From heads it requests them, and from
+    // items it keeps them.
     void take_items(std::vector<key_range> const& ranges, repair_format::answer const& a,
                     keeper const& keep, error_code& ec)
     {
         auto range = ranges.begin();
         std::string const* last = nullptr;
-        std::vector<char> follows(a.entries.size()); // The one before is next to it there.
+        // The previous entry is adjacent in the other copy.
+        std::vector<char> follows(a.entries.size());
         for (std::size_t i = 0; i != a.entries.size(); ++i) {
             auto const& e = a.entries[i];
             follows[i] = last != nullptr ? 1 : 0;
@@ -385,9 +396,9 @@ private:
 
     repair_copy* mine_;
     repair_options options_;
-    std::array<std::vector<key_range>, stages>
-        wanted_;                        ///< What each stage has to ask for, by rising keys.
-    std::size_t stage_ = 0, asked_ = 0; ///< Of the last question, and how many ranges.
+    /// The ranges that each stage must request, in ascending order.
+    std::array<std::vector<key_range>, stages> wanted_;
+    std::size_t stage_ = 0, asked_ = 0; ///< The last question's stage and number of ranges.
     std::uint64_t moved_ = 0;
     repair_report report_;
 };

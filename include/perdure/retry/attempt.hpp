@@ -10,7 +10,8 @@
 
 namespace perdure {
 
-/** What a function may want to know of the attempt that it makes: it gets one if it takes it as its first argument.
+/** Describes the current attempt. A retried function receives one if it declares it as its first
+ *  parameter.
  *
  *  Valid until the attempt ends.
  *
@@ -18,17 +19,18 @@ namespace perdure {
  */
 class attempt {
 public:
-    /// For who makes the call; the last one is where ask_again_after() puts its pause.
+    /// For the code that runs the call. ask_again_after() stores its pause in `asked`.
     attempt(unsigned number, time_point deadline, std::chrono::nanoseconds& asked)
         : deadline(deadline), number(number), asked_(&asked)
     {
     }
 
-    /// The whole call has to be done by then; the maximum: there is no hurry. What this one calls in turn has no more time either.
+    /// The deadline of the whole call, or the maximum if there is none. Nested calls must finish by
+    /// then too.
     time_point deadline;
-    unsigned number; ///< From 1.
+    unsigned number; ///< The attempt's number, from 1.
 
-    /// The other side wants to be left alone for so long, as by HTTP's Retry-After.
+    /// Reports that the service asked for this pause before a retry, as with HTTP's Retry-After.
     void ask_again_after(std::chrono::nanoseconds pause) const { *asked_ = pause; }
 
 private:

@@ -15,20 +15,21 @@ namespace perdure {
 
 /// How long to wait before another attempt.
 struct backoff_options {
-    std::chrono::nanoseconds first =
-        std::chrono::milliseconds(50); ///< At most, before the second attempt.
-    /// The same after an overload: who has too much to do is not helped by being asked soon.
+    /// The longest pause before the second attempt.
+    std::chrono::nanoseconds first = std::chrono::milliseconds(50);
+    /// Replaces `first` after an overload, because early retries do not help an overloaded service.
     std::chrono::nanoseconds after_overload = std::chrono::seconds(1);
-    double factor = 2; ///< From one pause to the next; at least 1.
-    std::chrono::nanoseconds longest =
-        std::chrono::seconds(20); ///< However many attempts there were.
+    double factor = 2; ///< The growth of the bound from one pause to the next; at least 1.
+    /// The bound never grows beyond this.
+    std::chrono::nanoseconds longest = std::chrono::seconds(20);
 };
 
-/** The pause before an attempt: drawn from nothing to a bound that grows, so that clients that failed together do not come back together.
+/** The pause before an attempt: a random time between zero and a growing bound, so that clients
+ *  that failed together do not come back together.
  *
  *  @param attempt   the one that follows, from 2
  *  @param random    64 drawn bits
- *  @param asked     what the other side asked for; the pause is that much longer
+ *  @param asked     the pause that the service requested; it is added to the result
  *  @par Source      "full jitter": M. Brooker, "Exponential Backoff And Jitter", AWS Architecture Blog, 2015
  */
 inline std::chrono::nanoseconds backoff(backoff_options const& o, verdict v, unsigned attempt,
@@ -37,7 +38,7 @@ inline std::chrono::nanoseconds backoff(backoff_options const& o, verdict v, uns
     auto const base = v == verdict::overload ? o.after_overload : o.first;
     double const grown = static_cast<double>(base.count()) *
                          std::pow(o.factor, attempt < 2 ? 0.0 : static_cast<double>(attempt - 2));
-    // The power may be infinite, and 0 times that is no number.
+    // The power may be infinite, and 0 times that is NaN.
     double const bound =
         base.count() == 0 ? 0.0 : (std::min)(grown, static_cast<double>(o.longest.count()));
     double const share = static_cast<double>(random >> 11) * 0x1p-53;

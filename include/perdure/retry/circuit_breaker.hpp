@@ -15,17 +15,19 @@
 
 namespace perdure {
 
-/// When a service is left in peace.
+/// The conditions under which a circuit breaker opens and closes.
 struct circuit_breaker_options {
-    double failures = 0.5; ///< It needs this share of failed calls to open; above 1 it never does.
-    std::uint32_t calls = 20; ///< It needs this many in the window. See circuit_breaker.
-    std::chrono::nanoseconds window = std::chrono::seconds(10);    ///< Older calls are forgotten.
-    std::chrono::nanoseconds open_first = std::chrono::seconds(1); ///< For so long, at first.
-    /// It doubles each time that the service is still not well.
+    /// The share of failed calls that opens the breaker; above 1 it never opens.
+    double failures = 0.5;
+    std::uint32_t calls = 20; ///< The minimum number of calls in the window. See circuit_breaker.
+    std::chrono::nanoseconds window = std::chrono::seconds(10); ///< Older calls are forgotten.
+    /// The time for which it stays open at first.
+    std::chrono::nanoseconds open_first = std::chrono::seconds(1);
+    /// The limit of that time, which doubles whenever a probe fails.
     std::chrono::nanoseconds open_longest = std::chrono::seconds(30);
-    std::uint32_t probes = 1; ///< So many calls then try whether it is. All have to succeed.
-    std::chrono::nanoseconds probe_longest =
-        std::chrono::seconds(10); ///< Then another one may try.
+    std::uint32_t probes = 1; ///< The number of trial calls after that time. All must succeed.
+    /// If probes take longer than this, another call may probe.
+    std::chrono::nanoseconds probe_longest = std::chrono::seconds(10);
 };
 
 /** Stops calls to a service that has stopped answering, so that it can recover and callers know at once.
@@ -33,10 +35,12 @@ struct circuit_breaker_options {
  *      if (auto const permit = breaker.allow(now))
  *          call() ? breaker.succeeded(permit, now) : breaker.failed(permit, now, random);
  *
- *  It opens if the share `failures` of the window's calls failed, and none has succeeded lately: none of the last `calls`, or none since the window's
- *  first failure. So a service whose successes and failures alternate still gets its calls, and answers what it can.
+ *  It opens if the share `failures` of the window's calls failed, and none has succeeded lately:
+ *  none of the last `calls`, or none since the window's first failure. So a service whose successes
+ *  and failures alternate still gets its calls, and answers as many as it can.
  *
- *  Equal inputs give equal outputs. Whoever got a permit and has nothing to say of the service gives it back by forget().
+ *  Equal inputs give equal outputs. If a permitted call shows nothing about the service's health,
+ *  return its permit with forget().
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -44,18 +48,18 @@ class circuit_breaker {
 public:
     /// Whether calls are made.
     enum class state : std::uint8_t {
-        closed,    ///< All are.
-        open,      ///< None is.
-        half_open, ///< Some try whether the service is well.
+        closed,    ///< All calls are made.
+        open,      ///< No call is made.
+        half_open, ///< A few calls probe whether the service has recovered.
     };
 
-    /// To make one call.
+    /// The permission to make one call.
     struct permit {
-        std::uint32_t period = 0; ///< 0: it may not be made.
+        std::uint32_t period = 0; ///< 0 means that the call is refused.
         explicit operator bool() const noexcept { return period != 0; }
     };
 
-    /// Closed.
+    /// The breaker starts closed.
     explicit circuit_breaker(circuit_breaker_options const& o = {}) : o_(o), pause_(o.open_first) {}
 
     /// Asks for a permit to make a call now.
@@ -66,11 +70,11 @@ public:
         return probe(now);
     }
 
-    /// The service answered, even if it was an error of the caller's.
+    /// Reports that the service answered, even if it rejected the request as the caller's error.
     void succeeded(permit p, time_point now) noexcept
     {
         if (p.period != period_)
-            return; // It was made before things changed.
+            return; // The permit predates the last change of state.
         if (state_ == state::closed) {
             ++bucket(now).good;
             in_a_row_ = 0;
@@ -101,7 +105,7 @@ public:
             open(now, random, pause_);
     }
 
-    /// Nothing came of the call that says something of the service.
+    /// Gives back the permit of a call that showed nothing about the service's health.
     void forget(permit p) noexcept
     {
         // Probes that took too long are not counted any more.
@@ -109,9 +113,9 @@ public:
             --out_;
     }
 
-    /// How it stands.
+    /// The current state.
     state now_is() const noexcept { return state_; }
-    /// When it tries again; without a meaning while it is closed.
+    /// The time of the next probe; meaningless while the breaker is closed.
     time_point until() const noexcept { return until_; }
 
 private:
@@ -143,7 +147,7 @@ private:
         if (state_ == state::open || (out_ == o_.probes && now < until_))
             return {};
         if (out_ == o_.probes)
-            out_ = 0; // Those have taken too long.
+            out_ = 0; // The earlier probes have timed out.
         ++out_;
         until_ = detail::after(now, o_.probe_longest);
         return {period_};
@@ -164,17 +168,17 @@ private:
     circuit_breaker_options o_;
     state state_ = state::closed;
     std::uint32_t period_ = 1;   ///< Grows with each change of state.
-    std::uint32_t out_ = 0;      ///< Probes that were allowed,
-    std::uint32_t good_ = 0;     ///< and succeeded.
+    std::uint32_t out_ = 0;      ///< The number of probes allowed.
+    std::uint32_t good_ = 0;     ///< The number of probes that succeeded.
     std::uint32_t in_a_row_ = 0; ///< Failures since the last success, up to `calls`.
     time_point until_{};
     std::chrono::nanoseconds pause_;
     std::array<count, buckets> buckets_{};
     std::size_t at_ = 0;
-    time_point next_{}; ///< Then the next bucket begins.
+    time_point next_{}; ///< The start of the next bucket.
 };
 
-/// In a word, for people.
+/// Returns the state as one word, for display.
 constexpr std::string_view to_string(circuit_breaker::state s) noexcept
 {
     return s == circuit_breaker::state::closed ? "closed"

@@ -14,20 +14,20 @@
 
 namespace perdure {
 
-/// What became of a failed attempt, or of a call that was not made.
+/// The decision after a failed or slow attempt, or the reason why a call was not made.
 enum class retry_event_kind : std::uint8_t {
     again,             ///< Another attempt follows, after `pause`.
-    hedged,            ///< A second one runs beside it.
-    final,             ///< The error says that trying again does not help.
-    not_idempotent,    ///< It may have taken effect, and must not twice.
-    attempts_used,     ///< There were as many as there may be.
-    budget_used,       ///< Too many calls fail to do them all again.
+    hedged,            ///< A second attempt runs alongside the first.
+    final,             ///< The error shows that retrying does not help.
+    not_idempotent,    ///< The call may have taken effect, and is not safe to repeat.
+    attempts_used,     ///< The call has used all its attempts.
+    budget_used,       ///< The retry budget is exhausted, because too many calls fail.
     no_time,           ///< The deadline comes before another attempt could.
-    circuit_open,      ///< Most calls fail, so none is made for now.
-    too_much_under_way ///< It would have to wait too long for its turn.
+    circuit_open,      ///< Most calls fail, so the circuit breaker refuses this one.
+    too_much_under_way ///< The call would wait too long for its turn.
 };
 
-/// In a few words, for people.
+/// Returns a short description, for display.
 constexpr std::string_view to_string(retry_event_kind k) noexcept
 {
     switch (k) {
@@ -53,12 +53,12 @@ constexpr std::string_view to_string(retry_event_kind k) noexcept
     return "unknown event";
 }
 
-/// Told by retry_options::on_event.
+/// The argument of retry_options::on_event.
 struct retry_event {
-    retry_event_kind kind = retry_event_kind::again; ///< What is done.
-    unsigned attempt = 0;                            ///< After so many.
-    error_code cause{};                              ///< Of the last one.
-    std::chrono::nanoseconds pause{0};               ///< Before the next one.
+    retry_event_kind kind = retry_event_kind::again; ///< The decision.
+    unsigned attempt = 0;                            ///< The number of attempts so far.
+    error_code cause{};                              ///< The error of the last attempt.
+    std::chrono::nanoseconds pause{0};               ///< The pause before the next attempt.
 };
 
 /// On one line: "attempt 1 failed (Connection refused): tries again after 31 ms".

@@ -18,10 +18,10 @@ namespace perdure {
  */
 class latency {
 public:
-    /// @param quantile  from 0 to 1: 0.95 is what 19 of 20 calls take at most
+    /// @param quantile  from 0 to 1; 0.95 gives the time within which 19 of 20 calls finish
     explicit latency(double quantile = 0.95) : quantile_(quantile) {}
 
-    /// A call took so long.
+    /// Records the duration of a call.
     void add(std::chrono::nanoseconds took)
     {
         last_[count_++ % last_.size()] = took;
@@ -29,7 +29,7 @@ public:
             look();
     }
 
-    /// 0 until there were 48 calls.
+    /// The quantile, or 0 until 48 calls were recorded.
     std::chrono::nanoseconds value() const noexcept { return value_; }
 
 private:

@@ -18,36 +18,37 @@
 
 namespace perdure {
 
-/// How a service is called. Nothing but `attempts` and `deadline` needs a look in most programs.
+/// The retry policy for one service. Most programs set only `attempts` and `deadline`.
 struct retry_options {
-    unsigned attempts = 3; ///< In all; 1: nothing is done again.
-    /// For a whole call, with its pauses; 0 or the longest duration: none.
+    unsigned attempts = 3; ///< The total number of attempts; 1 disables retries.
+    /// The timeout of a whole call, including its pauses. 0 or the maximum duration means none.
     std::chrono::nanoseconds deadline{0};
-    /// For each attempt; 0: none but the deadline. One that takes longer is cancelled.
+    /// The timeout of each attempt, after which it is cancelled. With 0, only the deadline applies.
     std::chrono::nanoseconds attempt_longest{0};
-    /// Doing it twice is as doing it once: so what may have taken effect is done again.
+    /// Repeating a call has no further effect, so calls that may have taken effect are retried too.
     bool idempotent = false;
 
     backoff_options backoff{};         ///< The pauses.
-    retry_budget_options budget{};     ///< How much may be done again, over all calls.
-    circuit_breaker_options breaker{}; ///< When no call is made at all.
+    retry_budget_options budget{};     ///< Limits the retries of all calls together.
+    circuit_breaker_options breaker{}; ///< Stops all calls while the service is failing.
 
-    /** Only with `idempotent`: a second attempt beside the first, once that has taken as long as this share of calls takes at most: 0.95, say. The first
-     *  answer counts. 0: never.
+    /** Hedging: a second attempt starts once the first has run longer than this quantile of recent
+     *  calls, such as 0.95. The first answer counts. It requires `idempotent`; 0 disables it.
      */
     double hedge_after{0};
 
-    std::size_t running_max = 0; ///< Attempts at the same time; 0: no bound.
-    std::size_t waiting_max =
-        0;                 ///< Calls that wait for that. More are refused with errc::overloaded.
-    double per_second = 0; ///< Attempts; 0: no bound.
-    double burst = 1;      ///< Of them that may come at once.
+    std::size_t running_max = 0; ///< The limit of concurrent attempts; 0: no limit.
+    /// The limit of calls that wait because of `running_max`. Further calls fail with
+    /// errc::overloaded.
+    std::size_t waiting_max = 0;
+    double per_second = 0; ///< The limit of attempts per second; 0: no limit.
+    double burst = 1;      ///< The number of attempts that may start at once.
     /// Calls that would wait longer for `per_second` are refused with errc::overloaded.
     std::chrono::nanoseconds wait_longest = std::chrono::seconds(1);
 
-    /// What errors mean here. Empty: as perdure::judge says.
+    /// The retry predicate, which classifies errors. If it is empty, perdure::judge is used.
     std::function<verdict(error_code)> judge{};
-    /// Told what is done again, and why not. Costs nothing if empty.
+    /// Called for each retry, and with the reason when there is none. It costs nothing if empty.
     std::function<void(retry_event const&)> on_event{};
 };
 

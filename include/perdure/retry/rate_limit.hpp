@@ -13,7 +13,7 @@
 
 namespace perdure {
 
-/** So many calls a second on average, and a few more at once.
+/** A rate limiter: it allows an average number of calls per second, and short bursts.
  *
  *  @par Source         the generic cell rate algorithm of ITU-T I.371
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
@@ -29,12 +29,12 @@ public:
     {
     }
 
-    /// How long a call has to wait if it comes now; 0: not at all.
+    /// The time that a call must wait if it comes now; 0 if it need not wait.
     std::chrono::nanoseconds wait(time_point now) const noexcept
     {
         return (std::max)(std::chrono::nanoseconds(0), next_ - slack_ - now);
     }
-    /// A call is made, after the wait.
+    /// Records a call, which is made after the wait.
     void take(time_point now) noexcept { next_ = detail::after((std::max)(next_, now), each_); }
 
 private:

@@ -25,13 +25,14 @@
 
 namespace perdure {
 
-/** Calls a service that may fail, again where that does no harm.
+/** Calls a service that may fail, and retries when that is safe.
  *
  *      perdure::retry bank(io, {.attempts = 3, .deadline = 2s});     // one object for each service that is called
  *      auto receipt = co_await bank.async_call(pay, order);          // a function and values
  *
- *  All calls share a budget, a circuit breaker and limits: so clients do not bring a service down that has trouble. Only what surely had
- *  no effect, or is declared idempotent, is done again.
+ *  All calls share a budget, a circuit breaker and limits, so clients do not bring down a
+ *  struggling service. A call is retried only if it certainly had no effect, or is declared
+ *  idempotent.
  *
  *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, also for cancelling; on a loop with several
  *                      threads give it a strand.
@@ -59,17 +60,21 @@ public:
 
     /** Calls `f(args...)` until it succeeds or must not be called again.
      *
-     *  `f` returns an asio::awaitable, or an operation that is deferred, whose signature begins with an error_code or an exception. It may take a
-     *  perdure::attempt before its arguments, which are copied here and given to each attempt as they are. An attempt begins when the
-     *  one before it has ended. It is cancelled if it takes too long; if it has not ended 100 ms later, the call goes on without it. What it uses
-     *  beside its arguments must live until it ends.
+     *  `f` returns an asio::awaitable, or an operation that is deferred, whose signature begins
+     *  with an error_code or an exception. It may take a perdure::attempt before its arguments,
+     *  which are copied here and given to each attempt as they are. An attempt begins when the one
+     *  before it has ended. It is cancelled if it takes too long; if it has not ended 100 ms later,
+     *  the call continues without it. Any objects that it uses besides its arguments must live
+     *  until it ends.
      *
      *  In a coroutine give values that have names, or are made by a function or a constructor: GCC 12 destroys other temporaries twice.
      *
-     *  @returns                         what `f` returns: an awaitable, or a deferred operation, which is called with a completion token.
+     *  @returns                         the same kind as `f`: an awaitable, or a deferred
+     *                                   operation, which is called with a completion token.
      *  @par Completion signature        that of `f`
-     *  @par Errors                      those of the last attempt; on_event tells why there was no other. timed_out: the deadline
-     *                                   came. circuit_open, overloaded: no attempt was made.
+     *  @par Errors                      those of the last attempt; on_event reports why no retry
+     *                                   followed. timed_out: the deadline came. circuit_open,
+     *                                   overloaded: no attempt was made.
      *  @par Per-operation cancellation  terminal, partial, total: reaches the attempt, or ends the pause.
      *  @par Executor                    the handler's associated executor, else get_executor(); never inline.
      */
@@ -79,7 +84,8 @@ public:
         return with({}).async_call(std::move(f), std::move(args)...);
     }
 
-    /// Calls that have less time, or may be done twice. It refers to nothing, and may be kept.
+    /// Makes calls with an earlier deadline, or idempotent ones. It holds no references, so you may
+    /// keep it.
     class calls {
     public:
         /// As basic_retry::async_call.
@@ -113,7 +119,7 @@ public:
     /// `bank.with({.idempotent = true}).async_call(ask, account)`
     [[nodiscard]] calls with(call_options o) const { return {engine_, o}; }
 
-    /// What it is doing.
+    /// The running attempts, waiting calls, circuit breaker and budget.
     retry_status status() const { return engine_->status(); }
     /// How its calls ended, and how many attempts they made.
     retry_counters counters() const { return engine_->counters(); }

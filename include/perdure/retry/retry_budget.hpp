@@ -12,34 +12,37 @@
 
 namespace perdure {
 
-/// How much may be done again.
+/// Limits the number of retries.
 struct retry_budget_options {
-    double share = 0.2; ///< Of all calls; 0.2 adds at most a fifth to the load, however many fail.
-    double reserve =
-        10; ///< Beside that, for those who call rarely. Also what there is in the beginning.
-    double per_second = 0.1; ///< How soon the reserve is there again.
-    double most = 100;       ///< More than so many are not saved for bad times.
-    double overload_price =
-        0.4; ///< What an attempt after an overload costs, which waits longer; others cost 1.
+    /// Retries as a share of all calls. 0.2 adds at most a fifth to the load, however many calls
+    /// fail.
+    double share = 0.2;
+    /// Extra retries for clients that call rarely. This is also the initial budget.
+    double reserve = 10;
+    double per_second = 0.1; ///< The rate at which the reserve refills.
+    double most = 100;       ///< The most retries that the budget can accumulate.
+    /// The cost of a retry after an overload, which waits longer. Other retries cost 1.
+    double overload_price = 0.4;
 };
 
-/** Keeps repeated calls from adding to the trouble that they come from: of many calls that fail, only a share is done again.
+/** A retry budget, which keeps retries from worsening an outage. If many calls fail, only a share
+ *  of them is retried.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class retry_budget {
 public:
-    /// With its reserve.
+    /// The budget starts with its reserve.
     explicit retry_budget(retry_budget_options const& o = {}) : o_(o), left_(o.reserve) {}
 
-    /// A call is made for the first time.
+    /// Records the first attempt of a call.
     void called() noexcept
     {
         if (left_ < o_.most)
             left_ += o_.share;
     }
 
-    /// Asks for another attempt, or for one more beside the first. @returns false if there is nothing left for it.
+    /// Pays for a retry or a hedged attempt. @returns false if the budget is too low.
     bool take(verdict v, time_point now) noexcept
     {
         if (left_ < o_.reserve)
@@ -54,7 +57,7 @@ public:
         return true;
     }
 
-    /// How many more attempts there may be.
+    /// The number of retries that the budget still allows.
     double left() const noexcept { return left_; }
 
 private:

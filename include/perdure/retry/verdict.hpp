@@ -13,15 +13,15 @@
 
 namespace perdure {
 
-/// What the error of an attempt means for the next one.
+/// Classifies the error of an attempt, which decides whether the call is retried.
 enum class verdict : std::uint8_t {
     final,    ///< Trying again does not help.
-    unknown,  ///< It may have taken effect: only what is idempotent is done again.
-    harmless, ///< It surely had no effect.
-    overload, ///< The same, since the other side has too much to do.
+    unknown,  ///< The attempt may have taken effect, so only idempotent calls are retried.
+    harmless, ///< The attempt certainly had no effect.
+    overload, ///< The attempt had no effect, because the service is overloaded.
 };
 
-/// In a word, for people.
+/// Returns a short description, for display.
 constexpr std::string_view to_string(verdict v) noexcept
 {
     switch (v) {
@@ -37,10 +37,13 @@ constexpr std::string_view to_string(verdict v) noexcept
     return "unknown verdict";
 }
 
-/** What errors of Asio's sockets, of the system and of perdure mean. Others are final.
+/** The default retry predicate. It classifies the errors of Asio's sockets, the system and perdure.
+ *  Other errors are final.
  *
- *  Only those are harmless that can come of nothing but a request that was not sent: a connection was refused, a name could not be looked up. All others of a
- *  connection may come after the request, too: even "no route to host", where the way broke while the answer was awaited.
+ *  An error is harmless only if it proves that the request was not sent, such as a refused
+ *  connection or a temporary failure to resolve a name. All other connection errors can also occur
+ *  after the request. Even "no route to host" can, if the route breaks while the client waits for
+ *  the answer.
  */
 inline verdict judge(error_code ec) noexcept
 {

@@ -17,21 +17,22 @@
 
 namespace perdure::simulation {
 
-/** The end of a run as a picture: a line for each process, arrows for what one said to another, and what befell them.
+/** The end of a run as a picture: a line for each process, arrows for messages, and marks for
+ *  faults.
  *
  *      simulation::diagram last(cluster);                 // before it runs
  *      ...
  *      std::ofstream("seed-17.svg") << last;              // where the test fails
  *
- *  Browsers tell more of whatever the pointer rests on.
+ *  Browsers show details when the pointer rests on an element.
  *
- *  It listens to the cluster's trace, in place of whoever did, and must not outlive the cluster.
+ *  It replaces any earlier listener of the cluster's trace, and must not outlive the cluster.
  *
  *  @par Thread safety  that of the cluster.
  */
 class diagram {
 public:
-    /// Keeps what happened in the last `length`.
+    /// Keeps the events of the last `length`.
     explicit diagram(cluster& of, duration length = std::chrono::milliseconds(500))
         : cluster_(of), length_(length)
     {
@@ -41,14 +42,15 @@ public:
     diagram& operator=(diagram const&) = delete;
     ~diagram() { cluster_.trace().listen(nullptr); }
 
-    /// All of that, as an SVG 1.1 document.
+    /// Returns all kept events as an SVG 1.1 document.
     std::string svg() const { return svg(cluster_.now() - length_, cluster_.now()); }
-    /// What is kept of this time: around the operation that a linearizability_report names, say.
+    /// Draws the kept events of this period, such as the time around the operation that a
+    /// linearizability_report names.
     std::string svg(duration begin, duration end) const
     {
         begin = (std::max)(begin, begin_);
         std::map<std::uint32_t, state> now = before_;
-        for (auto const& r : records_) // Who begins with a start was not there before.
+        for (auto const& r : records_) // A process whose first record is its start was down before.
             now.try_emplace(r.process, state{r.event != event::process_started, false});
         for (auto const& r : records_)
             now.try_emplace(r.peer);
@@ -84,7 +86,7 @@ public:
 private:
     static constexpr double left = 90, width = 2400, top = 50, row = 80;
 
-    /// Of a process.
+    /// The state of a process.
     struct state {
         bool up = true;
         bool still = false; ///< Frozen or suspended.
@@ -164,7 +166,7 @@ private:
             return;
         }
         if (r.event < event::message_lost && r.event != event::process_started)
-            return; // What goes well on one machine.
+            return; // Successful local events are not drawn.
         if (r.process == 0) {
             out("<line x1=\"%.1f\" y1=\"30\" x2=\"%.1f\" y2=\"%.1f\" stroke=\"#d62728\" "
                 "stroke-dasharray=\"4 4\">",
@@ -174,7 +176,7 @@ private:
                 to_string(r.event));
             return;
         }
-        // Faults of messages are many, those of processes tell the story.
+        // Faults of messages are frequent, so only the more important events get a label.
         bool const story = r.event >= event::process_crashed || r.event == event::link_cut ||
                            r.event == event::process_started;
         auto const y = p.lines.at(r.process);
@@ -189,9 +191,9 @@ private:
 
     cluster& cluster_;
     duration length_;
-    duration begin_{}; ///< What came before is forgotten.
+    duration begin_{}; ///< Earlier records were dropped.
     std::deque<trace_record> records_;
-    std::map<std::uint32_t, state> before_; ///< How processes were then.
+    std::map<std::uint32_t, state> before_; ///< The processes' states at `begin_`.
 };
 
 } // namespace perdure::simulation

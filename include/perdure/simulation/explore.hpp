@@ -18,18 +18,20 @@ namespace perdure::simulation {
 
 /// How far explore() goes.
 struct explore_options {
-    /// A model with more states fails; at most 4 * 10^9. Each takes about 30 bytes, and itself until it was looked at.
+    /// A model with more states fails; at most 4 * 10^9. Each state takes about 30 bytes, plus its
+    /// own size until it has been explored.
     std::size_t states_max = 10'000'000;
 };
 
-/// What explore() found.
+/// The result of explore().
 struct explore_report {
-    std::size_t states = 0;    ///< Different ones.
-    std::size_t generated = 0; ///< With those that had been met before; the first counts.
-    std::size_t depth = 0;     ///< States on the longest of the shortest ways to each.
+    std::size_t states = 0; ///< The number of distinct states.
+    /// All generated states, including duplicates and the initial state.
+    std::size_t generated = 0;
+    std::size_t depth = 0; ///< The number of states on the longest of the shortest paths.
 
-    std::string failure;            ///< What the check said; empty if it never failed.
-    std::vector<std::string> trace; ///< The steps of a shortest way to where it did.
+    std::string failure;            ///< The check's message; empty if it never failed.
+    std::vector<std::string> trace; ///< The steps of a shortest path to the failure.
 
     /// Whether every state was met, and passed.
     bool ok() const noexcept { return failure.empty(); }
@@ -45,7 +47,7 @@ struct explore_report {
     }
 };
 
-/// For people: one line, or what is wrong and the steps that lead there.
+/// Returns one line, or the failure and the steps that lead to it.
 inline std::string to_string(explore_report const& r)
 {
     std::ostringstream out;
@@ -53,12 +55,13 @@ inline std::string to_string(explore_report const& r)
     return std::move(out).str();
 }
 
-/// What explore() hands to `next`: call it with every state that can follow.
+/// The object that explore() passes to `next`. Call it with every successor state.
 /// @par Thread safety  Belongs to the call of explore().
 template <class State>
 class state_emitter {
 public:
-    /// `label` says in words what happens, in pieces that are put together only for a trace, by `<<` or to_string().
+    /// `label` describes the step. Its pieces are joined only for a trace, with `<<` or
+    /// to_string().
     template <class... Label>
     void operator()(State to, Label const&... label)
     {
@@ -120,7 +123,8 @@ private:
     std::string label_;
 };
 
-/** Tries every order in which things can happen, and finds the shortest way to what must not.
+/** A model checker: tries every order of events, and finds the shortest path to a state that fails
+ *  the check.
  *
  *      struct state { int a = 0, b = 0; };                        // two counters, meant to stay together
  *      auto const found = simulation::explore(
@@ -132,16 +136,18 @@ private:
  *          [](state const& s) -> std::string { return s.a > s.b + 1 ? "a ran ahead" : ""; });
  *      std::cout << found;                                        // a ran ahead, 1. a counts, 2. a counts
  *
- *  Made for cores: a state holds some, with the messages under way and what is on disk, and a step lets one of
- *  them handle an input. Small instances (three members, two values) show nearly every mistake of a protocol.
+ *  Made for cores: a state holds some, with the messages in flight and the contents of the disks,
+ *  and a step lets one of them handle an input. Small instances (three members, two values) show
+ *  nearly every mistake of a protocol.
  *
  *  @param next   next(state, emit) calls emit(other, label...) for everything that can happen in a state. It is called
  *                again for a trace, and must do the same then.
- *  @param check  returns what is wrong with a state, or an empty string
+ *  @param check  returns a description of the state's fault, or an empty string
  *
- *  State is copied, and told from others by what it writes to an archive in `serialize`, as for Boost.Serialization;
- *  a struct of integers without padding needs none. What counts is 128 bits of hash; two states with the same are
- *  not to be expected. Breadth first; the first state that fails the check ends the search.
+ *  States are copied. They are compared by a 128-bit hash of the values that `serialize` writes to
+ *  an archive, as for Boost.Serialization; collisions are not to be expected. A struct of integers
+ *  without padding needs no `serialize`. The search is breadth first, and the first state that
+ *  fails the check ends the search.
  *
  *  @par Complexity  one copy and one hash a generated state; memory see explore_options
  */

@@ -21,9 +21,11 @@
 
 namespace perdure::simulation {
 
-/// What a client knows of how its operation ended.
+/// The outcome of an operation, as far as its client knows.
 enum class outcome : std::uint8_t {
-    unknown, ///< It took effect, will do so at any later time, or never: there was no answer, or one that leaves it open.
+    /// No answer came, or an inconclusive one. The operation took effect, will do so at any later
+    /// time, or never will.
+    unknown,
     returned,  ///< It took effect before it returned.
     no_effect, ///< It never takes effect.
 };
@@ -73,7 +75,8 @@ inline std::string microseconds_text(std::chrono::nanoseconds t)
 
 } // namespace detail
 
-/** What clients did to a service at the same time, and what they got: the evidence for check_linearizability().
+/** The concurrent operations of a service's clients, and their results: the input for
+ *  check_linearizability().
  *
  *      simulation::history<long, long> history([&] { return cluster.now(); });
  *
@@ -81,30 +84,33 @@ inline std::string microseconds_text(std::chrono::nanoseconds t)
  *      auto const total = co_await service.async_add(by);
  *      history.returned(call, total);                        // and after
  *
- *  An operation whose client never says how it ended is of unknown outcome. So nothing need be done where the co_await
- *  throws, or the process of the client crashes; but had_no_effect() where an error says so makes the check sharper.
+ *  If a client never reports the end of an operation, its outcome is unknown. So you need not do
+ *  anything if the co_await throws or the client's process crashes. But if an error proves that the
+ *  operation had no effect, had_no_effect() makes the check stricter.
  *
  *  `Command` and `Result` are values. They are printed by `<<` where they have it, also inside std::optional and std::variant.
  *
- *  @par Order          An operation comes before another one if it returned before that one was called. What one history
- *                      records keeps its order, also at one instant of virtual time. Of operations that add() took,
- *                      those whose times only touch are concurrent.
+ *  @par Order          An operation comes before another one if it returned before that one was
+ *                      called. Events that one history records keep their order, even within one
+ *                      instant of virtual time. Operations passed to add() are concurrent if their
+ *                      times only touch.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 template <class Command, class Result = std::monostate>
 class history {
 public:
-    /// Tells the time.
+    /// Returns the current time.
     using clock = std::function<std::chrono::nanoseconds()>;
 
     /// One operation of a client.
     struct operation {
-        std::uint64_t client = 0;          ///< Whose it is; for people.
-        Command command{};                 ///< What was asked.
-        std::chrono::nanoseconds called{}; ///< When it was about to be asked.
-        std::chrono::nanoseconds ended{};  ///< When it returned; without a meaning if it did not.
-        simulation::outcome outcome{};     ///< How it ended.
-        std::optional<Result> result{};    ///< What was answered; nothing if nobody looked.
+        std::uint64_t client = 0;          ///< The client's id, used only for display.
+        Command command{};                 ///< The request.
+        std::chrono::nanoseconds called{}; ///< The time just before the request.
+        /// The time of the return; meaningless if there was none.
+        std::chrono::nanoseconds ended{};
+        simulation::outcome outcome{};  ///< How it ended.
+        std::optional<Result> result{}; ///< The response; empty if none was recorded.
 
         /// On one line.
         friend std::ostream& operator<<(std::ostream& out, operation const& o)
@@ -126,7 +132,7 @@ public:
         }
     };
 
-    /// Names an operation of this history: its place in operations().
+    /// Identifies an operation of this history by its index in operations().
     enum class call_id : std::size_t {};
 
     /** All clients share one clock: `cluster.now()` and not the drifting one of a process, or std::chrono::steady_clock.
@@ -135,27 +141,28 @@ public:
      */
     explicit history(clock now = {}) : clock_(std::move(now)) {}
 
-    /// A client is about to ask for something.
+    /// Records that a client is about to start an operation.
     call_id call(std::uint64_t client, Command command)
     {
         operations_.push_back({client, std::move(command), tick(false), {}, {}, {}});
         return static_cast<call_id>(operations_.size() - 1);
     }
 
-    /// The operation took effect, and answered this. @throws std::logic_error if it is known already how it ended.
+    /// The operation took effect, and returned this result.
+    /// @throws std::logic_error if its outcome was already recorded.
     void returned(call_id id, Result result)
     {
         returned(id);
         operations_[static_cast<std::size_t>(id)].result = std::move(result);
     }
-    /// The operation took effect; what it answered is of no interest.
+    /// The operation took effect, and its result does not matter.
     void returned(call_id id)
     {
         auto& o = open(id);
         o.ended = tick(true);
         o.outcome = outcome::returned;
     }
-    /// The operation failed in a way that says that it never takes effect.
+    /// The operation failed with an error that proves it will never take effect.
     void had_no_effect(call_id id) { open(id).outcome = outcome::no_effect; }
 
     /// Takes over an operation that was recorded elsewhere. @throws std::invalid_argument if it ended before it was called.
@@ -191,8 +198,8 @@ private:
         return operations_[index];
     }
 
-    // Many events may share an instant of virtual time. What is called after something returned gets a later time, so that
-    // times alone tell the order.
+    // Many events may share an instant of virtual time. A call that follows a return gets a later
+    // time, so that times alone determine the order.
     std::chrono::nanoseconds tick(bool returns)
     {
         auto const least = last_ + std::chrono::nanoseconds(!returns && last_returned_);

@@ -16,31 +16,31 @@
 
 namespace perdure::simulation {
 
-/** What a store holds under one key, for check_linearizability(): a register that is read, written and changed by compare-and-swap.
- *  Keys are judged apart.
+/** The model of one key in a store, for check_linearizability(): a register that is read, written
+ *  and changed by compare-and-swap. Each key is checked separately.
  *
  *      simulation::history<key_value::command, key_value::result> history;
  *      auto const call = history.call(client, key_value::put("colour", "green"));
  *
- *  A result is what the key holds after the operation. It is nothing where it holds nothing, and from a compare_and_swap
- *  that found another value than the one expected.
+ *  A result is the key's value after the operation. It is empty if the key has no value, or if a
+ *  compare_and_swap found an unexpected value.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class key_value {
 public:
-    /// What a client asks; made by the functions below.
+    /// A client's request, made by the functions below.
     struct command {
         /// Named as the functions.
         enum class kind : std::uint8_t {
             get,             ///< Only reads.
             put,             ///< Replaces.
-            append,          ///< Writes behind.
-            compare_and_swap ///< Replaces what is expected.
+            append,          ///< Appends.
+            compare_and_swap ///< Replaces the expected value.
         };
-        kind what = kind::get; ///< What is asked.
-        std::string key{};     ///< Of which key.
-        /// Of a compare_and_swap; nothing: the key holds nothing yet.
+        kind what = kind::get; ///< The operation.
+        std::string key{};     ///< The key that it applies to.
+        /// The value that compare_and_swap expects; empty if the key must have no value yet.
         std::optional<std::string> expected{};
         std::string value{}; ///< To be put, or appended.
 
@@ -56,22 +56,22 @@ public:
             return out;
         }
     };
-    /// What a client gets.
+    /// The response to a command.
     using result = std::optional<std::string>;
 
-    /// Reads what the key holds.
+    /// Reads the key's value.
     static command get(std::string key) { return {command::kind::get, std::move(key)}; }
-    /// Replaces what the key holds.
+    /// Replaces the key's value.
     static command put(std::string key, std::string value)
     {
         return {command::kind::put, std::move(key), {}, std::move(value)};
     }
-    /// Writes behind what the key holds.
+    /// Appends to the key's value.
     static command append(std::string key, std::string value)
     {
         return {command::kind::append, std::move(key), {}, std::move(value)};
     }
-    /// Replaces what the key holds if that is `expected`.
+    /// Replaces the key's value if it equals `expected`.
     static command compare_and_swap(std::string key, std::optional<std::string> expected,
                                     std::string desired)
     {
@@ -79,7 +79,7 @@ public:
                 std::move(desired)};
     }
 
-    /// Takes a command over.
+    /// Applies a command.
     result apply(command const& c)
     {
         switch (c.what) {

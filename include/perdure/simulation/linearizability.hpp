@@ -22,25 +22,25 @@
 
 namespace perdure::simulation {
 
-/// Whether a history is one that a single copy could have given, which takes one command at a time.
+/// Whether a single copy that applies one command at a time could have produced a history.
 enum class linearizability : std::uint8_t {
     holds,     ///< There is an order of the operations that explains every result.
     violated,  ///< There is none.
     undecided, ///< None was found, and not all were tried.
 };
 
-/// What check_linearizability() found.
+/// The result of check_linearizability().
 struct linearizability_report {
-    linearizability verdict = linearizability::holds; ///< Of the whole history.
-    std::size_t operations = 0;                       ///< In the history.
-    std::size_t steps = 0;                            ///< What the search took.
+    linearizability verdict = linearizability::holds; ///< The verdict on the whole history.
+    std::size_t operations = 0;                       ///< The number of operations in the history.
+    std::size_t steps = 0;                            ///< The number of steps that the search took.
 
-    // Only where it is violated. Numbers are places in history::operations().
+    // These are set only for a violation. Numbers are indices into history::operations().
     std::vector<std::size_t>
         order;              ///< The longest order that fits, up to the operation that has no place.
     std::size_t misfit = 0; ///< That operation.
-    std::string
-        explanation; ///< Both of them in lines for people, and what the state machine would have answered.
+    /// Describes both, and the answer that the state machine would have given.
+    std::string explanation;
 
     /// Whether the history is linearizable.
     bool ok() const noexcept { return verdict == linearizability::holds; }
@@ -54,7 +54,7 @@ struct linearizability_report {
     }
 };
 
-/// In a few lines, for people.
+/// Describes the report in a few lines.
 inline std::string to_string(linearizability_report const& r)
 {
     std::ostringstream out;
@@ -86,19 +86,21 @@ void explain(linearizability_report& r, history<Command, Result> const& h, State
 
 } // namespace detail
 
-/** Judges whether a service did, to its clients, as its state machine would that takes one command at a time, each at some moment
- *  between its call and its return [Herlihy and Wing 1990].
+/** Checks that a service behaved like its state machine, as seen by its clients. The state machine
+ *  applies one command at a time, each at some moment between its call and its return [Herlihy and
+ *  Wing 1990].
  *
  *      auto const report = simulation::check_linearizability<counter>(history);
  *      INFO(report);
  *      CHECK(report.ok());
  *
- *  `State` is the state machine of `perdure::durable`, compared by `==`. What clients ask without a command is a command here. It
- *  may say more, which makes the search shorter, often by orders of magnitude:
+ *  `State` is the state machine of `perdure::durable`, compared by `==`. Queries count as commands
+ *  here. `State` may provide the following, which shortens the search, often by orders of
+ *  magnitude:
  *
  *  | expression      | meaning                                                                             |
  *  |-----------------|-------------------------------------------------------------------------------------|
- *  | `State::key(c)` | what `c` is about, compared by `<`: commands with different keys have nothing to do with each other, so that each key is judged alone |
+ *  | `State::key(c)` | the key of `c`, compared by `<`; commands with different keys are independent, so each key is checked separately |
  *  | `State::reads(c)` | true: `c` leaves every state as it is                                             |
  *  | `hash_value(s)` | found by argument-dependent lookup; equal states have equal ones                    |
  *

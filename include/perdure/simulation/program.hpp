@@ -61,11 +61,11 @@ private:
 
 /// How cluster::add_program() runs a program.
 struct program_options {
-    std::string input{};    ///< What the program reads from its standard input, at each start.
+    std::string input{};    ///< The program's standard input at each start.
     bool input_ends = true; ///< If false, a read after `input` waits, as at a terminal.
     /// A thread that uses this much real processor time without waiting once fails the run.
     std::chrono::milliseconds spin_limit = std::chrono::seconds(10);
-    /// What the wall clock shows when the cluster begins: 1 January 2030. Choose a date at which your
+    /// The wall-clock time when the cluster begins: 1 January 2030. Choose a date at which your
     /// certificates are valid.
     std::chrono::sys_seconds date{std::chrono::seconds(1'893'456'000)};
 };
@@ -86,7 +86,7 @@ namespace kernel {
 class process;
 }
 
-/// What stays of a program from one start to the next.
+/// The data of a program that survive its restarts.
 struct installed_program {
     simulation::program main;
     std::vector<std::string> arguments; // with its name in front

@@ -38,7 +38,8 @@ public:
         state_->begin();
     }
 
-    /// Causes no more faults, heals the network, and thaws or restarts what these faults stopped.
+    /// Causes no more faults, heals the network, and thaws or restarts the processes that these
+    /// faults stopped.
     void stop()
     {
         if (auto const last = std::exchange(state_, nullptr))

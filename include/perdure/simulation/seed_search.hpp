@@ -24,18 +24,18 @@
 
 namespace perdure::simulation {
 
-/// What search_seeds() found.
+/// The result of search_seeds().
 struct seed_report {
     std::uint64_t tried = 0; ///< How many seeds ran.
     std::uint64_t seed = 0;  ///< The last of them, which is the one that failed, if any did.
-    std::string failure;     ///< What went wrong; empty if nothing did.
+    std::string failure;     ///< The description of the failure; empty if there was none.
     std::string replay;      ///< A shell command that runs this executable with that seed alone.
     std::string debug;       ///< The same command under gdb.
 
     /// Whether every seed passed.
     bool ok() const noexcept { return failure.empty(); }
 
-    /// For people: one line, or the failure with both commands.
+    /// Prints one line, or the failure with both commands.
     friend std::ostream& operator<<(std::ostream& out, seed_report const& r)
     {
         if (r.ok())
@@ -98,7 +98,7 @@ inline std::string failure_in_child(std::function<std::string()> const& run)
     auto const child = ::fork();
     auto const error = errno;
     if (child == 0) {
-        // The first byte tells a finished test from one that called exit(0).
+        // The first byte distinguishes a finished test from one that called exit(0).
         auto const answer = '.' + failure_of(run);
         flush();
         ::_exit(::write(ends[1], answer.data(), answer.size()) < 0);

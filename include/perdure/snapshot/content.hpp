@@ -22,7 +22,8 @@ namespace detail {
 /// Memory for chunks that live equally long, taken from the system in large pieces.
 class content_memory {
 public:
-    /// `n` bytes, uninitialised; `rest` bytes, at least n, will be wanted from now on, these included.
+    /// Returns `n` uninitialised bytes. `rest` is the number of bytes still needed, including
+    /// these.
     std::span<std::byte> take(std::size_t n, std::uint64_t rest)
     {
         if (pieces_.empty() || pieces_.back().size() - used_ < n) {
@@ -43,18 +44,18 @@ private:
 
 } // namespace detail
 
-/// The bytes of a snapshot after every check.
+/// The verified bytes of a snapshot.
 /// @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
 class snapshot_content {
 public:
-    /// Bytes in pieces, one behind the other.
+    /// Bytes in consecutive pieces.
     using segments = std::span<std::span<std::byte const> const>;
 
-    /// As it stands in the file.
+    /// The header as stored in the file.
     snapshot_header const& header() const noexcept { return header_; }
-    /// What a report says about it.
+    /// The snapshot's description, as reports show it.
     snapshot_info const& info() const noexcept { return info_; }
-    /// In how many parts the state was encoded.
+    /// The number of partitions in which the state was encoded.
     std::uint32_t partitions() const noexcept { return static_cast<std::uint32_t>(views_.size()); }
     /// The encoded bytes of one part, in pieces. They live as long as this object.
     segments bytes(std::uint32_t partition = 0) const noexcept

@@ -10,10 +10,10 @@
 
 namespace perdure {
 
-/// How snapshots share what did not change. See docs/formats/snapshot.md.
+/// Options for incremental snapshots, which share unchanged chunks. See docs/formats/snapshot.md.
 struct incremental_options {
     bool enabled = false; ///< Otherwise each snapshot stands alone.
-    /// Where chunks end.
+    /// The method that chooses chunk boundaries.
     chunking how = chunking::content_defined;
 
     /** Wanted raw bytes of a chunk, a power of two from 4 KiB to 256 KiB.

@@ -15,10 +15,10 @@
 
 namespace perdure {
 
-/// What a conditional put came to.
+/// The result of a conditional put.
 struct put_outcome {
     bool stored = false; ///< False: the condition did not hold, and nothing was changed.
-    std::string tag{};   ///< Of the object as stored; empty if the store does not say it.
+    std::string tag{};   ///< The stored object's tag; empty if the store does not return one.
 };
 
 /** A client of a store of whole objects, such as S3: no append, no rename, no list; only conditional writes.
@@ -60,15 +60,15 @@ concept object_client =
  *
  *  | expression                    | meaning                                                                        |
  *  |-------------------------------|--------------------------------------------------------------------------------|
- *  | `C::piece_bytes_min`          | what a piece holds at least, but for the last one                               |
- *  | `C::pieces_max`               | how many an object has at most                                                  |
- *  | `c.begin_pieces(key, ec)`     | begins an object: a `typename C::pieces`; nothing is to be seen of it yet         |
+ *  | `C::piece_bytes_min`          | the minimum size of each piece but the last                                     |
+ *  | `C::pieces_max`               | the most pieces in one object                                                   |
+ *  | `c.begin_pieces(key, ec)`     | begins an object: a `typename C::pieces`; it is not visible yet                   |
  *  | `c.put_piece(p, bytes, ec)`   | adds the next one                                                               |
  *  | `c.publish_pieces(p, ec)`     | makes them an object only if there is none: a put_outcome. After an error it may have happened or not |
  *  | `c.drop_pieces(key, ec)`      | forgets all that are not published under this key                                |
  *
- *  One with `C::digest(bytes)` and `c.put_piece(p, bytes, digest, ec)` too gets a piece's digest from another thread, which computes
- *  it while the piece before is on its way.
+ *  A client may also provide `C::digest(bytes)` and `c.put_piece(p, bytes, digest, ec)`. Another
+ *  thread then computes each piece's digest while the previous piece is being sent.
  */
 template <class C>
 concept pieces_client = object_client<C> && std::movable<typename C::pieces> &&

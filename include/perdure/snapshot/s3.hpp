@@ -33,34 +33,36 @@
 
 namespace perdure {
 
-/// What proves who asks.
+/// The credentials for S3.
 struct s3_keys {
-    std::string access_key{};    ///< The name of the secret key.
+    std::string access_key{};    ///< The id of the secret key.
     std::string secret_key{};    ///< Signs every request, and is never sent.
-    std::string session_token{}; ///< Only keys that are valid for a time have one.
+    std::string session_token{}; ///< Only temporary keys have one.
 };
 
-/// Where a bucket is, and who asks. Nothing is looked up anywhere else.
+/// The location of a bucket, and the credentials for it. The client reads no other configuration.
 struct s3_options {
-    /// "https://s3.example.org", with a port if it is another one than usual. http:// sends everything in the clear.
+    /// For example "https://s3.example.org", with a port if it is not the default. http:// sends
+    /// everything unencrypted.
     std::string endpoint{};
-    std::string
-        bucket{}; ///< Empty: the endpoint's name says it, as in "https://snapshots.s3.example.org".
-    std::string region = "us-east-1"; ///< As the server calls it.
-    std::string access_key{};         ///< The name of the secret key.
+    /// Empty if the endpoint names the bucket, as in "https://snapshots.s3.example.org".
+    std::string bucket{};
+    std::string region = "us-east-1"; ///< The server's name for its region.
+    std::string access_key{};         ///< The id of the secret key.
     std::string secret_key{};         ///< Signs every request, and is never sent.
-    std::string session_token{};      ///< Only keys that are valid for a time have one.
-    /// A file of the PEM format with those who may sign the server's certificate; empty: those that the system trusts.
+    std::string session_token{};      ///< Only temporary keys have one.
+    /// A PEM file with the certificate authorities to trust. If empty, the system's are used.
     std::string authorities{};
-    /// False: whoever answers is believed, and may read and change everything.
+    /// If false, any server is trusted, so an impostor can read and change everything.
     bool verify_certificate = true;
-    /// For connecting, and for each sign of life after that; then another attempt is made.
+    /// The timeout for connecting, and for each sign of life after that. A timeout causes a retry.
     std::chrono::seconds timeout{5};
-    /// For a whole call with all its attempts; 0: no limit.
+    /// The timeout of a whole call with all its attempts; 0: no limit.
     std::chrono::seconds call_timeout{120};
     /// As http_object_options::on_failure.
     std::function<void(std::string_view)> on_failure{};
-    /** Gives the keys of now, in place of the three above, for programs that run longer than their keys are valid.
+    /** Returns the current keys, in place of the three above, for programs that run longer than
+     *  their keys are valid.
      *
      *  Called before every request by the thread that waits for it, so keep the keys until they are about to end. While it
      *  throws or gives none, the request waits as for a server that is busy.
@@ -93,9 +95,10 @@ inline s3_options s3_options_from_environment()
  *
  *      perdure::object_backend backend(perdure::s3_client({.endpoint = "https://s3.example.org", .bucket = "snapshots", ...}));
  *
- *  Every request is signed with the hash of its body, so that a server stores what was sent or nothing. Conditions are
- *  `If-None-Match: *` and `If-Match` with a tag, which all servers understand. A server that does not answer is asked
- *  again, five times a call; what became of a request whose answer was lost is looked up before it is reported.
+ *  Every request is signed with the hash of its body, so a server stores exactly those bytes or
+ *  nothing. Conditions are `If-None-Match: *` and `If-Match` with a tag, which all servers
+ *  understand. A server that does not answer is asked again, five times a call; if an answer is
+ *  lost, the client checks the request's outcome before it reports one.
  *
  *  Attempts, keys and errors otherwise as http_object_client; errors of TLS are OpenSSL's.
  *
@@ -103,18 +106,19 @@ inline s3_options s3_options_from_environment()
  */
 class s3_client : public basic_http_object_client<detail::s3_protocol> {
 public:
-    /// Of an object, but for the last one. S3 itself takes 5 MiB; larger ones need fewer requests.
+    /// The minimum size of each piece but the last. S3 itself accepts 5 MiB, but larger pieces need
+    /// fewer requests.
     static constexpr std::size_t piece_bytes_min = std::size_t{16} << 20;
-    /// Of an object.
+    /// The maximum number of pieces in an object.
     static constexpr std::size_t pieces_max = 10'000;
 
-    /// An object that is not there before all its pieces are.
+    /// A multipart upload. The object appears only when all its pieces are published.
     struct pieces {
-        std::string key{};               ///< Of the object.
-        std::string mark{};              ///< That it carries, to be told from others.
-        std::string upload{};            ///< The server's name for it.
-        std::vector<std::string> tags{}; ///< Of the pieces.
-        std::uint64_t bytes = 0;         ///< In all.
+        std::string key{};    ///< The object's key.
+        std::string mark{};   ///< A random mark that distinguishes the object from others.
+        std::string upload{}; ///< The server's id for the upload.
+        std::vector<std::string> tags{}; ///< The tags of the pieces.
+        std::uint64_t bytes = 0;         ///< The total size.
     };
 
     /// Connects when it is first used.
@@ -141,7 +145,8 @@ public:
         return p;
     }
 
-    /// What is signed of a piece. Safe from any thread, so that it can be computed while the piece before is on its way.
+    /// Computes the digest that is signed for a piece. Any thread may call it, so it can run while
+    /// the previous piece is being sent.
     static std::string digest(std::span<std::byte const> piece)
     {
         return detail::digests_of(piece);
@@ -173,7 +178,8 @@ public:
 
     /** Makes it an object if there is none of its name.
      *
-     *  After an error that equals condition::transient the pieces may be lost: begin the object anew. So it is with put_piece.
+     *  After an error that equals condition::transient, the pieces may be lost, so start the upload
+     *  again. The same applies to put_piece.
      */
     put_outcome publish_pieces(pieces const& p, error_code& ec)
     {
@@ -198,7 +204,8 @@ public:
             if (auto const tags = detail::texts_in(answer, "ETag"); status == 200 && !tags.empty())
                 return {true, tags.front()};
 
-            // An attempt before may have taken effect; then there is nothing left to publish, or the object is in its own way.
+            // An earlier attempt may have succeeded. Then the upload is gone, or the object
+            // conflicts with itself.
             error_code unread;
             begin();
             auto const there =
@@ -208,7 +215,7 @@ public:
                 ec = {};
                 return {true, std::string(there[field::etag])};
             }
-            // The object in the way may be this one, and a caller who is refused may remove it.
+            // The conflicting object may be this one, and a refused caller may remove it.
             bool const seen = !unread && there.result_int() < 300;
             if (status == 412 && !seen && (unsure || attempt != 1))
                 ec = unsure ? unsure : detail::error_of_status(500);
@@ -225,7 +232,7 @@ public:
     void drop_pieces(std::string const& key, error_code& ec)
     {
         begin();
-        // One that is stored at the same time may appear after its upload was dropped.
+        // A piece that is stored concurrently may appear after its upload was dropped.
         for (int round = 0; round != 3; ++round) {
             std::string const bucket;
             // Escapes in the key stay, as they do in a path.

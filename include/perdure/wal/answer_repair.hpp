@@ -22,7 +22,7 @@ namespace perdure {
 
 namespace detail {
 
-/// What an open log had at one moment, as a copy for repair.
+/// The records of an open log at one moment, as a copy for repair.
 template <class Files>
 class chain_copy final : public repair_copy {
 public:

@@ -20,13 +20,14 @@
 #include <string>
 #include <type_traits>
 
-// What a copy of a log needs before it is opened: to begin where the other one does, and to end where both part.
+// Prepares a copy of a log before it is opened: makes it begin where the other log begins, and end
+// where the two diverge.
 
 namespace perdure {
 
 namespace detail {
 
-/// What write_opening takes a log's records from.
+/// The source of records for write_opening.
 template <class Records>
 struct given_records {
     Records& records;
@@ -46,13 +47,14 @@ struct given_records {
 
 } // namespace detail
 
-/** Makes a log whose first record stands at `first`, in options.directory, where there is none.
+/** Creates a log whose first record has position `first`. options.directory must not contain a log
+ *  yet.
  *
- *  `records(add, ec)` calls `add(std::span<std::byte const>)` for each record, in order; they are kept in one segment. A position
- *  behind the record says where it stands, if there is a gap before it.
- *  The log is there as a whole and closed, or not at all. A file job: it blocks.
+ *  `records(add, ec)` calls `add(std::span<std::byte const>)` for each record, in order; they are
+ *  kept in one segment. If a gap precedes a record, pass its position as a second argument. The log
+ *  appears complete and closed, or not at all. A file job: it blocks.
  *
- *  @param id    whose log it is: that of the log that it is a copy of, so that snapshots fit both
+ *  @param id    the id of the original log, so that snapshots fit both
  *  @param salt  drawn at random
  *  @par Errors  file_exists, wrong_key, no_space, or the system's.
  */
@@ -121,7 +123,7 @@ void write_log(Files& files, wal_options const& options, wal_format::log_id id, 
 
 namespace detail {
 
-/// The log as it is; `disk` has it open.
+/// Opens the log through `disk`, and returns its current state.
 template <class Files>
 opened_log open_to_cut(Files& files, log_files<Files>& disk, wal_options const& options,
                        std::uint64_t salt, error_code& ec)
@@ -152,18 +154,19 @@ void copy_end(Files& files, wal_options const& options, opened_log const& log, p
         },
         ec);
     if (ec == boost::system::errc::file_exists)
-        ec = {}; // A crash came between this and what was to follow.
+        ec = {}; // An earlier call made the copy, and crashed before the next step.
 }
 
 } // namespace detail
 
 /** Copies the records from `from` on to a log of their own in the directory `to`, under their positions. If there is one, it stays.
  *
- *  Nobody has the log open. A file job: it blocks.
+ *  The log must not be open. A file job: it blocks.
  *
  *  @param salt  drawn at random
- *  @returns     the positions that were copied: those that there still are. Without any, nothing is written.
- *  @par Errors  what opening, reading and writing report.
+ *  @returns     the positions that were copied: those that the log still has. If there are none,
+ *               nothing is written.
+ *  @par Errors  those of opening, reading and writing.
  */
 template <world_file_operations Files>
 position_range copy_log_end(Files& files, wal_options const& options, position from,
@@ -179,15 +182,17 @@ position_range copy_log_end(Files& files, wal_options const& options, position f
     return copied;
 }
 
-/** Cuts off what stands behind `last` in a log that nobody has open, and gives those positions anew: for a copy whose end another
- *  one does not have. basic_wal::async_truncate cuts a log whose readers may have seen its end.
+/** Truncates a closed log after `last`, so that those positions are assigned again. Use it for a
+ *  copy that has diverged from another one. basic_wal::async_truncate cuts a log whose readers may
+ *  have seen its end.
  *
- *  What is cut off is copied before, as by copy_log_end; `aside` empty: it is lost. A crash leaves the whole log or the cut one.
- *  A file job: it blocks.
+ *  The removed records are first copied to `aside`, as by copy_log_end. If `aside` is empty, they
+ *  are lost. A crash leaves the whole log or the cut one. A file job: it blocks.
  *
  *  @param salt  drawn at random
  *  @returns     the positions that were cut off
- *  @par Errors  position_out_of_range if `last` was trimmed, and what opening, reading and writing report. The log is as it was.
+ *  @par Errors  position_out_of_range if `last` was trimmed, and the errors of opening, reading and
+ *               writing. The log is then unchanged.
  */
 template <world_file_operations Files>
 position_range cut_log(Files& files, wal_options const& options, position last,

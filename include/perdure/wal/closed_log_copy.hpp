@@ -30,8 +30,9 @@ namespace perdure {
  *          mend.take(answer_repair(theirs, *question, ec), [&](repair_item const& i) { mine.keep(i); }, ec);
  *      mine.finish(ec);
  *
- *  What was found is kept in a log of its own, in the directory `found` of this one, a MiB at a time: whoever begins anew after a crash asks
- *  only for the rest. The log itself is unchanged until finish(). All functions block.
+ *  Fetched records are stored in a separate log in the subdirectory `found`, one MiB at a time. So
+ *  a repair that restarts after a crash requests only the rest. The log itself is unchanged until
+ *  finish(). All functions block.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -53,7 +54,8 @@ public:
     closed_log_copy(closed_log_copy const&) = delete;
     closed_log_copy& operator=(closed_log_copy const&) = delete;
 
-    /** Reads everything, and says what opening in mode salvage would find. Once.
+    /** Reads the whole log, and returns the report that opening in mode salvage would give. Call it
+     *  once.
      *
      *  @par Errors  locked, wrong_key, codec_missing, wrong_type, unsupported_version, or the system's.
      */
@@ -74,16 +76,17 @@ public:
         return log_.report;
     }
 
-    /// Whose log it is. After open().
+    /// The log's id. Valid after open().
     wal_format::log_id id() const noexcept { return log_.log; }
 
-    /// It may have records of another history that had been cut off: see recovered_log::uncertain. A repair that compares finds them.
+    /// Whether the log may contain records of another history that had been cut off; see
+    /// recovered_log::uncertain. A repair that compares finds them.
     bool uncertain() const noexcept { return log_.uncertain; }
 
-    /// From now on lost() names nothing behind `last`: there the other copy has another history.
+    /// Limits lost() to positions up to `last`, because the other copy's history diverges after it.
     void ask_up_to(position last) noexcept { asked_ = last; }
 
-    /// Those that the report names, without what was found since.
+    /// The ranges that the report lists as lost, without the records fetched since.
     std::vector<key_range> lost() const override
     {
         std::vector<key_range> out;
@@ -102,7 +105,8 @@ public:
             auto const key = detail::log_keys::of(p);
             return more = visit({key, 0, bytes});
         };
-        // What opening would leave where it is, and what it would write again.
+        // First come the records that opening would leave in place, then those that it would
+        // rewrite.
         for (auto r : wanted) {
             r = {(std::max)(r.first, log_.front), (std::min)(r.last, log_.next_link.last)};
             if (more && !r.empty() && !ec)
@@ -121,13 +125,14 @@ public:
                 [](position_range) {}, ec);
     }
 
-    /// Where a record stands that read() passes.
+    /// The position of a record that read() passed to its visitor.
     static position position_of(repair_item const& item)
     {
         return detail::log_keys::at_or_behind(item.key);
     }
 
-    /// Keeps a record of another copy that this one should have. False: an earlier opening gave its position up for good, and it was not kept.
+    /// Stores a record from another copy. Returns false, and stores nothing, if an earlier opening
+    /// gave up its position permanently.
     /// @par Errors  no_space, or the system's: up to 1 MiB of the records before it are not kept either, so begin the repair again.
     bool keep(repair_item const& item, error_code& ec)
     {
@@ -139,13 +144,14 @@ public:
         return !ec;
     }
 
-    /** Writes what was found into the log, in place of what it lost and behind its end.
+    /** Writes the fetched records into the log, in its gaps and after its end.
      *
-     *  A crash leaves the log as it was, with all that was found, or the whole one. Damaged segments stay aside, as after any
-     *  opening with losses. Ends this object; the log can be opened then.
+     *  A crash leaves either the old log with all fetched records kept aside, or the repaired log.
+     *  Damaged segments stay aside, as after any opening with losses. Ends this object; the log can
+     *  be opened then.
      *
-     *  @returns     what was found; `lost` is what no copy had
-     *  @par Errors  what opening reports. The log is as it was.
+     *  @returns     the recovery report; `lost` lists the records that no copy had
+     *  @par Errors  those of opening. The log is then unchanged.
      */
     recovery_report finish(error_code& ec)
     {
@@ -164,7 +170,8 @@ public:
             ec = errc::no_space;
         if (ec)
             return log.report;
-        error_code ignored; // What stays there says nothing about the log as it is now.
+        // Leftover records are harmless, because they do not apply to the repaired log.
+        error_code ignored;
         found_.remove(ignored);
         disk.close_unused(log.chain.back(), log.front);
         return log.report;

@@ -14,8 +14,8 @@
 
 namespace perdure {
 
-/** Records that a log lost and that came back from another copy. A recovery in mode salvage writes them where it would write gaps,
- *  and behind the log's end.
+/** Records that a log lost and that came back from another copy. A recovery in mode salvage writes
+ *  them where it would write gaps, and after the log's end.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -24,9 +24,9 @@ public:
     virtual ~found_records() = default;
     /// The highest position; 0 if there is none.
     virtual position last() const = 0;
-    /// What is not here of `wanted`.
+    /// Returns the parts of `wanted` that are missing here.
     virtual std::vector<position_range> missing_from(position_range wanted) const = 0;
-    /// Passes what is here of `wanted`, in order.
+    /// Calls `f` for each record of `wanted` that is here, in order.
     virtual void read(position_range wanted,
                       std::function<void(position, std::span<std::byte const>)> const& f,
                       error_code& ec) = 0;

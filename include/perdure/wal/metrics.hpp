@@ -39,7 +39,7 @@ void collect_log(metric_set& m, auto const& c, std::string const& name)
 
 } // namespace detail
 
-/// Adds what a log has written, and whether it has failed; see write_metrics.
+/// Adds a log's write counters, and whether it has failed; see write_metrics.
 template <class World>
 void collect_metrics(metric_set& m, basic_wal<World> const& log, std::string const& given)
 {

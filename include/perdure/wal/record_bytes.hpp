@@ -32,10 +32,12 @@ concept byte_sequence = requires(T const& all) {
 
 } // namespace detail
 
-/** What a log takes as a record besides a span of std::byte: strings and string literals (without the zero behind them),
- *  string views, contiguous ranges of characters or bytes, and Asio's buffers.
+/** The types that a log accepts as records besides a span of std::byte: strings and string literals
+ *  (without the terminating zero), string views, contiguous ranges of characters or bytes, and
+ *  Asio's buffers.
  *
- *  Not an array of char that may change: it could mean all of it or the text in it. Say which, by a string_view or a span.
+ *  A mutable array of char is not accepted, because it could mean the whole array or the text in
+ *  it. Pass a span or a string_view instead.
  */
 template <class T>
 concept record_like = !std::convertible_to<T const&, std::span<std::byte const>> &&

@@ -35,7 +35,7 @@ struct datagram_socket_inside {
     virtual void close(error_code&) = 0;
 };
 
-/// What makes the datagram sockets of some World.
+/// The factory for the datagram sockets of some World.
 struct datagrams_inside {
     virtual ~datagrams_inside() = default;
     virtual std::unique_ptr<datagram_socket_inside> make_socket() const = 0;
@@ -84,11 +84,11 @@ struct datagrams_adapter final : datagrams_inside {
 
 } // namespace detail
 
-/** A datagram socket of any World behind one type, so that what talks by datagrams is compiled once for all of them.
+/** A type-erased datagram socket, so that code that uses datagrams is compiled once for all Worlds.
  *
  *  See has_datagrams for the expressions. A wait takes its memory from the heap.
  *
- *  @par Thread safety  As that of what is inside.
+ *  @par Thread safety  As that of the wrapped object.
  */
 class any_datagram_socket {
 public:

@@ -150,11 +150,11 @@ struct files_adapter final : files_inside {
 
 } // namespace detail
 
-/** The file operations of any World behind one type, so that what works with files is compiled once for all of them.
+/** Type-erased file operations, so that code that uses files is compiled once for all Worlds.
  *
  *  Models world_file_operations. Optional operations that a World lacks do nothing.
  *
- *  @par Thread safety  As that of what is inside.
+ *  @par Thread safety  As that of the wrapped object.
  */
 class any_files {
 public:
@@ -243,7 +243,8 @@ public:
     explicit any_files(Files files) : inside_(new detail::files_adapter<Files>(std::move(files)))
     {
     }
-    /// Works with what is lent to it, and does not outlive that. A copy of *this has a copy of that.
+    /// Wraps borrowed file operations, and must not outlive them. A copy of *this owns a copy of
+    /// them.
     explicit any_files(std::unique_ptr<detail::files_inside> lent) : inside_(std::move(lent)) {}
 
     any_files(any_files const& other) : inside_(other.inside_->copy()) {}

@@ -90,14 +90,15 @@ struct resolve_operation : world_operation {
     result_type result; ///< Set before complete().
 };
 
-/// What makes the streams of some World.
+/// The factory for the streams of some World.
 struct streams_inside {
     virtual ~streams_inside() = default;
-    /// Only the real World knows names. Elsewhere there is no such host.
+    /// Only the real World resolves names. Other Worlds report host_not_found.
     virtual void resolve(std::string const& host, std::string const& port,
                          std::unique_ptr<resolve_operation>) const = 0;
     virtual std::unique_ptr<stream_inside> make_stream() const = 0;
-    /// One to the server of this name or address, which has to prove that it is that where it proves something.
+    /// Makes a stream to the server with this name or address. If the stream authenticates servers,
+    /// the server must prove that identity.
     virtual std::unique_ptr<stream_inside> make_stream_to(std::string const& /* host */) const
     {
         return make_stream();
@@ -238,7 +239,7 @@ struct streams_adapter final : streams_inside {
     World world;
 };
 
-/// Looks up what a host name stands for: handler(error_code, std::vector<tcp::endpoint>).
+/// Resolves a host name, and calls handler(error_code, std::vector<tcp::endpoint>).
 template <class Handler>
 void resolve(any_world const& world, std::string const& host, std::string const& port,
              Handler handler)
@@ -248,7 +249,7 @@ void resolve(any_world const& world, std::string const& host, std::string const&
                              std::make_unique<operation>(std::move(handler), world.get_executor()));
 }
 
-/// What streams_of adds to an any_world.
+/// Returns the type-erased streams that streams_of adds to an any_world.
 template <class World>
 std::shared_ptr<streams_inside const> erase_streams(World const& world)
 {
@@ -257,11 +258,12 @@ std::shared_ptr<streams_inside const> erase_streams(World const& world)
 
 } // namespace detail
 
-/** A byte stream of any World behind one type, so that what talks over streams is compiled once for all of them.
+/** A type-erased byte stream, so that code that uses streams is compiled once for all Worlds.
  *
- *  Models what has_streams asks for; a read or write takes its memory from the heap, and moves at most 16 buffers.
+ *  It meets the requirements of has_streams; a read or write takes its memory from the heap, and
+ *  moves at most 16 buffers.
  *
- *  @par Thread safety  As that of what is inside.
+ *  @par Thread safety  As that of the wrapped object.
  */
 class any_stream {
 public:
@@ -271,7 +273,7 @@ public:
 
     /// A closed stream. Precondition: the World has its streams, see any_world::with.
     explicit any_stream(any_world const& w) : inside_(w.streams()->make_stream()) {}
-    /// Precondition: there is something inside.
+    /// Precondition: `inside` is not null.
     explicit any_stream(std::unique_ptr<detail::stream_inside> inside) : inside_(std::move(inside))
     {
     }
@@ -338,7 +340,7 @@ private:
 };
 
 /// Accepts byte streams of any World. See any_stream, and has_streams for the expressions.
-/// @par Thread safety  As that of what is inside.
+/// @par Thread safety  As that of the wrapped object.
 class any_acceptor {
 public:
     using executor_type = asio::any_io_executor;

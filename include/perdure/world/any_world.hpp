@@ -35,7 +35,8 @@ namespace detail {
 struct datagrams_inside;
 struct streams_inside;
 
-/// An operation that some World has under way: its handler, with the executor and slot that this has.
+/// A pending operation of some World: its handler, with the handler's executor and cancellation
+/// slot.
 struct world_operation {
     asio::any_io_executor executor;
     asio::cancellation_slot slot;
@@ -91,7 +92,7 @@ struct world_inside {
     virtual void run_file_job(world_operation&, world_completion) const = 0;
     virtual std::unique_ptr<timer_inside> make_timer() const = 0;
     virtual bool lets_threads_wait() const = 0;
-    /// The same World with file jobs of their own; null if there is no such thing.
+    /// The same World with independent file jobs; null if the World does not support that.
     virtual std::shared_ptr<world_inside const> apart() const = 0;
 };
 
@@ -107,7 +108,7 @@ struct wait_operation final : world_operation {
     Handler handler;
 };
 
-/// For one that is to wait; a handler without an executor is called on `home`.
+/// Wraps the handler of a wait. A handler without an executor is called on `home`.
 template <class Handler>
 world_completion make_completion(Handler handler, asio::any_io_executor const& home)
 {
@@ -157,27 +158,27 @@ struct job_signature<void> {
 
 } // namespace detail
 
-/** Any World with time, entropy and files behind one type: what drivers run on, so that they are compiled once for all
- *  Worlds.
+/** A type-erased World with time, entropy and files. Drivers run on it, so they are compiled once
+ *  for all Worlds.
  *
  *  Models has_time, has_entropy and has_files, and has_datagrams and has_streams if it was made with them. Handlers keep
  *  their executor and cancellation slot; an operation takes its memory from the heap.
  *
- *  @par Thread safety  As that of what is inside.
+ *  @par Thread safety  As that of the wrapped object.
  */
 class any_world {
 public:
     using executor_type = asio::any_io_executor;
     using files = any_files;       ///< See has_files.
     using stream = any_stream;     ///< See has_streams, and include any_streams.hpp.
-    using acceptor = any_acceptor; ///< The same.
+    using acceptor = any_acceptor; ///< See has_streams, and include any_streams.hpp.
     using datagram_socket =
         any_datagram_socket; ///< See has_datagrams, and include any_datagrams.hpp.
     static constexpr bool blocks_threads = true; ///< See lets_threads_wait.
     /// Lets other threads run.
     static void yield_thread() noexcept { std::this_thread::yield(); }
 
-    /// What a driver makes of the World that it was given.
+    /// Wraps a type-erased World. Drivers use it for the World that they were given.
     any_world(executor_type executor, std::shared_ptr<detail::world_inside const> inside)
         : executor_(std::move(executor)), inside_(std::move(inside))
     {
@@ -187,12 +188,13 @@ public:
     time_point now() const { return inside_->now(); } ///< See has_time.
     /// See has_entropy.
     std::uint64_t entropy() const { return inside_->entropy(); }
-    /// For people; empty if the World has none.
+    /// The name for display; empty if the World has none.
     std::string process_name() const { return inside_->process_name(); }
     files blocking_files() const { return inside_->blocking_files(); }
-    /// Whether what is inside models the concept blocks_threads.
+    /// Whether the wrapped World models the concept blocks_threads.
     bool lets_threads_wait() const { return inside_->lets_threads_wait(); }
-    /// The same World, whose file jobs do not hold up those of others; *this where there is no such thing.
+    /// The same World, whose file jobs do not delay other jobs; *this if the World does not support
+    /// that.
     any_world apart() const
     {
         any_world result(*this);
@@ -201,27 +203,28 @@ public:
         return result;
     }
 
-    /// The same World with its streams, which only those have compiled that ask for them: see detail::streams_of.
+    /// The same World with streams added. Only code that asks for streams compiles them; see
+    /// detail::streams_of.
     any_world with(std::shared_ptr<detail::streams_inside const> streams) const
     {
         any_world result(*this);
         result.streams_ = std::move(streams);
         return result;
     }
-    /// Null if it was made without.
+    /// Null if the World was made without streams.
     std::shared_ptr<detail::streams_inside const> const& streams() const noexcept
     {
         return streams_;
     }
 
-    /// The same World with its datagrams, which only those have compiled that ask for them.
+    /// The same World with datagrams added. Only code that asks for datagrams compiles them.
     any_world with(std::shared_ptr<detail::datagrams_inside const> datagrams) const
     {
         any_world result(*this);
         result.datagrams_ = std::move(datagrams);
         return result;
     }
-    /// Null if it was made without.
+    /// Null if the World was made without datagrams.
     std::shared_ptr<detail::datagrams_inside const> const& datagrams() const noexcept
     {
         return datagrams_;
