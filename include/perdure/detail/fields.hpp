@@ -89,7 +89,8 @@ std::vector<std::byte> encode_fields(T const&... all)
     return bytes;
 }
 
-/// Nothing if they are malformed. Bytes after the last field are ignored. `value` has what the bytes do not say.
+/// Returns nothing if the bytes are malformed. Bytes after the last field are ignored. `value`
+/// supplies the members that are not encoded.
 template <class T>
 std::optional<T> decode_fields(std::span<std::byte const> bytes, T value = {})
 {

@@ -8,7 +8,8 @@
 
 namespace perdure::detail {
 
-/// std::make_shared with one more allocation, for which the compiler makes a third of the functions. For what is made seldom.
+/// Like std::make_shared, with one more allocation but a third of the compiled functions. Use it
+/// for objects that are rarely created.
 template <class T, class... Args>
 std::shared_ptr<T> new_shared(Args&&... args)
 {

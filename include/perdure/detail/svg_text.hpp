@@ -10,7 +10,7 @@
 
 namespace perdure::detail {
 
-/// As it stands in an attribute or between tags.
+/// Escapes text for use in an attribute or between tags.
 inline std::string escaped(std::string const& text)
 {
     std::string out;

@@ -6,7 +6,8 @@
 
 #include <atomic>
 
-// libstdc++ 12's own wait misses a wake where the system has no futex, such as Windows: it looks at the word before it takes its lock.
+// libstdc++ 12's own wait can miss a wake-up on systems without a futex, such as Windows, because
+// it reads the word before it takes its lock.
 #if defined(__GLIBCXX__) && !defined(_GLIBCXX_HAVE_LINUX_FUTEX)
 #define PERDURE_WAITS_BY_CONDITION
 #include <array>
@@ -46,7 +47,7 @@ private:
         std::mutex mutex;
         std::condition_variable changed;
     };
-    // Shared by many words, and there as long as the last of them.
+    // Many words share each entry. The entries are never destroyed, so they outlive every word.
     sleepers& place() const noexcept
     {
         static auto& all = *new std::array<sleepers, 64>;

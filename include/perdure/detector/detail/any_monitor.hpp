@@ -23,7 +23,8 @@ class monitor;
 
 namespace detail {
 
-/// A monitor whatever its estimator, for a detector that is compiled once. The functions are monitor's.
+/// A monitor with its estimator type erased, so that the detector is compiled once. The functions
+/// match those of monitor.
 struct any_monitor {
     virtual ~any_monitor() = default;
 
@@ -48,7 +49,7 @@ struct any_monitor {
     virtual monitor_options options() const = 0;
 };
 
-/// With what depends on the estimator.
+/// Adds the function that depends on the estimator.
 template <class Estimator>
 struct monitor_of : any_monitor {
     virtual void set_estimator_options(typename Estimator::options_type const&, time_point now) = 0;

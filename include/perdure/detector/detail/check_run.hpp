@@ -36,7 +36,7 @@
 
 namespace perdure::detail {
 
-/// Whom a check asks, and what.
+/// The target of a check, and the protocol with which it is probed.
 struct check_target {
     enum class kind : std::uint8_t { tcp, udp, http, call };
     kind what = kind::tcp;
@@ -73,7 +73,9 @@ struct check_target {
     }
 };
 
-/* One check: attempts, one after the other, each for a bounded time. If a name has several addresses, each has a check, all at the same time. */
+/* One check: attempts, one after the other, each for a bounded time. If a name has several
+ * addresses, each has its own check, and these run concurrently.
+ */
 class check_run : public std::enable_shared_from_this<check_run> {
 public:
     using done = std::function<void(check_result)>;
@@ -136,7 +138,8 @@ private:
                 });
     }
 
-    /// Hands this attempt and those after it on to a check of each address. The first that is alive counts.
+    /// Continues this attempt and the later ones with one check for each address. The first that is
+    /// alive counts.
     void ask_each(std::vector<asio::ip::tcp::endpoint> const& addresses)
     {
         struct joint {
@@ -157,7 +160,7 @@ private:
                     run->drop();
             std::exchange(all->tell, nullptr)(all->best);
         };
-        std::vector<std::shared_ptr<check_run>> runs; // None ends before all are there.
+        std::vector<std::shared_ptr<check_run>> runs; // All checks are created before any can end.
         for (auto const& a : addresses) {
             auto const& run = runs.emplace_back(
                 std::make_shared<check_run>(world_, target_, options_, hear, cancelled_));
@@ -170,14 +173,14 @@ private:
             if (run->done_)
                 run->attempt(asked_);
     }
-    /// Of two addresses of one server.
+    /// Whether `a` takes precedence over `b` when two addresses of one server disagree.
     static bool says_more(health a, health b)
     {
         constexpr health order[] = {health::alive, health::unwell, health::silent, health::refused};
         auto const* const last = std::end(order); // unreachable
         return std::find(order, last, a) < std::find(order, last, b);
     }
-    /// Nobody wants to know any more.
+    /// Ends the check without a result, because the caller no longer waits.
     void drop()
     {
         done_ = nullptr;
@@ -220,7 +223,8 @@ private:
                                std::rethrow_exception(e);
                        });
     }
-    /// Looks at no more than "HTTP/1.1 200", because simple health endpoints continue with what a parser would refuse.
+    /// Reads no more than "HTTP/1.1 200", because simple health endpoints may continue with text
+    /// that a parser would reject.
     asio::awaitable<void> read_status(std::shared_ptr<http_transport> stream, std::uint32_t number)
     {
         http_fields const fields{
@@ -240,7 +244,7 @@ private:
         if (lasts(number))
             sent ? judge_status(text, ec) : answered(ec);
     }
-    /// 0 if the text does not begin with one.
+    /// Returns 0 if the text does not begin with a status line.
     static std::uint32_t status_of(std::string_view text)
     {
         std::uint32_t status = 0;
@@ -309,7 +313,7 @@ private:
 
     bool lasts(std::uint32_t number) const { return done_ && result_.attempts == number; }
 
-    /// What is heard of an attempt that is over does not count.
+    /// Returns a handler that ignores the result if the attempt is already over.
     std::function<void(error_code)> heard(std::uint32_t number, void (check_run::*f)(error_code))
     {
         return [self = shared_from_this(), number, f](error_code ec) {

@@ -19,9 +19,10 @@
 
 namespace perdure::detail {
 
-/* A detector, behind the templates of basic_detector, whose functions have the same names and say what these do.
+/* The engine behind the templates of basic_detector. The functions of the same names there document
+ * these.
  *
- * It feeds the monitor. Who gives the monitor a command calls settle() then.
+ * It feeds the monitor. Call settle() after each command that you give to the monitor.
  */
 class detector_engine {
 public:
@@ -41,9 +42,9 @@ public:
     virtual asio::ip::udp::endpoint local_endpoint() const = 0;
     virtual heartbeat_listener_counters listener_counters() const = 0;
 
-    /// Does what the monitor asks for.
+    /// Drains the socket if the monitor asks for it, delivers events, and sets the timer.
     virtual void settle() = 0;
-    /// Gives events to those who wait.
+    /// Passes events to the waiting handlers.
     virtual void deliver() = 0;
 
     std::unique_ptr<any_monitor> const monitor;

@@ -8,7 +8,7 @@
 
 namespace perdure::detail {
 
-/// Asks for memory that is about to be read and written, and does not wait for it. Any address may be given.
+/// Prefetches memory that is about to be read and written. Any address is allowed.
 inline void fetch_ahead([[maybe_unused]] void const* begin, [[maybe_unused]] std::size_t size = 1)
 {
 #if defined(__GNUC__)

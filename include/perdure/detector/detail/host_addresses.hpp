@@ -25,9 +25,9 @@ namespace perdure::detail {
 
 /* The addresses of nodes that are known by name.
  *
- * A name is looked up at once, and again every `pause` until the node is well: it may not have a name before it starts,
- * and may start anew elsewhere. If a name has several addresses, all count. While a name cannot be looked up, the old
- * addresses stay.
+ * A name is resolved at once, and again every `pause` until the node is up. The name may not exist
+ * before the node starts, and the node may restart elsewhere. If a name has several addresses, all
+ * count. While a name cannot be looked up, the old addresses stay.
  */
 class host_addresses : public driver<host_addresses, any_world> {
 public:
@@ -35,9 +35,9 @@ public:
     static constexpr std::chrono::seconds pause{5};
 
     /** @param world  has its streams, which look up names
-     *  @param boot   of a node that is up; 0 of any other
-     *  @param add    told of an address that is new
-     *  @param remove told of one that is so no more
+     *  @param boot   returns the boot id of a node that is up, else 0
+     *  @param add    called with each new address
+     *  @param remove called with each address that is no longer valid
      */
     host_addresses(any_world world, std::function<boot_id(node_id)> boot,
                    std::function<void(endpoint const&)> add,
@@ -78,9 +78,9 @@ public:
 private:
     struct host {
         host_port name;
-        std::uint64_t number = 0; // of this addition
+        std::uint64_t number = 0; // distinguishes repeated additions of one node
         std::vector<endpoint> found{};
-        boot_id boot = 0; // at the last look that found it well
+        boot_id boot = 0; // the node's boot id at the last lookup
         bool looking = false;
     };
 

@@ -97,7 +97,7 @@ private:
         listener_.async_wait([weak = this->weak_from_this(), number = ++listens_](error_code ec) {
             auto const self = weak.lock();
             if (!self || !self->opened_ || self->listens_ != number)
-                return; // Also a wait that an earlier close ended.
+                return; // This also ignores a wait that an earlier close ended.
             self->listening_ = false;
             if (ec) {
                 // Without a pause a socket that is broken for good would keep the loop busy, so
@@ -111,7 +111,7 @@ private:
         });
     }
 
-    // Reads until nothing is waiting or so many datagrams have come.
+    // Reads until the socket is empty or `datagrams_max` datagrams have arrived.
     void read(std::size_t datagrams_max)
     {
         struct lower {
@@ -139,9 +139,9 @@ private:
 
     void arm()
     {
-        // A monitor that still wants a drain was stalled again and again; the loop gets its turn.
+        // A monitor that still wants a drain has stalled repeatedly. The loop gets a turn first.
         auto next = monitor->wants_drain() ? std::optional(now()) : monitor->next_deadline();
-        // Also if no peer can be lost: one may come up.
+        // A timer is needed even if no peer can be lost, because one may come up.
         if (!next && !listening_)
             next = now() + monitor->options().pulse;
         if (!next || timer_.rings_by(*next))
@@ -165,7 +165,7 @@ private:
     World world_;
     basic_heartbeat_listener<World> listener_;
     alarm<World> timer_;
-    std::vector<heartbeat> heard_; // room for what one receive brings
+    std::vector<heartbeat> heard_; // buffer for the heartbeats of one receive
     std::uint64_t listens_ = 0;
     error_code failure_;
     bool opened_ = false;

@@ -15,14 +15,16 @@
 
 namespace perdure::detail {
 
-/** The boots of a peer beside its present one, and whether one of them is alive after all.
+/** Tracks a peer's boots other than the current one, and detects whether one of them is alive.
  *
- *  Boot ids may come from a clock that ran ahead, so a smaller one can be the later start. What tells it from late
- *  or recorded messages is that its heartbeats go on: each is newer than all before, and as many slots pass as time.
+ *  Boot ids may come from a clock that ran ahead, so a smaller one can be the later start. Unlike
+ *  late or replayed messages, the heartbeats of a live boot continue: each is newer than all before
+ *  it, and the sequence numbers keep pace with time.
  */
 class other_boots {
 public:
-    /// A peer's messages can bring no more to memory than this; the boot that was added first goes first.
+    /// Bounds the memory that a peer's messages can take. The boot that was added first is evicted
+    /// first.
     static constexpr std::size_t boots_max = 16;
 
     bool contains(boot_id boot) const
@@ -46,13 +48,14 @@ public:
         bool const known = contains(h.boot);
         auto& e = at(h.boot);
         if (known && h.sequence <= e.last)
-            return false; // It came before, or was overtaken: it proves nothing.
+            return false; // A duplicate or an overtaken heartbeat proves nothing.
         e.last = h.sequence;
         if (h.leaving) {
             e.count = 0;
             return false;
         }
-        // Late messages come one by one after pauses, or in a heap; a sender that promises no interval is believed.
+        // Late messages arrive singly after pauses, or in a burst. A sender that promises no
+        // interval is trusted.
         std::chrono::nanoseconds const interval = h.interval;
         auto const begin = [&] {
             e.begin = now;

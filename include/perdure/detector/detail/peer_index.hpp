@@ -14,10 +14,11 @@
 
 namespace perdure::detail {
 
-/* In which slot a node is.
+/* Maps each node to its slot.
  *
- * The nodes stand in their slots, which are read next anyway; here is only half of each one's hash. So the index of
- * 100 000 nodes takes 1.2 MB and not 2.2, and a processor's own cache holds more of it.
+ * The node ids are stored in the slots, which are read next anyway. The index keeps only half of
+ * each node's hash. So the index of 100 000 nodes takes 1.2 MB and not 2.2, and a processor's own
+ * cache holds more of it.
  *
  * `node_of(slot)` gives the node of a slot.
  */
@@ -40,7 +41,7 @@ public:
         return found == entries_.end() ? std::nullopt : std::optional(found->slot);
     }
 
-    /// As find(), without a look at the slots: rarely it is another node's.
+    /// Like find(), but does not read the slots. In rare cases it returns another node's slot.
     std::optional<slot_type> guess(node_id node) const
     {
         auto const found = entries_.find(hash_of(node));

@@ -16,7 +16,8 @@
 
 namespace perdure::detail {
 
-/// A sender, behind the templates of basic_heartbeat_sender, whose functions have the same names and say what these do.
+/// The engine behind the templates of basic_heartbeat_sender. The functions of the same names there
+/// document these.
 class sender_engine {
 public:
     virtual ~sender_engine() = default;
@@ -38,7 +39,7 @@ public:
     virtual error_code last_error() const = 0;
 };
 
-/// With a boot id in the options.
+/// The options must contain a boot id.
 template <class World>
 std::shared_ptr<sender_engine> make_sender_engine(World, heartbeat_sender_options);
 

@@ -15,40 +15,41 @@
 #include <string_view>
 #include <vector>
 
-/// What repair asks and is answered: docs/formats/repair.md.
+/// The request and response messages of repair; see docs/formats/repair.md.
 namespace perdure::repair_format {
 
-/// What a question asks for.
+/// The kind of data that a question requests.
 enum class kind : std::uint8_t {
-    digests = 1, ///< Of pieces of the ranges.
+    digests = 1, ///< Digests of pieces of the ranges.
     heads = 2,   ///< Keys, versions and digests of the items.
     items = 3,   ///< The items.
 };
 
 inline constexpr std::uint8_t major_version = 1;
-inline constexpr std::size_t ranges_max = 1024; ///< In a question.
+inline constexpr std::size_t ranges_max = 1024; ///< The most ranges in one question.
 
 /// A question about ranges, which rise and do not overlap.
 struct question {
     kind wants = kind::digests;
-    std::uint32_t answer_bytes = 0; ///< The answer ends there, behind one entry at least.
-    std::uint32_t piece_bytes = 0;  ///< For digests: how much goes into one.
+    /// The size limit of the answer, which still holds at least one entry.
+    std::uint32_t answer_bytes = 0;
+    std::uint32_t piece_bytes = 0; ///< For digests: the bytes that each one covers.
     std::vector<key_range> ranges{};
     friend bool operator==(question const&, question const&) = default;
 };
 
 /// A piece with its digest, or an item.
 struct entry {
-    std::string key{}; ///< Of an item; of a piece, where it ends (empty: at the end of all keys).
-    std::uint64_t version = 0;          ///< Of an item.
-    std::uint64_t digest = 0;           ///< Of a piece, or of an item's bytes in a head.
-    std::span<std::byte const> bytes{}; ///< Of an item: a view of the message.
+    std::string key{};         ///< An item's key, or a piece's end (empty: the end of all keys).
+    std::uint64_t version = 0; ///< An item's version.
+    std::uint64_t digest = 0;  ///< The digest of a piece, or of an item's bytes in a head.
+    std::span<std::byte const> bytes{}; ///< An item's bytes, as a view of the message.
 };
 
 /// An answer to the question of the same kind.
 struct answer {
     kind has = kind::digests;
-    std::string until{}; ///< What was asked from here on is not answered; empty: everything is.
+    std::string until{}; ///< The answer stops before this key; empty if it is complete.
     std::vector<entry> entries{};
 };
 
@@ -75,7 +76,8 @@ inline std::uint64_t get_short(byte_reader& from)
     return 0;
 }
 
-/// Keys one after the other: what each shares with the one before, and its rest.
+/// Prefix compression: encodes each key as the length that it shares with the previous key, and the
+/// rest.
 class key_chain {
 public:
     void put(byte_writer& to, std::string_view key)
@@ -123,7 +125,8 @@ inline std::vector<std::byte> encode(question const& q)
     return out;
 }
 
-/// Reads what both messages begin with. @par Errors  unsupported_version, malformed.
+/// Reads the version and kind with which both messages begin.
+/// @par Errors  unsupported_version, malformed.
 inline kind decode_kind(byte_reader& from, error_code& ec)
 {
     ec = {};
@@ -136,7 +139,7 @@ inline kind decode_kind(byte_reader& from, error_code& ec)
     return static_cast<kind>(k);
 }
 
-/// @par Errors  unsupported_version, malformed: also if the ranges do not rise.
+/// @par Errors  unsupported_version; malformed, which includes ranges that do not ascend.
 inline question decode_question(std::span<std::byte const> message, error_code& ec)
 {
     question q;
@@ -174,7 +177,7 @@ public:
         put_short(to, e.bytes.size());
         to.bytes(e.bytes);
     }
-    /// Of the entries so far.
+    /// The encoded size of the entries so far.
     std::size_t size() const noexcept { return body_.size(); }
     std::vector<std::byte> finish(std::string_view until) const
     {

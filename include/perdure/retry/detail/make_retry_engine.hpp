@@ -21,17 +21,19 @@
 
 namespace perdure::detail {
 
-/* Runs the calls of one service. All of them share a timer, which is set for the first thing that is due of any.
+/* Runs the calls of one service. All of them share a timer, which is set for the earliest deadline
+ * of any call.
  *
- * Who is cancelled has a moment to end, so that a program may lend an attempt what it destroys after the call. Some operations do not end, such as a look-up
- * by the system's resolver: their call goes on without them.
+ * A cancelled attempt gets a grace period to end, so that it may use objects that the program
+ * destroys after the call. Some operations do not end, such as a look-up by the system's resolver:
+ * their call continues without them.
  */
 template <class World>
 class retry_core final : public retry_engine,
                          public context_attachment,
                          public std::enable_shared_from_this<retry_core<World>> {
     using kind = retry_event_kind;
-    /// With attempts that were cancelled.
+    /// The grace period of a cancelled attempt.
     static constexpr std::chrono::milliseconds patience{100};
 
 public:
@@ -65,7 +67,7 @@ public:
 
     void ended(std::shared_ptr<retry_attempt> a, error_code ec) override
     {
-        auto const self = this->shared_from_this(); // The handler may let go of us.
+        auto const self = this->shared_from_this(); // The handler may release this object.
         --running_;
         if (a->cancelled) // Asio may have posted something that refers to the signal in there.
             run_on(executor_, [a] {});
@@ -257,7 +259,7 @@ private:
     verdict meaning_of(error_code ec) const
     try {
         return options_.judge && ec != errc::timed_out ? options_.judge(ec) : judge(ec);
-    } catch (...) { // Of the user's function: nobody knows what is right.
+    } catch (...) { // The user's predicate threw, so no retry is known to be safe.
         return verdict::final;
     }
 
@@ -271,7 +273,7 @@ private:
             return give_up(c, kind::not_idempotent);
         if (c.made >= options_.attempts)
             return give_up(c, kind::attempts_used);
-        // One that was to get a second attempt beside it gets it now.
+        // A call that was waiting for its hedge gets the second attempt without backoff.
         auto const wait = c.hedges ? std::exchange(c.asked, {})
                                    : backoff(options_.backoff, means, c.made + 1, world_.entropy(),
                                              std::exchange(c.asked, {}));
@@ -302,7 +304,7 @@ private:
         make(c, true);
     }
 
-    /// It has a moment to end.
+    /// Marks the attempt as cancelled, and starts its grace period.
     void stop(retry_attempt& a)
     {
         if (!std::exchange(a.cancelled, true))
@@ -324,7 +326,7 @@ private:
 
     // -- ends
 
-    /// With the error of the last attempt.
+    /// Ends the call with the error of its last attempt.
     void give_up(retry_call& c, retry_event_kind why)
     {
         tell({why, c.made, c.cause, {}});
@@ -333,7 +335,7 @@ private:
 
     void end_as_last(retry_call& c)
     {
-        // One that took too long was cancelled by us, and says only that.
+        // We cancelled a late attempt, so its own error reports only that.
         if (c.late)
             return end(c, errc::timed_out, true);
         c.winner = c.last;
@@ -344,7 +346,7 @@ private:
     {
         tell({why, c.made, c.cause, {}});
         if (c.made != 0 && c.cause)
-            return end_as_last(c); // Which says more.
+            return end_as_last(c); // The last attempt's error is more informative.
         end(c, ec, posted);
     }
 
@@ -387,7 +389,7 @@ private:
 
     // -- time
 
-    /// What is due of this call first.
+    /// Schedules the earliest deadline of this call.
     void plan(retry_call const& c)
     {
         auto at = c.ends ? (time_point::max)() : c.options.deadline;
@@ -406,7 +408,8 @@ private:
     {
         if (due_.empty() || timer_.rings_by(due_.top().at))
             return;
-        // It is not cancelled when a call ends, which would cost more than the call: so it is set for soon, or a program would wait for it at its end.
+        // Cancelling the timer when a call ends would cost more than the call. So it is set at most
+        // a second ahead, or a program would wait for it before exiting.
         auto const at = (std::min)(due_.top().at, world_.now() + std::chrono::seconds(1));
         timer_.set(at, [weak = this->weak_from_this()] {
             if (auto const self = weak.lock())
@@ -433,7 +436,7 @@ private:
             }
         }
         set_timer();
-    } catch (...) { // Of a handler. The loop may run again, and the other calls need the timer.
+    } catch (...) { // A handler threw. The loop may run again, and the other calls need the timer.
         set_timer();
         throw;
     }
@@ -526,9 +529,9 @@ private:
     latency latency_;
     retry_counters counters_;
 
-    time_point now_{}; ///< As of the last reading, which is recent enough for most.
+    time_point now_{}; ///< The last clock reading, which is recent enough for most uses.
     std::size_t running_ = 0;
-    std::deque<retry_call*> waiting_; ///< For a place to run.
+    std::deque<retry_call*> waiting_; ///< Calls that wait because of running_max.
     std::vector<retry_call*> calls_;  ///< By slot.
     std::vector<std::uint32_t> free_;
     std::uint64_t last_id_ = 0;

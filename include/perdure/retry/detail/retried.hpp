@@ -28,11 +28,11 @@
 
 namespace perdure::detail {
 
-/// What comes of an attempt: an awaitable<T> or an operation that is deferred.
+/// The result types of an attempt, which is an awaitable<T> or a deferred operation.
 template <class Made>
 struct attempt_result {
     using signature = typename asio::completion_signature_of<Made>::type;
-    using token = asio::deferred_t; ///< Has a whole call return the same.
+    using token = asio::deferred_t; ///< Makes the whole call return the same kind of operation.
     template <class Handler>
     static void start(Made&& made, asio::any_io_executor const&, Handler handler)
     {
@@ -78,7 +78,7 @@ inline error_code code_of_attempt(error_code ec)
 {
     return ec;
 }
-/// Its code; of an exception that has none, one that is final.
+/// Returns the exception's error code, or a final error if it has none.
 inline error_code code_of_attempt(std::exception_ptr const& e)
 {
     if (!e)
@@ -105,7 +105,8 @@ Error error_from(error_code ec)
         return ec;
 }
 
-/// Of an attempt. Says so if it is dropped by a loop that shuts down.
+/// The completion handler of an attempt. It notifies the engine if a loop that shuts down destroys
+/// it.
 template <class Call>
 class attempt_handler {
 public:
@@ -172,7 +173,7 @@ public:
             std::apply(
                 [&](auto const&... args) { operation.emplace(call_with(a, what_->f, args...)); },
                 what_->args);
-        } catch (...) { // It had nothing to wait for.
+        } catch (...) { // The function threw before it returned an operation.
             return end_with(begun, std::current_exception());
         }
         begun->starts = true;
@@ -191,7 +192,7 @@ public:
             begun->engine->lost(*begun);
     }
 
-    /// What an attempt came to.
+    /// Stores the result of an attempt.
     void take(int place, Error e, Results... results)
     {
         results_[static_cast<std::size_t>(place)] = {std::move(e), std::move(results)...};

@@ -19,25 +19,27 @@
 
 namespace perdure {
 
-/// What one call may do that others of the same object may not.
+/// Options for a single call, in addition to those of the retry object.
 struct call_options {
-    /// It has to be done by then, and by retry_options::deadline: attempt::deadline, in a service that was called itself.
+    /// The call must finish by this time, and within retry_options::deadline. In a nested call,
+    /// pass attempt::deadline.
     time_point deadline = (time_point::max)();
-    bool idempotent = false; ///< Doing it twice is as doing it once.
+    bool idempotent = false; ///< Repeating the call has no further effect.
 };
 
-/// What a retry object is doing.
+/// The current activity of a retry object.
 struct retry_status {
-    std::size_t running = 0; ///< Attempts.
-    std::size_t waiting = 0; ///< Calls that wait for a place, or before another attempt.
+    std::size_t running = 0; ///< Running attempts.
+    std::size_t waiting = 0; ///< Calls that wait for their turn, or pause before a retry.
     /// Whether calls are made at all.
     circuit_breaker::state breaker = circuit_breaker::state::closed;
-    double budget = 0; ///< How many more attempts there may be.
+    double budget = 0; ///< The number of retries that the budget still allows.
 };
 
-/// What a retry object did since it was constructed. Each call that has ended counts in one of the first four fields.
+/// Counts a retry object's calls and attempts since its construction. Each call that has ended
+/// counts in one of the first four fields.
 struct retry_counters {
-    std::uint64_t succeeded = 0; ///< Calls.
+    std::uint64_t succeeded = 0; ///< Calls that succeeded.
     std::uint64_t failed = 0;    ///< Calls that ended with an error after at least one attempt.
     std::uint64_t refused = 0;   ///< Calls that the breaker, a limit or the deadline ended first.
     std::uint64_t cancelled = 0; ///< Calls that were cancelled and did not succeed.
@@ -50,59 +52,68 @@ namespace detail {
 class retry_engine;
 class retry_call;
 
-/* One attempt, without its types. It may outlive its call, if its operation does not end when it is cancelled: so it keeps all that is lent to that. */
+/* One attempt, without its types. It may outlive its call, if its operation does not end when it is
+ * cancelled: so it owns everything that the operation uses.
+ */
 struct retry_attempt {
-    retry_call* call = nullptr; ///< Null once that does not wait for it any more.
-    int place = 0;              ///< In its call.
+    retry_call* call = nullptr; ///< Null once the call no longer waits for this attempt.
+    int place = 0;              ///< The attempt's index in its call.
     std::shared_ptr<retry_engine> engine{};
     std::shared_ptr<void> lent{}; ///< The function and its arguments.
     asio::cancellation_signal stop{};
-    std::chrono::nanoseconds asked{0}; ///< By the other side, see attempt.
+    std::chrono::nanoseconds asked{0}; ///< The pause that the service requested; see attempt.
     time_point begun{};
-    time_point until{}; ///< Then it is cancelled; if it was, it is waited for no longer.
+    /// The attempt is cancelled at this time. If it already was, its grace period ends.
+    time_point until{};
     circuit_breaker::permit permit{};
     bool late = false; ///< It took too long.
     bool cancelled = false;
-    bool starts = false;  ///< Its operation is being initiated,
-    bool dropped = false; ///< and has destroyed the handler meanwhile.
+    bool starts = false;  ///< Its operation is being initiated.
+    bool dropped = false; ///< The initiation has destroyed the handler.
 };
 
-/* One call, without its types: what the engine knows of it. At most two attempts run at the same time, in places 0 and 1. */
+/* The engine's view of one call, without its types. At most two attempts run concurrently, in
+ * places 0 and 1.
+ */
 class retry_call {
 public:
-    /// Makes an attempt. It ends by a call of retry_engine::ended, never inside.
+    /// Starts an attempt. It ends with a call of retry_engine::ended, but never inside this
+    /// function.
     virtual void start(std::shared_ptr<retry_attempt>) = 0;
     /// The result is that of the attempt at this place.
     virtual void keep(int place) = 0;
-    /// There is none, but an error.
+    /// Sets an error as the result.
     virtual void fail(error_code) = 0;
-    /// Which has handler and result.
+    /// The operation that holds the handler and the result.
     virtual waiting_operation& operation() = 0;
 
     std::shared_ptr<retry_engine> engine{};
     call_options options{};
-    std::array<std::shared_ptr<retry_attempt>, 2> attempts{}; ///< That run; else null.
-    std::chrono::nanoseconds asked{0};                        ///< By the last one that failed.
-    time_point next{};      ///< When another attempt begins, if one is to.
-    error_code cause{};     ///< Of the last failure.
-    std::uint64_t id = 0;   ///< Of its own,
-    std::uint32_t slot = 0; ///< and its place in the engine, from begin() on.
-    unsigned made = 0;      ///< Attempts.
-    int winner = -1;        ///< Whose result counts.
-    int last = 0;           ///< The place of the last failure,
-    bool late = false;      ///< which was an attempt that took too long.
-    bool pauses = false;    ///< Until `next`.
-    bool hedges = false;    ///< A second attempt may begin at `next`.
+    /// The running attempts; unused places are null.
+    std::array<std::shared_ptr<retry_attempt>, 2> attempts{};
+    std::chrono::nanoseconds asked{0}; ///< The pause that the last failed attempt requested.
+    time_point next{};                 ///< The start of the next attempt, if there is one.
+    error_code cause{};                ///< The error of the last failure.
+    std::uint64_t id = 0;              ///< The call's unique id, set by begin().
+    std::uint32_t slot = 0;            ///< Its index in the engine, set by begin().
+    unsigned made = 0;                 ///< The number of attempts so far.
+    int winner = -1;                   ///< The place of the attempt whose result counts.
+    int last = 0;                      ///< The place of the last failure.
+    bool late = false;                 ///< The last failure was a timeout.
+    bool pauses = false;               ///< The call pauses until `next`.
+    bool hedges = false;               ///< A second attempt may begin at `next`.
     bool cancelled = false;
-    bool waits_for_rate = false; ///< That is why it pauses.
+    bool waits_for_rate = false; ///< The pause is due to the rate limit.
     bool succeeded = false;
-    bool ends = false; ///< As soon as its attempts have.
+    bool ends = false; ///< The call ends as soon as its attempts have ended.
 
 protected:
     ~retry_call() = default;
 };
 
-/* What a retry object decides and times, behind the templates of basic_retry. Used from its executor. */
+/* The decisions and timers of a retry object, behind the templates of basic_retry. Used from its
+ * executor.
+ */
 class retry_engine {
 public:
     virtual ~retry_engine() = default;
@@ -110,11 +121,11 @@ public:
     virtual void begin(retry_call&) = 0;
     /// An attempt came to its end. Its call may be gone afterwards.
     virtual void ended(std::shared_ptr<retry_attempt>, error_code) = 0;
-    /// The caller does not want it any more. Nothing happens if it has ended.
+    /// Cancels a call. Nothing happens if it has already ended.
     virtual void cancel(std::uint32_t slot, std::uint64_t id) = 0;
     /// The loop has shut down around an attempt, which will not end. Its call may be gone afterwards.
     virtual void lost(retry_attempt&) noexcept = 0;
-    /// The object is gone: what pauses ends, what runs is told to.
+    /// The retry object is gone. Paused calls end, and running attempts are cancelled.
     virtual void abandon() = 0;
     virtual retry_status status() const = 0;
     virtual retry_counters counters() const = 0;

@@ -6,10 +6,11 @@
 
 namespace perdure::detail {
 
-/** `x`, as a number of which the compiler knows nothing.
+/** Returns `x`, but hides its origin from the optimiser.
  *
- *  Where owners follow from floating point, what comes before it and what comes after it are rounded apart, as IEEE 754
- *  says. Otherwise -ffast-math may regroup them, or multiply by a reciprocal, and another build has other owners.
+ *  Use it where floating point decides the owners of keys. The operations before and after it are
+ *  then rounded separately, as IEEE 754 specifies. Otherwise -ffast-math may regroup them or
+ *  multiply by a reciprocal, and another build would compute different owners.
  */
 template <class Number>
 Number rounded(Number x) noexcept

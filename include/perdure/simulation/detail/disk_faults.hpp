@@ -23,7 +23,7 @@ public:
     disk_faults(std::uint64_t seed, std::string_view machine) : random_(seed, machine) {}
 
     bool happens(double probability) { return probability != 0 && random_.chance(probability); }
-    /// How much of `n` bytes a call has moved that failed.
+    /// Draws how many of `n` bytes a failed call has transferred.
     std::uint64_t part_of(std::uint64_t n) { return random_.below(n + 1); }
 
     /// Whether the file system takes no changes, after an error.
@@ -33,8 +33,8 @@ public:
     struct damage {
         std::uint64_t pages_unreadable = 0, bits_flipped = 0;
     };
-    /// The machine starts after a power cut, with nothing in its cache: what has become of what lies
-    /// on the disk shows.
+    /// Starts the machine after a power cut. Its cache is empty, so damage on the disk becomes
+    /// visible.
     damage start(disk& d, disk_options const& o)
     {
         read_only_ = false;

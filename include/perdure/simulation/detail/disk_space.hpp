@@ -11,8 +11,8 @@
 
 namespace perdure::simulation::detail {
 
-/** What a file takes of the disk: its bytes that were written or allocated. Holes take nothing, so
- *  that growing a file by truncate() succeeds on a full disk, and the write behind it does not.
+/** The disk space of a file: its bytes that were written or allocated. Holes take nothing, so that
+ *  growing a file by truncate() succeeds on a full disk, and the write after it does not.
  */
 class disk_space {
 public:
@@ -48,7 +48,7 @@ public:
         ranges_[begin] = end;
         taken_ += end - begin;
     }
-    /// Gives back what is behind `size`.
+    /// Frees the space after `size`.
     void cut(std::uint64_t size)
     {
         for (auto i = ranges_.lower_bound(size); i != ranges_.end(); i = ranges_.erase(i))
@@ -61,7 +61,7 @@ public:
     }
 
 private:
-    // The first range that ends at `offset` or behind it.
+    // The first range that ends at or after `offset`.
     std::map<std::uint64_t, std::uint64_t>::const_iterator first_behind(std::uint64_t offset) const
     {
         auto const i = ranges_.upper_bound(offset);

@@ -25,13 +25,14 @@ namespace perdure::simulation::detail {
 
 /* Looks for an order of operations in which a state machine gives the results that were recorded.
  *
- * It builds orders from the front, depth first: next may come what was called before the first return that is still to come [Wing
- * and Gong, Testing and Verifying Concurrent Objects, 1993]. Of prefixes with the same operations and the same state, one is continued
- * [Lowe, Testing for Linearizability, 2017]. Here a prefix is a value, not a place in a list that the search changes as it goes, so
- * it may be continued at any time.
+ * It builds orders from the front, depth first: an operation may come next if it was called before
+ * the earliest outstanding return [Wing and Gong, Testing and Verifying Concurrent Objects, 1993].
+ * Of prefixes with the same operations and the same state, one is continued [Lowe, Testing for
+ * Linearizability, 2017]. Here a prefix is a value, not a place in a list that the search changes
+ * as it goes, so it may be continued at any time.
  *
- * What shortens the search, and changes no verdict:
- * - A read that fits is placed at once, since it stands in nobody's way.
+ * These rules shorten the search, and change no verdict:
+ * - A read that fits is placed at once, because it cannot affect other operations.
  * - An open operation, that is one of unknown outcome, needs no place. So a prefix is pointless beside one that does with fewer of
  *   them; equal ones are placed in the order of their calls; and two in a row are tried when nothing else is left.
  */
@@ -58,7 +59,7 @@ public:
         table_.assign(64, none);
     }
 
-    // Whether there is such an order. False also if steps() has reached `steps_max` before that was known.
+    // Whether there is such an order. It also returns false if steps() reaches `steps_max` first.
     bool run(std::size_t steps_max)
     {
         if (visit(none, none))
@@ -90,8 +91,8 @@ public:
     // Commands that were applied, and prefixes that were compared.
     std::size_t steps() const noexcept { return steps_; }
 
-    /* What is wrong, after run() said that there is no order: the first return that no prefix got past, and the longest
-     * prefix that got so far. Nothing that may come next fits there.
+    /* The counterexample, after run() has found no order: the first return that no prefix got past,
+     * and the longest prefix that got that far. No operation that may come next fits there.
      */
     std::size_t misfit() const
     {
@@ -106,7 +107,7 @@ public:
         std::vector<std::size_t> backwards;
         for (auto const* p = &prefixes_[furthest_]; p != nullptr;) {
             auto const* const before = p->before == none ? nullptr : &prefixes_[p->before];
-            // What this prefix has and the one before has not: reads, behind `last`.
+            // Adds the reads that this prefix has and the previous one lacks. They follow `last`.
             auto const add = [&](index i) {
                 if (i != p->last && has(*p, i))
                     backwards.push_back(operations_[i]);
@@ -134,14 +135,15 @@ private:
      * returned and were still under way then, and open ones that have a place. So it is small however long the history is.
      */
     struct prefix {
-        State state;                    // After it.
-        std::size_t exceptions;         // Where they begin in exceptions_of_all_; they ascend.
-        std::uint64_t hash;             // Of its state and its operations but the open ones.
+        State state;            // The state after the prefix.
+        std::size_t exceptions; // The offset of its exceptions in exceptions_of_all_; they ascend.
+        std::uint64_t hash;     // Covers its state and its returned operations.
         std::chrono::nanoseconds limit; // The first return of an operation that has no place yet.
-        index count;                    // Of the exceptions.
+        index count;                    // The number of exceptions.
         index below;
-        index placed;       // How many it has of those that returned.
-        index before, last; // The prefix that it continues, and with what; reads may follow `last`.
+        index placed; // The number of returned operations that it has.
+        // The prefix that it extends, and the operation added; reads may follow `last`.
+        index before, last;
     };
     struct move {
         index from, next;
@@ -194,7 +196,7 @@ private:
         return (i < p.below) != std::ranges::binary_search(exceptions_of(p), i);
     }
 
-    // Adds an operation to what is at hand.
+    // Adds an operation to the current prefix.
     void place(index i)
     {
         auto const found = std::ranges::lower_bound(exceptions_, i);
@@ -210,7 +212,8 @@ private:
         placed_ += !is_open(i);
     }
 
-    // Calls f(i) for what returned and may come next, which is all that was called before the first return. Returns that.
+    // Calls f(i) for each returned operation that may come next: those called before the first
+    // return. Returns the time of that return.
     std::chrono::nanoseconds for_next(auto f)
     {
         auto limit = (std::chrono::nanoseconds::max)();
@@ -227,7 +230,7 @@ private:
 
     // ---- the search
 
-    // Comes to the prefix at hand. Whether that is the whole order.
+    // Visits the current prefix. Returns whether it is a complete order.
     bool visit(index from, index last)
     {
         std::chrono::nanoseconds limit{};
@@ -260,7 +263,7 @@ private:
             if (!reads(at(i).command))
                 moves_.push_back({here, i});
         });
-        // What returns first is tried first, and so comes last.
+        // The operation that returns first is tried first, so it goes to the back.
         std::ranges::sort(moves_.begin() + begin, moves_.end(), std::greater(),
                           [this](move m) { return at(m.next).ended; });
         return false;
@@ -273,7 +276,7 @@ private:
                 moves_.push_back({from, i});
     }
 
-    // Keeps what is at hand as a prefix, unless there is one that does as well.
+    // Stores the current prefix, unless a stored one is at least as good.
     bool remember(index from, index last, std::chrono::nanoseconds limit)
     {
         std::uint64_t hash = below_;
@@ -321,11 +324,11 @@ private:
 
     std::vector<operation> const& all_;
     std::vector<std::size_t>
-        operations_; // Places in all_: what returned, by the time of the call, then the open ones likewise.
+        operations_; // Indices into all_: returned operations by call time, then open ones.
     index returned_ = 0;
     std::vector<index> twins_;
 
-    // At hand, as in a prefix.
+    // The current prefix; see the fields of `prefix`.
     State state_{};
     index below_ = 0, placed_ = 0;
     std::vector<index> exceptions_;

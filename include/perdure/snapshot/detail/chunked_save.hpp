@@ -79,9 +79,9 @@ protected:
     virtual void produce() = 0;
     /// A chunk of this partition has left chunks_.
     virtual void taken(std::uint16_t /*partition*/) {}
-    /// Whether something runs that has to be awaited.
+    /// Whether a producer is still running and must be awaited.
     virtual bool is_producing() const { return false; }
-    /// Whether no chunks come any more.
+    /// Whether all chunks have been produced.
     virtual bool is_whole() const = 0;
 
     /// Before members of a derived class are destroyed: they may own the store, which would cancel *this.
@@ -115,7 +115,7 @@ protected:
     std::deque<chunk> chunks_; ///< Not written yet.
     bool writing_ = true;      ///< A job is under way, or it has not started, or has ended.
     error_code failed_;
-    std::string detail_; ///< Of the error.
+    std::string detail_; ///< Describes the error.
 
 private:
     struct then {
@@ -131,7 +131,7 @@ private:
                        then{this->shared_from_this(), step});
     }
 
-    // -- each job, and what follows it on the loop
+    // -- each job, and its continuation on the loop
 
     void write(error_code& ec) { writer_->append(chunk_.bytes.bytes(), ec, chunk_.partition); }
     void written(error_code ec)
@@ -143,7 +143,7 @@ private:
         write_next();
     }
 
-    // Destroying the upload removes what it wrote.
+    // Destroying the upload removes the bytes that it wrote.
     void drop(error_code&) { writer_.reset(); }
     void dropped(error_code)
     {
@@ -181,17 +181,17 @@ private:
     {
         waiting.complete_all(ec, info_);
         publishing_.complete_all(ec, info_);
-        trial_ = nullptr; // It may own whoever keeps *this.
+        trial_ = nullptr; // It may own the owner of *this.
     }
 
-    // While a job is under way, these are the job's.
+    // A running job owns these members.
     std::function<void(byte_source&)> trial_;
     std::optional<std::uint32_t> partitions_;
     std::optional<typename State::catalogue_type::writer> writer_;
     chunk chunk_;
     snapshot_info info_;
-    error_code refused_; ///< By the trial,
-    std::string why_;    ///< and why.
+    error_code refused_; ///< The trial's error.
+    std::string why_;    ///< The trial's explanation.
 
     waiter_queue<void(error_code, snapshot_info)> publishing_;
 };

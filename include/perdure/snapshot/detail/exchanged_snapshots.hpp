@@ -22,7 +22,7 @@
 
 namespace perdure::detail {
 
-/// A directory of snapshots that also come from other machines, and go there.
+/// A directory of snapshots that can also be received from other machines, and sent to them.
 template <class World>
 class exchanged_snapshots final
     : public stored_snapshots<World, directory_backend<typename World::files>> {

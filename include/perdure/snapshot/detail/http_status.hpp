@@ -12,11 +12,11 @@
 #include <algorithm>
 #include <string>
 
-// What the status of an answer means to a caller.
+// Maps HTTP status codes to errors.
 
 namespace perdure::detail {
 
-// The server asks for another attempt, or a proxy of it that could not reach it.
+// Whether the status asks for a retry, or comes from a proxy that could not reach the server.
 inline bool is_try_again(unsigned status) noexcept
 {
     return status == 408 || status == 409 || status == 429 || status == 500 ||
@@ -64,7 +64,8 @@ inline error_code error_of_status(unsigned status)
     }
 }
 
-// What a person needs of an answer that is not as expected: a redirect leads somewhere, an error begins with its cause.
+// Describes an unexpected answer: its status, the target of a redirect, and the start of the body,
+// which names the cause.
 inline std::string text_of(http_answer const& answer)
 {
     auto text = std::to_string(answer.result_int()) + ' ' + std::string(answer.reason());

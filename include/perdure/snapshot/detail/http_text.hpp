@@ -13,13 +13,13 @@
 #include <string>
 #include <string_view>
 
-// What HTTP (RFC 9110) writes as text: targets, tags, ranges and dates.
+// The text formats of HTTP (RFC 9110): targets, tags, ranges and dates.
 
 namespace perdure::detail {
 
 /* `text` as a URL's path carries it; characters of `also` stay as they are.
  *
- * An escape that is there stays: who writes %20 means a space.
+ * Existing escapes stay, so %20 means a space.
  */
 inline std::string escaped_path(std::string_view text, std::string_view also = {})
 {
@@ -53,7 +53,8 @@ inline std::string strong_tag(std::string_view tag)
     return tag.starts_with('"') ? std::string(tag) : '"' + std::string(tag) + '"';
 }
 
-// Where an answer's bytes begin in the object: 500 of "bytes 500-999/1234", the highest number where it is not understood.
+// Returns the offset of an answer's bytes in the object: 500 for "bytes 500-999/1234". Returns the
+// maximum if the text is malformed.
 inline std::uint64_t parse_content_range(std::string_view text)
 {
     constexpr std::string_view unit = "bytes ";
@@ -76,7 +77,7 @@ inline std::optional<std::chrono::sys_seconds> parse_http_date(std::string const
     if (std::sscanf(text.c_str(), "%*3s, %2u %3s %4d %2u:%2u:%2u GMT", &d, name, &y, &h, &m, &s) !=
         6)
         return std::nullopt;
-    auto const at = months.find(name); // npos makes no month either.
+    auto const at = months.find(name); // npos also gives an invalid month.
     year_month_day const day(year(y), month(static_cast<unsigned>(at / 3 + 1)),
                              std::chrono::day(d));
     if (at % 3 != 0 || !day.ok())

@@ -21,7 +21,7 @@
 
 namespace perdure {
 
-/// Where in the store snapshots lie, and in parts of which size.
+/// The key prefix, part size and access mode of snapshots in an object store.
 struct object_backend_options {
     std::string prefix{}; ///< Before every key, for example "orders/".
     /// An object is stored in parts of this size, at least 1. With S3 they are the pieces of one object, and hold 16 MiB at least.
@@ -31,7 +31,8 @@ struct object_backend_options {
      *  Nothing else frees it when its owner crashed: there are no clocks to trust.
      */
     bool take_over = false;
-    /// Only reads, also what an owner has that may be alive. Changes fail with errc::locked.
+    /// Only reads, even if the storage has an owner that may be alive. Changes fail with
+    /// errc::locked.
     bool read_only = false;
 };
 
@@ -93,13 +94,13 @@ public:
         return options.prefix + "part-" + std::to_string(id) + '-' + std::to_string(n);
     }
 
-    // Of every part but the last.
+    // The size of every part but the last.
     std::uint64_t part_size() const
     {
         return std::uint64_t{options.part_bytes} * pieces::count_max;
     }
 
-    // What is in memory stays as it is where that fails.
+    // Reads the catalogue. A failure leaves the copy in memory unchanged.
     void read(error_code& ec)
     {
         std::string current;
@@ -112,7 +113,8 @@ public:
         unsure_ = false;
     }
 
-    // The same for the owner. With the tag of another one's catalogue the next change would take it from that one.
+    // The same, but checks ownership. With the tag of another owner's catalogue, the next change
+    // would steal it.
     void read_own(error_code& ec)
     {
         read(ec);
@@ -128,12 +130,13 @@ public:
     {
         error_code failed;
         for (int attempt = 0; attempt != 5; ++attempt) {
-            if (owner == 0) { // It is another's by now.
+            if (owner == 0) { // Another owner has taken over.
                 ec = errc::locked;
                 return;
             }
             auto next = catalogue;
-            auto const before = catalogue.owner; // Another one, if this change makes it ours.
+            // This is another owner if the change takes the catalogue over.
+            auto const before = catalogue.owner;
             ec = {};
             change(next, ec);
             if (ec)
@@ -169,7 +172,7 @@ public:
                            : make_error_code(boost::system::errc::resource_unavailable_try_again);
     }
 
-    // After a change of which nobody said whether it happened.
+    // Reads the catalogue again after a change with an unknown outcome.
     void make_sure(error_code& ec)
     {
         if (unsure_ && owner != 0)
@@ -189,7 +192,8 @@ public:
         client().remove(key, ignored);
     }
 
-    /// Takes the catalogue, and removes what uploads left that were not committed, and what was removed.
+    /// Takes ownership of the catalogue, and deletes the parts of uncommitted uploads and removed
+    /// objects.
     void open(error_code& ec)
     {
         ec = {};
@@ -203,7 +207,8 @@ public:
                 return;
             }
         read(ec);
-        // To those who may not list them, some stores say of objects that are not there that they may not be read.
+        // Some stores report a missing object as "permission denied" to clients that may not list
+        // objects.
         if (ec == boost::system::errc::no_such_file_or_directory ||
             ec == boost::system::errc::permission_denied) {
             catalogue = {};
@@ -234,7 +239,7 @@ public:
             return;
         try {
             error_code ec;
-            if (tag.empty()) // The store did not say it.
+            if (tag.empty()) // The store did not return a tag.
                 read_own(ec);
             // After a change whose answer was lost, the tag may be an old one.
             if (!release(ec) && !ec && unsure_) {
@@ -250,7 +255,8 @@ public:
     void remove_leftovers(std::vector<object_catalogue::upload> const& leftovers)
     {
         for (auto const& u : leftovers) {
-            // How many parts an upload had that was never committed is unknown: up to the first that is not there.
+            // An uncommitted upload has an unknown number of parts, so removal continues up to the
+            // first missing one.
             if (u.parts != 0) {
                 remove_parts(u.id, u.parts);
                 continue;
@@ -265,7 +271,7 @@ public:
                     break;
             }
         }
-        error_code ignored; // Listed twice they are looked for twice.
+        error_code ignored; // If this fails, the next opening only looks for them again.
         update(
             [&](object_catalogue& c, error_code&) {
                 std::erase_if(c.pending, [&](auto const& p) {

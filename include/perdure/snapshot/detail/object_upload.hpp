@@ -17,13 +17,15 @@
 
 namespace perdure::detail {
 
-/* An object that is being written, as immutable parts that nobody finds before it is in the catalogue. */
+/* An object that is being written, as immutable parts that stay invisible until the object is in
+ * the catalogue.
+ */
 template <object_client Client>
 class object_upload {
     using pieces = pieces_of<Client>;
 
 public:
-    /// @param id  of its parts; 0: nothing is to be discarded
+    /// @param id  identifies its parts; 0 if there is nothing to discard
     object_upload(std::shared_ptr<object_storage<Client>> storage, std::string name,
                   std::uint64_t id)
         : storage_(std::move(storage)), name_(std::move(name)), id_(id)
@@ -31,10 +33,10 @@ public:
     }
     object_upload(object_upload const&) = delete;
     object_upload& operator=(object_upload const&) = delete;
-    // The catalogue goes on listing it as pending, so that whoever opens next looks for what is left.
+    // The catalogue still lists the upload as pending, so the next opening looks for leftovers.
     ~object_upload()
     {
-        // After a commit that failed it may be published all the same, or be so yet.
+        // After a failed commit, the object may be published anyway, now or later.
         if (id_ == 0 || asked_ || storage_->owner == 0)
             return;
         try {
@@ -84,14 +86,14 @@ public:
     }
 
 private:
-    // A part in pieces, and the last one of them.
+    // A multipart upload, and its latest piece.
     struct sending {
         typename pieces::type to;
         std::vector<std::byte> bytes;
         error_code failed;
     };
 
-    // What is in the buffer: a part of its own, or a piece of one that has several.
+    // Stores the buffer, either as a whole part or as one piece of a part.
     void store(bool last, error_code& ec)
     {
         if constexpr (pieces_client<Client>) {
@@ -155,7 +157,8 @@ private:
         }
     }
 
-    // The key is ours alone: what is there is half of what was sent, or was left when a catalogue was deleted.
+    // Only this upload uses the key. So an existing object is a truncated write, or a leftover of a
+    // deleted catalogue.
     template <class Put>
     void replace(std::string const& key, Put const& put, error_code& ec)
     {
@@ -164,7 +167,7 @@ private:
             ec = make_error_code(boost::system::errc::file_exists);
     }
 
-    // Mostly it is, and a lost answer was about it.
+    // Whether the stored part equals the buffer. It usually does, because only the answer was lost.
     bool is_there(std::string const& key, error_code& ec)
     {
         std::vector<std::byte> there(buffer_.size() + 1);
@@ -178,7 +181,7 @@ private:
     std::uint64_t id_;
     std::uint64_t parts_ = 0;
     std::uint64_t size_ = 0;
-    bool asked_ = false;               // for it to be published
+    bool asked_ = false;               // A commit was requested.
     std::shared_ptr<sending> sending_; // the part that is not finished
 };
 

@@ -30,7 +30,8 @@ namespace perdure::detail {
  */
 class replaced_file {
 public:
-    // Finds what stands at `path`: nothing, or a regular file. Else is_a_directory or operation_not_supported.
+    // Finds the regular file at `path`, if there is one. Other kinds of file fail with
+    // is_a_directory or operation_not_supported.
     replaced_file(std::string path, error_code& ec) : path_(std::move(path))
     {
         ec = {};
@@ -79,7 +80,8 @@ public:
             lock_ = ::open(name.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC,
                            exists_ ? S_IRUSR | S_IWUSR : 0666);
             if (lock_ >= 0) {
-                // Whoever took it for a leftover in between has removed it.
+                // Another process may have mistaken it for a leftover and removed it before this
+                // lock.
                 ::flock(lock_, LOCK_EX);
                 struct stat made {};
                 if (::fstat(lock_, &made) != 0 || made.st_nlink != 0)
@@ -96,13 +98,14 @@ public:
         }
     }
 
-    // Gives the successor mode and owner of the old file, by which the process may be unable to open it.
+    // Gives the successor the old file's mode and owner. The process may then be unable to open it.
     void take_over_rights() const noexcept
     {
         if (!exists_)
             return;
         mode_t mode = old_.st_mode & 07777;
-        // Only root may give a file away. Rights of a group that cannot be kept would be another group's.
+        // Only root may change a file's owner. If the group cannot be kept, its permissions are
+        // dropped, or they would apply to another group.
         if (::fchown(lock_, old_.st_uid, old_.st_gid) != 0 &&
             ::fchown(lock_, static_cast<uid_t>(-1), old_.st_gid) != 0)
             mode &= ~static_cast<mode_t>(S_ISUID | S_ISGID | S_IRWXG);
@@ -124,7 +127,7 @@ private:
                a.st_dev == b.st_dev && a.st_ino == b.st_ino;
     }
 
-    // Only what begins as a snapshot is ours to remove.
+    // Removes only files that begin like a snapshot.
     static bool remove_leftover(std::string const& path) noexcept
     {
         int const found = ::open(path.c_str(), O_RDWR | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);

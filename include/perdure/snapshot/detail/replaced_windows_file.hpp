@@ -18,8 +18,8 @@
 
 namespace perdure::detail {
 
-/* What replaced_file is elsewhere. A new file has the rights that its directory gives, and so has the one that replaces
- * another.
+/* The Windows version of replaced_file. A new file has the rights that its directory gives, and so
+ * has the one that replaces another.
  */
 class replaced_file {
 public:
@@ -32,14 +32,15 @@ public:
 
     std::string const& path() const noexcept { return path_; }
 
-    // The lock of a successor tells it from one that was left by a process that ended.
+    // The lock distinguishes a successor from the leftover of a process that ended.
     std::string make_successor(error_code& ec)
     {
         for (int n = 1;;) {
             std::string name = path_ + ".tmp-" + std::to_string(n);
             lock_ = files_.open(name, open_mode::create_new, ec);
             if (!ec) {
-                // Whoever takes it for a leftover sees in a moment that it is none.
+                // Another process may hold the lock briefly, to check whether the file is a
+                // leftover.
                 do
                     lock_.lock(ec);
                 while (ec == errc::locked);
@@ -55,7 +56,7 @@ public:
     void take_over_rights() const noexcept {}
 
 private:
-    // Only what begins as a snapshot is ours to remove.
+    // Removes only files that begin like a snapshot.
     bool remove_leftover(std::string const& path)
     {
         error_code ec;

@@ -47,7 +47,7 @@ inline std::string sha256(std::span<std::byte const> bytes)
 {
     return hash_of(bytes, EVP_sha256());
 }
-/* What a request that stores something says of its body: x-amz-content-sha256, and Content-MD5 behind it.
+/* The digests of an upload's body: x-amz-content-sha256, followed by Content-MD5.
  *
  * Buckets with Object Lock want the second one. Some systems have no MD5; they store in other buckets.
  */
@@ -69,7 +69,7 @@ inline std::string hmac_sha256(std::string const& key, std::string const& text)
     return {hash.begin(), hash.begin() + size};
 }
 
-// `text` as signatures want it in a URL: nothing but letters, digits, "-._~" and what `also` names stays.
+// Escapes `text` for a signed URL. Only letters, digits, "-._~" and the characters in `also` stay.
 inline std::string signed_escape(std::string_view text, std::string_view also = {})
 {
     std::string result;
@@ -85,7 +85,7 @@ inline std::string signed_escape(std::string_view text, std::string_view also = 
     return result;
 }
 
-// What stands between <name> and </name> in an answer, each time.
+// Returns the text of every <name> element in an answer.
 inline std::vector<std::string> texts_in(http_answer const& answer, std::string const& name)
 {
     auto rest = body_of(answer);
@@ -106,8 +106,9 @@ inline std::string text_in(http_answer const& answer, std::string const& name)
     return all.empty() ? std::string() : all.front();
 }
 
-/* What S3 wants of an HTTP client: requests signed by version 4, the hash of the body among what is signed, so that nothing
- * that was changed or cut on the way is taken, nor a request that lost its condition.
+/* The S3 protocol for an HTTP client. Requests carry a version 4 signature, which covers the hash
+ * of the body. So the server rejects a request that was changed or truncated in transit, or that
+ * lost its condition.
  *
  * Source: Amazon S3 API reference, "Authenticating Requests (AWS Signature Version 4)" and "Error responses".
  */
@@ -119,9 +120,9 @@ struct s3_protocol {
     std::string access_key{};
     std::string secret_key{};
     std::string session_token{};
-    // Sets the three above to those of now. What is wrong with them; empty: nothing.
+    // Refreshes the three keys above. Returns an error message, or an empty string on success.
     std::function<std::string(s3_protocol&)> renew{};
-    std::chrono::seconds ahead{}; // So much is the server's clock ahead of this one.
+    std::chrono::seconds ahead{}; // The offset of the server's clock from the local one.
 
     static constexpr bool is_patient = true;
 
@@ -141,7 +142,8 @@ struct s3_protocol {
 
     std::string prepare() { return renew ? renew(*this) : std::string(); }
 
-    // An error's code says more than the status that it comes with, which may even be 200 where the answer had begun before.
+    // An error's code is more precise than its status, which may even be 200 if the answer had
+    // already begun.
     static unsigned status_of(http::verb method, http_answer const& answer)
     {
         struct meaning {
@@ -175,7 +177,8 @@ struct s3_protocol {
         return status < 300 ? 500 : status;
     }
 
-    // Learns from an answer what was wrong with a signature.
+    // Whether to retry. It also corrects the region or the clock offset if the answer shows that
+    // the signature had them wrong.
     bool is_try_again(http::verb method, http_answer const& answer, unsigned status)
     {
         auto const code = text_in(answer, "Code");
@@ -192,11 +195,11 @@ struct s3_protocol {
             auto const found = there ? *there - now : ahead;
             return std::exchange(ahead, found) != found;
         }
-        // The keys may have ended on the way, or be so new that not every server knows them.
+        // The keys may have expired in transit, or be so new that not every server knows them.
         if (renew && (code == "ExpiredToken" || code == "TokenRefreshRequired" ||
                       code == "InvalidToken" || code == "InvalidAccessKeyId"))
             return true;
-        // Those pieces are lost: only a new upload can do.
+        // The pieces are lost, so only a new upload can succeed.
         if (code == "NoSuchUpload" ||
             (method == http::verb::post && code == "ConditionalRequestConflict"))
             return false;
@@ -231,7 +234,7 @@ struct s3_protocol {
                       static_cast<unsigned>(date.day()), static_cast<int>(clock.hours().count()),
                       static_cast<int>(clock.minutes().count()),
                       static_cast<int>(clock.seconds().count()));
-        std::string hash(headers["x-amz-content-sha256"]); // Known already, of a piece.
+        std::string hash(headers["x-amz-content-sha256"]); // A piece's digest is precomputed.
         if (hash.empty())
             hash = method == "PUT" ? digests_of(body) : hex_of(sha256(body));
         if (constexpr std::size_t sha256_digits = 64; hash.size() > sha256_digits) {

@@ -47,7 +47,7 @@ public:
         parts.numbers.insert_or_assign(object, parts.count++);
     }
 
-    // The number of a part among those of its class; null if the object is none.
+    // The number of a part among those of its class; null if the object is not a part.
     std::uint64_t const* find_part(void const* object, serializer const& s, pointer_kind kind)
     {
         auto const of_class = parts_.find(&s);
@@ -61,18 +61,18 @@ public:
                       "pointer can point there again");
         if (kind == pointer_kind::raw)
             return &at->second;
-        of_class->second.numbers.erase(at); // Nobody owns a part.
+        of_class->second.numbers.erase(at); // A part has no owning pointer.
         return nullptr;
     }
 
-    // The number of an object that was written through a pointer; null if it has to be written.
+    // The number of an object that was written through a pointer; null if it must be written.
     std::uint32_t const* find(void const* object, serializer const& s, pointer_kind kind)
     {
         auto const at = behind_.find({object, &s});
         if (at == behind_.end())
             return nullptr;
         if (kind == pointer_kind::unique && at->second.owned)
-            return nullptr; // It has an owner, so it was another one.
+            return nullptr; // It already has an owner, so this is a different object.
         at->second.owned = at->second.owned || kind != pointer_kind::raw;
         return &at->second.number;
     }
@@ -82,14 +82,15 @@ public:
         behind_.insert_or_assign({object, &s}, entry{number, kind != pointer_kind::raw});
     }
 
-    // The object that is written next through a pointer, and is no part. Returns what to expect afterwards.
+    // Announces the next object, which is written through a pointer and is not a part. Returns the
+    // previous announcement, to be restored afterwards.
     std::pair<void const*, serializer const*>
     expect(std::pair<void const*, serializer const*> object) noexcept
     {
         return std::exchange(expected_, object);
     }
 
-    // Later pointers to what was written write it anew.
+    // Forgets all written objects, so later pointers write them again.
     void forget()
     {
         behind_.clear();
@@ -119,7 +120,7 @@ private:
     std::pair<void const*, serializer const*> expected_{};
 };
 
-// What an archive knows of pointers. Most archives have none, and so none of this.
+// An archive's state for pointers. Most archives contain no pointers, and never create it.
 struct saved_pointers {
     using serializer = boost::archive::detail::basic_pointer_oserializer;
 

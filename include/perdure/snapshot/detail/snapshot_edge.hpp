@@ -16,13 +16,13 @@
 #include <utility>
 #include <vector>
 
-/* What of a store depends on the user's types. */
+/* The parts of a snapshot store that depend on the user's types. */
 namespace perdure::detail {
 
 template <class T, class Codec>
 class value_to_save final : public snapshot_value {
 public:
-    /// Both live longer than it.
+    /// The value and the codec must outlive this object.
     value_to_save(T const& value, Codec const& codec) : value_(&value), codec_(&codec) {}
     void encode(byte_sink& sink) const override { codec_->encode(*value_, sink); }
 
@@ -88,7 +88,8 @@ private:
     std::optional<std::vector<T>> values_;
 };
 
-/// A handler of a loaded_snapshot as one of what the engine gives. The loader has the value.
+/// Adapts a handler that takes a loaded_snapshot to the engine's results. The loader holds the
+/// value.
 template <class Handler, class Loader>
 auto with_loaded_value(Handler&& handler, std::shared_ptr<Loader> loader)
 {
@@ -100,7 +101,7 @@ auto with_loaded_value(Handler&& handler, std::shared_ptr<Loader> loader)
                               loaded_snapshot<value> result;
                               result.info = info;
                               result.report = report;
-                              // After a cancellation the blocking side may be at work on it.
+                              // After a cancellation, the file job may still be using the value.
                               if (!ec)
                                   result.value = loader->take();
                               std::move(h)(ec, std::move(result));

@@ -39,7 +39,8 @@ struct snapshot_loader {
     virtual ~snapshot_loader() = default;
     virtual std::uint32_t codec() const = 0;
     virtual bool reads(std::uint32_t version) const = 0;
-    /// Begins anew, with fresh values for so many partitions. False if it cannot be that many.
+    /// Starts again with fresh values for this many partitions. Returns false if that number is not
+    /// supported.
     virtual bool begin(std::uint32_t partitions) = 0;
     virtual void decode(std::uint32_t partition, byte_source&) = 0; ///< May throw.
     virtual void clear() = 0;
@@ -49,14 +50,15 @@ struct snapshot_loader {
 struct snapshot_save {
     explicit snapshot_save(asio::any_io_executor e) : waiting(std::move(e)) {}
     virtual ~snapshot_save() = default;
-    /// Which records of the log it includes, and what decodes it.
+    /// Starts the save. `position` names the log records that it includes, and the codec decodes
+    /// it.
     virtual void start(std::uint64_t position, std::uint32_t codec,
                        std::uint32_t codec_version) = 0;
 
     waiter_queue<void(error_code, snapshot_info)> waiting;
 };
 
-/// A load that was prepared, likewise.
+/// A prepared load, used in the same way.
 struct snapshot_load {
     explicit snapshot_load(asio::any_io_executor e) : waiting(std::move(e)) {}
     virtual ~snapshot_load() = default;

@@ -27,7 +27,8 @@ namespace perdure::detail {
 template <snapshot_backend Backend, class PackName>
 class stored_snapshot {
 public:
-    /// The back end and the compressors outlive it. With an error it is of no use.
+    /// The back end and the compressors must outlive this object. After an error, the object is
+    /// unusable.
     stored_snapshot(Backend& backend, std::string const& name, PackName pack_name,
                     std::span<compressor const> known, error_code& ec)
         : object_(backend.find(name, ec)),
@@ -89,7 +90,7 @@ private:
     snapshot_frame frame_;
     open_packs<Backend, PackName> packs_;
     chunk_reader<typename Backend::object, open_packs<Backend, PackName>> chunks_;
-    std::vector<std::uint64_t> ends_; ///< Of the chunks, in the encoded bytes.
+    std::vector<std::uint64_t> ends_; ///< The chunks' end offsets in the encoded bytes.
     std::vector<std::byte> chunk_;    ///< Empty if none is loaded.
     std::size_t loaded_ = 0;
 };

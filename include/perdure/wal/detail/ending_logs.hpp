@@ -16,7 +16,7 @@ namespace perdure::detail {
 
 /** The directories of this process's logs that were destroyed while they still worked on the disk.
  *
- *  Who opens such a log on a thread that may wait does so, in place of being told that it is locked.
+ *  A blocking open of such a log waits for that work to end, instead of failing with errc::locked.
  *
  *  @par Thread safety  any thread.
  */

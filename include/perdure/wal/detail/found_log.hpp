@@ -21,8 +21,9 @@ namespace perdure::detail {
 
 /** Keeps found records in a log of their own, in the directory `found` of the damaged one, until that is whole.
  *
- *  Before each record stand the damaged log's newest segment and the record's position there. A log whose newest segment is another
- *  one was opened or cut since: what was found before says nothing about it.
+ *  Each record is prefixed with the damaged log's newest segment and the record's position in that
+ *  log. If the newest segment has changed, the log was opened or cut since, and the earlier records
+ *  no longer apply.
  */
 template <class Files>
 class found_log final : public found_records {
@@ -39,7 +40,8 @@ public:
         options_.type = "perdure found records";
     }
 
-    /// Reads what an earlier repair found, and writes nothing. What cannot be read is found again.
+    /// Reads the records that an earlier repair found, and writes nothing. Unreadable records are
+    /// fetched again.
     void load(std::uint64_t newest)
     {
         newest_ = newest;
@@ -68,7 +70,7 @@ public:
     /// No record here has more bytes.
     std::uint32_t record_bytes_max() const noexcept { return static_cast<std::uint32_t>(largest_); }
 
-    /// Durable with the next flush(), of which each MiB is one.
+    /// The record becomes durable with the next flush(), which also runs after each MiB.
     void add(position p, std::span<std::byte const> record, error_code& ec)
     {
         ec = {};
@@ -88,7 +90,7 @@ public:
         note(p, group_.add_record(record_));
     }
 
-    /// With an error what was added since the last one is not here any more.
+    /// An error drops the records that were added since the last flush.
     void flush(error_code& ec)
     {
         ec = {};
@@ -113,7 +115,7 @@ public:
         cursor_ = log_cursor(std::move(chain), options_.packing);
     }
 
-    /// Forgets everything. A crash leaves what says nothing about the log as it then is.
+    /// Removes all records. Files that a crash leaves do not apply to the log in its new state.
     void remove(error_code& ec)
     {
         ec = {};
@@ -167,14 +169,14 @@ private:
     static constexpr std::size_t prefix_bytes = 16, group_bytes = 1 << 20;
 
     struct run {
-        position at = 0; ///< Here, of the first record.
+        position at = 0; ///< The position of the run's first record in this log.
         std::uint64_t count = 0;
     };
 
     void forget()
     {
         disk_.close_all();
-        source_ = directory_source<Files>(files_, options_.directory); // Names come again.
+        source_ = directory_source<Files>(files_, options_.directory); // File names will be reused.
         writes_ = false;
         runs_.clear();
         group_.begin({}, 1);
@@ -185,7 +187,7 @@ private:
     {
         flush(ec);
         if (!ec && runs_.empty())
-            remove(ec); // Of another time.
+            remove(ec); // Any files there belong to an earlier repair.
         options_.record_bytes_max = static_cast<std::uint32_t>(
             (std::max)(std::size_t{options_.record_bytes_max}, record_bytes));
         disk_.close_all();

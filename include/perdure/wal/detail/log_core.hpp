@@ -27,7 +27,7 @@
 
 namespace perdure::detail {
 
-/** Decides what is done with a log. Whoever writes it asks, does that, and says what became of it:
+/** Decides the next step for a log. The writer asks for a plan, runs it, and reports the result:
  *
  *      plan()         --> a job --> written()    the records that were collected
  *      plan_cut()     --> a job --> cut()        } when nothing is collected:
@@ -52,11 +52,11 @@ public:
     bool writes() const noexcept { return status_ != status::closed && !failed_; }
     /// Whether a job is under way.
     bool is_working() const noexcept { return working_; }
-    /// What the system said then.
+    /// The system's error that caused failure().
     error_code const& cause() const noexcept { return cause_; }
     /// How many bytes were needed when there was no space.
     std::uint64_t lacked() const noexcept { return lacked_; }
-    /// Why a caller's wish is refused; no error if the log is open.
+    /// The error with which requests are refused; no error if the log is open.
     error_code refusal() const
     {
         if (failed_ || status_ == status::open)
@@ -90,10 +90,11 @@ public:
         else if (!writing_.is_begun())
             lack_space(errc::no_space, log.lacks, options_->directory);
     }
-    /// No more is taken. What was collected is still written.
+    /// Refuses new records. Those already collected are still written.
     void begin_closing() { status_ = status::closing; }
-    /// The footer behind which the next opening finds nothing to recover. Nothing if there is none to be written:
-    /// the segment in use, if any, was begun when the disk was full, and no footer may stand behind nothing.
+    /// Returns the footer that marks a clean close, so the next opening has nothing to recover.
+    /// Returns nothing if the active segment, if any, was begun on a full disk, because a footer
+    /// must not follow an empty segment.
     std::optional<footer_bytes> plan_closing(time_point now, std::uint64_t now_ms)
     {
         if (!writing_.is_linked() || !writing_.is_begun())
@@ -110,7 +111,7 @@ public:
     // -- writing
 
     enum class task : std::uint8_t { none, cut, close };
-    /// What whoever writes does when there is nothing to be written. `cuts`: whether a cut is wanted.
+    /// The writer's next task when it has no records to write. `cuts`: whether a cut was requested.
     task next(bool cuts) const noexcept
     {
         if (!writes())
@@ -121,7 +122,7 @@ public:
     }
 
     log_flight& flight() noexcept { return writing_.flight(); }
-    /// What is to be written of flight().group, and where.
+    /// Plans the bytes to write for the group in flight, and their place.
     group_plan plan(time_point now, std::uint64_t now_ms)
     {
         begin_work(now);
@@ -129,13 +130,13 @@ public:
                                    : writing_.plan_beginning(now_ms);
     }
 
-    /// What became of a group.
+    /// The result of writing a group.
     enum class outcome : std::uint8_t {
         written,
         again,     ///< Now there is a segment to write to: plan() it.
         elsewhere, ///< The segment in use has failed: plan_elsewhere().
         no_space,  ///< Nothing of it was written.
-        failed,    ///< It is not known what was.
+        failed,    ///< An unknown part of it was written.
         dropped,   ///< The log was closed meanwhile, and nobody waits.
     };
     outcome written(error_code const& ec, write_result& r, time_point now)
@@ -192,11 +193,12 @@ public:
 
     // -- waiting
 
-    /// What somebody hears at once who waits until `at` is on disk; nothing if it has yet to be synced.
+    /// The immediate result for a caller that waits until `at` is on disk; nothing if it has yet to
+    /// be synced.
     std::optional<error_code> answer(position at, position next) const
     {
         if (at == 0 ||
-            at > writing_.durable()) { // What is durable stays so, also in a log that has failed.
+            at > writing_.durable()) { // Durable records stay durable, even in a failed log.
             if (auto const ec = refusal())
                 return ec;
             if (at >= next)
@@ -204,10 +206,11 @@ public:
         }
         return at <= writing_.durable() ? std::optional(error_code()) : std::nullopt;
     }
-    /// What a reader hears at once that has seen everything up to `known`, and so many cuts.
+    /// The immediate result for a reader that has seen all records up to `known` and this many
+    /// cuts; nothing if it must wait.
     std::optional<error_code> news(position known, std::size_t cuts) const
     {
-        // What is durable is read before they are told that there will be no more.
+        // Readers get all durable records before they get an error.
         if (writing_.durable() > known || keeping_.cuts() != cuts)
             return error_code();
         if (failed_)
@@ -219,7 +222,7 @@ public:
 
     // -- trimming
 
-    /// The records up to `up_to` are not wanted.
+    /// Releases the records up to `up_to`.
     error_code trim(position up_to)
     {
         if (auto const ec = refusal())
@@ -235,13 +238,13 @@ public:
     }
     void move_hold(log_holds::id n, position from) { keeping_.move_hold(n, from); }
     void release(log_holds::id n) { keeping_.release(n); }
-    /// Trims what the log need not retain.
+    /// Trims the records that the retention policy no longer covers.
     void retain(std::uint64_t now_ms)
     {
         if (options_->retention.empty())
             return;
         auto const front = retention_front(writing_.chain(), options_->retention, now_ms);
-        // What is not durable is not trimmed.
+        // Only durable records are trimmed.
         keeping_.trim((std::min)(front, writing_.durable() + 1));
     }
     /// Whether segments can go. Only when a durable seal says that their positions are not wanted may the files be removed.
@@ -260,14 +263,15 @@ public:
 
     // -- cutting off the end
 
-    /// Why the positions behind `last` cannot be cut off; no error if they can.
+    /// The reason why the positions after `last` cannot be cut off; no error if they can.
     error_code refusal_to_cut(position last) const
     {
         if (auto const ec = refusal())
             return ec;
         return last < keeping_.front() - 1 ? errc::position_out_of_range : error_code();
     }
-    /// How that is done, once everything was written. Nothing if there is nothing to do, or, with `ec`, if it cannot be done.
+    /// Plans the cut, once everything is written. Returns nothing if there is nothing to cut, or if
+    /// `ec` reports an error.
     std::optional<cut_plan> plan_cut(position last, time_point now, std::uint64_t salt,
                                      std::uint64_t now_ms, error_code& ec)
     {
@@ -325,7 +329,7 @@ public:
         return false;
     }
 
-    /// What the log's owner is to be told.
+    /// Takes the events to report to the log's owner.
     std::vector<wal_event> take_events() { return std::exchange(events_, {}); }
 
 private:

@@ -23,7 +23,8 @@ public:
 
     std::vector<chain_segment> const& chain() const noexcept { return chain_; }
 
-    /// Calls `f(position, bytes)` for the records of `wanted`, until it returns false. Returns what it returned last.
+    /// Calls `f(position, bytes)` for the records of `wanted`, until it returns false. Returns the
+    /// last result of `f`.
     template <class Source, class F>
     bool read(Source& source, position_range wanted, F&& f, error_code& ec)
     {
@@ -60,7 +61,7 @@ private:
     std::vector<chain_segment> chain_;
     log_packing packing_;
     std::optional<log_reader> reader_;
-    position window_ = 0; ///< What the reader shows begins there.
+    position window_ = 0; ///< The first position that the reader currently holds.
 };
 
 } // namespace perdure::detail

@@ -48,7 +48,8 @@ void was_cut(Log& log, error_code const& ec, cut_plan plan)
     log.pump.give_back(true);
 }
 
-/// By the pump, with the baton and the lock. Everything that was appended before is written.
+/// The pump calls it with the writer lock (the collector's baton) and the log's mutex. All earlier
+/// appends are written.
 template <class Log>
 void begin_cut(Log& log)
 {
@@ -81,7 +82,7 @@ void log_calls<World>::truncate(position last, log_engine::plain_handler handler
         return finish(w, ec);
     log.cut = &begin_cut<log_state<World>>;
     log.cuts.push_back(std::move(w));
-    // What was appended before is written before; what is appended from now on comes behind.
+    // Earlier appends are written before the cut, and later ones after it.
     log.collector.pause();
     log.pump.want_seal();
 }

@@ -22,10 +22,10 @@ namespace perdure::detail {
 
 using record_list = std::span<std::span<std::byte const> const>;
 
-/// Who is shown the records of a log.
+/// Receives the records of a log during a replay.
 struct record_visitor {
     virtual ~record_visitor() = default;
-    /// Whether it wants to see more.
+    /// Returns whether to continue.
     virtual bool visit(position, std::span<std::byte const>) = 0;
 };
 
@@ -50,21 +50,23 @@ std::unique_ptr<record_visitor> new_visitor(F f)
     return std::unique_ptr<record_visitor>(new record_visitor_of<F>(std::move(f)));
 }
 
-/** Who appends records and is told once a group what became of them. Nobody else may append to that log.
+/** Receives the outcome of appended records, once per group. The listener must be the only one that
+ *  appends to that log.
  *
  *  Called on the log's executor, and never inside a call of the log.
  */
 class log_listener {
 public:
-    /// The next `count` records are on disk, the first of them at `first`. With an error, they and all behind them never will be.
+    /// The next `count` records are on disk, starting at position `first`. After an error, these
+    /// and all later records will never be.
     virtual void written(error_code, position first, std::size_t count) = 0;
 
 protected:
     ~log_listener() = default;
 };
 
-/* A log, behind the templates of basic_wal, whose functions have the same names and say what these do. Handlers come
- * erased, each with its executor.
+/* The engine behind the templates of basic_wal. The functions of the same names there document
+ * these. Handlers are type-erased, and each comes with its executor.
  */
 class log_engine {
 public:
@@ -79,16 +81,16 @@ public:
 
     virtual void open(open_handler, asio::any_io_executor) = 0;
     virtual void close(plain_handler, asio::any_io_executor) = 0;
-    /// The log's owner is gone: everybody who waits is told so.
+    /// The log's owner is gone. All waiting operations are aborted.
     virtual void abandon() = 0;
 
-    /// Of records that are appended without a waiter.
+    /// Sets the listener for records that are appended without a waiter.
     virtual void listen(std::weak_ptr<log_listener>) = 0;
-    /// All of them or none. `ec` says why they are not taken.
+    /// Appends all of the records or none. `ec` reports why they were refused.
     virtual void append(record_list, error_code& ec) = 0;
-    /// Whether it waits for space.
+    /// Whether the log is waiting for disk space.
     virtual bool is_full() const = 0;
-    /// From now on it doesn't.
+    /// Stops waiting for disk space, now and in future.
     virtual void stop_waiting_for_space() = 0;
 
     virtual void replay(position from, std::unique_ptr<record_visitor>, position_handler,
@@ -109,7 +111,8 @@ public:
     virtual error_code failure() const = 0;
 };
 
-/// More of a log_engine: what a durable state does not need. It is not virtual, so only programs that call it compile it.
+/// The functions of a log_engine that a durable state does not need. They are not virtual, so only
+/// programs that call them compile them.
 template <class World>
 struct log_calls {
     log_engine& engine;
@@ -123,11 +126,11 @@ struct log_calls {
     position replay_backward(position from, record_visitor&, error_code&) const;
     void truncate(position last, log_engine::plain_handler, asio::any_io_executor) const;
     std::vector<hold_info> holds() const;
-    /// For people: what could not be done, and where.
+    /// Describes the failed action and the log's directory, for an error message.
     std::string describe(std::string const& what, error_code const&) const;
 };
 
-/// Made of options that were validated.
+/// The options must have been validated.
 template <class World>
 std::shared_ptr<log_engine> make_log_engine(World, wal_options);
 

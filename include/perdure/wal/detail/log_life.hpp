@@ -14,7 +14,7 @@ namespace perdure::detail {
 
 // How a log_state begins and ends.
 
-/// What opens the log: to run as a file job, or on the calling thread.
+/// Returns the job that opens the log. It runs as a file job, or on the calling thread.
 template <class Log>
 auto log_opening_job(Log& log)
 {
@@ -87,7 +87,7 @@ void begin_closing_log(Log& log, completion_batch& at_once)
         log.pump.want_seal();
 }
 
-/// Everything is written.
+/// Closes the log on disk. Precondition: all records are written.
 template <class Log>
 void write_log_end(Log& log)
 {
@@ -107,7 +107,7 @@ void write_log_end(Log& log)
         });
 }
 
-/// A failure is final, for everybody who waits.
+/// Fails the log permanently, and with it all waiting operations.
 template <class Log>
 void fail_log(Log& log, error_code const& cause, completion_batch& done)
 {

@@ -22,7 +22,8 @@
 
 namespace perdure::detail {
 
-/// Writes the groups between both marks once more, where they are, and syncs them. checksum_mismatch if others are there.
+/// Rewrites the groups between the two marks in place, and syncs them. Fails with checksum_mismatch
+/// if the file holds different groups.
 template <class File>
 void write_again(File& f, wal_format::segment_header const& segment, log_mark const& from,
                  log_mark const& to, error_code& ec)
@@ -65,7 +66,7 @@ void write_again(File& f, wal_format::segment_header const& segment, log_mark co
         ec = errc::checksum_mismatch;
 }
 
-/* One opening of a log: decides what the log is, and makes the segment in which it goes on. */
+/* One opening of a log: recovers its contents, and creates the segment in which it continues. */
 template <class Files>
 class log_opening {
 public:
@@ -79,11 +80,11 @@ public:
     }
 
     opened_log out;
-    /// In which the log goes on; closed if there is no space for it.
+    /// The segment in which the log continues; closed if there is no space for it.
     file segment;
     wal_format::segment_header header;
 
-    /// Makes the directories, and keeps everybody else out.
+    /// Creates the directories, and locks the log.
     void take(log_directories const& in, log_lock<Files>& lock, error_code& ec)
     {
         auto const lock_path = log_lock<Files>::path(in.first);
@@ -114,7 +115,8 @@ public:
         }
     }
 
-    /// `again`: an opening before has found no space for another segment, and made sure of what can be read.
+    /// `again`: an earlier opening found no space for a new segment, and has already rewritten the
+    /// readable records.
     void recover(segment_maker<Files>& maker, log_lock<Files>& lock, bool again, error_code& ec,
                  int tries = 20)
     {
@@ -135,11 +137,11 @@ public:
             return;
         log_recovery<directory_source<Files>> recovery(source, how);
         recovered_log const log = recovery.run();
-        auto const copied = std::move(out.report.set_aside); // By the try before.
+        auto const copied = std::move(out.report.set_aside); // The previous try made these copies.
         out.report = log.report;
         out.report.set_aside = copied;
         ec = log.error;
-        // In salvage what cannot be read is lost, and no error.
+        // In salvage mode, unreadable data counts as lost, and is not an error.
         if (ec && !source.failed_in().empty() && o_.mode != recovery_mode::salvage)
             out.report.detail = source.failed_in() + ": " + ec.message();
         if (ec)
@@ -182,7 +184,7 @@ public:
         chain_segment made;
         segment = maker.make_with_groups(fs_, header, recovery, log, now_ms_, made, ec);
         if (ec == errc::no_space && !log.readable.empty()) {
-            // Perhaps what a crash left unwritten of the older segments is enough.
+            // Releasing the space that a crash left unwritten in older segments may be enough.
             for (auto const& s : source.segments())
                 release_unwritten(in, s.sequence, wal_format::page_bytes);
             segment = maker.make_with_groups(fs_, header, recovery, log, now_ms_, made, ec);
@@ -194,7 +196,7 @@ public:
                 ec = e;
                 failed(maker.path(log.readable.back().header.sequence), ec);
             }
-        // Bytes that a failed sync gave up have left the cache since they were believed.
+        // Bytes that a failed sync gave up have left the cache since recovery read them.
         if (ec == errc::checksum_mismatch && tries > 1)
             return recover(maker, lock, again, ec, tries - 1);
         if (ec == errc::checksum_mismatch)
@@ -204,7 +206,7 @@ public:
         if (ec == errc::no_space) {
             out.report.detail = "a new segment in " + maker.directory() + " needs " +
                                 std::to_string(header.allocated_bytes) + " bytes: " + ec.message();
-            // What a log holds can be read from a full disk too.
+            // The log stays readable on a full disk.
             if (undamaged) {
                 out.report.no_space = true;
                 lock.write_owner(o_.owner, ec);
@@ -215,28 +217,31 @@ public:
         if (failed(maker.path(header.sequence), ec))
             return;
         out.chain.push_back(made);
-        // Only now: a log whose identity is known and whose segments are not there was lost.
+        // The identity is written last, because an identity without segments means that the log was
+        // lost.
         if (how.log != out.log)
             lock.write_identity(out.log, ec);
         if (failed(lock_path, ec))
             return;
-        error_code ignored; // The owner is for people.
+        error_code ignored; // The owner is only informational.
         lock.write_owner(o_.owner, ignored);
         tidy(in, log);
         if (found_ && out.report.outcome == recovery_outcome::damaged && out.report.lost.empty())
             out.report.outcome = recovery_outcome::recovered;
         if (out.chain.size() > 1 && out.report.outcome != recovery_outcome::clean) {
             auto const& before = out.chain[out.chain.size() - 2];
-            // What is before stays cached: it is read next.
+            // The written part stays cached, because it is read next.
             release_unwritten(in, before.header.sequence, before.used_bytes);
         }
     }
 
 private:
-    // Numbers rise by one from 1, so one that would overflow some day is a stranger's.
+    // Sequence numbers rise by one from 1, so a number that could overflow belongs to a foreign
+    // file.
     static constexpr std::uint64_t sequence_limit = std::uint64_t{1} << 62;
 
-    // What the report says of an error that has no words of its own.
+    // Returns whether `ec` is an error, and describes it in the report unless that already has a
+    // detail.
     bool failed(std::string const& what, error_code const& ec)
     {
         if (ec && out.report.detail.empty())
@@ -270,8 +275,10 @@ private:
         out.proven = log.proven;
     }
 
-    // What cannot be written again in a new segment is written again where it is: it is read from there until there is space.
-    // A file system that copies on write may lack space for that too: then it is read as long as the cache holds it.
+    // Rewrites records in place if no new segment can take them. They are read from there until
+    // there is space.
+    // A copy-on-write file system may lack space for that too. The records then stay readable as
+    // long as the cache holds them.
     error_code hold_readable(log_directories const& in, recovered_log const& log)
     {
         error_code ec;
@@ -295,7 +302,8 @@ private:
         }
     }
 
-    // Syncs the newest segment that was written to, and what is newer, before they are believed.
+    // Syncs the newest segment that was written to, and all newer ones, before recovery trusts
+    // them.
     void sync_unproven(directory_source<Files>& source, segment_maker<Files> const& maker,
                        error_code& ec)
     {
@@ -338,7 +346,8 @@ private:
                                                       (n == 0 ? "" : std::to_string(n)));
     }
 
-    // Evidence: the segment stays in use up to the damage, and goes when it is trimmed.
+    // Copies a damaged segment as evidence. The original stays in use up to the damage, until it is
+    // trimmed.
     void copy_aside(std::uint64_t sequence, segment_maker<Files> const& maker, error_code& ec)
     {
         file from = maker.directories().open(fs_, sequence, open_mode::read, ec);
@@ -374,7 +383,8 @@ private:
             fs_.remove(maker.directory() + '/' + name, ignored);
     }
 
-    // After a recovery. What fails here is done by the next opening.
+    // Removes or renames leftover segments after a recovery. The next opening repeats any step that
+    // fails.
     void tidy(log_directories const& in, recovered_log const& log)
     {
         error_code ec;

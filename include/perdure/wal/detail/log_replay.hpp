@@ -52,7 +52,7 @@ public:
 private:
     void read(error_code ec, bool more)
     {
-        if (log_->is_stopped()) // What it visits for may be gone too.
+        if (log_->is_stopped()) // The objects that the visitor uses may be gone too.
             return finish(asio::error::operation_aborted);
         if (!more || ec)
             return finish(ec);

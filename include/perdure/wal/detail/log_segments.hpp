@@ -17,7 +17,8 @@ namespace perdure::detail {
 
 // The segments of a log_state: makes the next one, and removes those that were trimmed. All under the log's lock.
 
-/// Made beforehand. If that fails now, changing to it tries again and reports.
+/// Creates the next segment in advance. If that fails now, the switch to it tries again and reports
+/// the error.
 template <class Log>
 void prepare_next_segment(Log& log)
 {
@@ -36,7 +37,7 @@ void seal_if_trimmed(Log& log)
         log.pump.want_seal();
 }
 
-/// Another segment is in use.
+/// The log has switched to another segment.
 template <class Log>
 void segment_entered(Log& log)
 {
@@ -45,7 +46,7 @@ void segment_entered(Log& log)
     seal_if_trimmed(log);
 }
 
-/// A group is durable, whose seal says what was trimmed.
+/// Removes trimmed segments, once the group whose seal records the trim is durable.
 template <class Log>
 void remove_trimmed(Log& log)
 {

@@ -13,7 +13,7 @@
 
 namespace perdure::detail {
 
-/// The timer of a log_state: notices a disk that stalls, and has a log sealed that is idle.
+/// The timer of a log_state. It detects a stalled disk, and requests a seal when the log is idle.
 template <class Log>
 class log_watch {
 public:
@@ -42,7 +42,7 @@ public:
             return;
         due_ = next;
         if (!next)
-            return timer_.cancel(); // It would keep the loop at work.
+            return timer_.cancel(); // A pending timer would keep the loop running.
         timer_.expires_at(*next);
         timer_.wait([this, weak = log_.weak_from_this(), when = *next](error_code ec) {
             if (auto const alive = weak.lock(); alive && !ec)

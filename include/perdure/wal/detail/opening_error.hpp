@@ -16,7 +16,7 @@
 
 namespace perdure::detail {
 
-/// What people can do about an error of opening; null if there is no general answer.
+/// Advice for the operator after an error of opening; null if there is no general advice.
 inline char const* remedy_for_opening(error_code ec)
 {
     namespace system = boost::system::errc;
@@ -41,7 +41,8 @@ inline char const* remedy_for_opening(error_code ec)
     return nullptr;
 }
 
-/// The error of opening a directory, which also names the directory, what was found there, and the remedy: see explained.
+/// Adds the directory, the recovery's findings and the remedy to an error of opening; see
+/// explained.
 inline error_code opening_error(error_code ec, std::string const& directory,
                                 recovery_report const& log, std::string const& detail = {})
 {

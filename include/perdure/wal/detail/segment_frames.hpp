@@ -15,8 +15,8 @@
 // The size, header and footer of a segment, for open and closed logs alike.
 namespace perdure::detail {
 
-/// How large a segment is made behind one that holds `before` bytes. Unless somebody chose a size, a small log takes little of
-/// the disk, and one that grows has large segments soon.
+/// The size of the segment that follows one with `before` bytes. Unless the user chose a size, a
+/// small log takes little disk space, and a growing log soon has large segments.
 inline std::uint64_t segment_size(wal_options const& o, std::uint64_t before) noexcept
 {
     if (o.segment_bytes != wal_options::segments_that_grow)
@@ -34,7 +34,7 @@ inline wal_format::segment_header header_for(wal_options const& o, wal_format::l
     h.allocated_bytes = o.segment_bytes;
     h.checksum = o.checksum;
     h.record_bytes_max = o.record_bytes_max;
-    // A group holds what may wait, or one record that is larger.
+    // A group holds up to waiting_bytes_max, or one larger record.
     h.group_bytes_max = (std::max)(o.waiting_bytes_max, o.record_bytes_max) + 4096;
     h.created_ms = now_ms;
     h.type(o.type);
@@ -54,7 +54,7 @@ write_footer(wal_format::segment_header const& segment, wal_format::footer const
            to.data());
 }
 
-/// What ends `segment`. `next_sequence` is 0 if it closes the log.
+/// The footer that ends `segment`. `next_sequence` is 0 if it closes the log.
 inline footer_bytes footer_of(chain_segment const& segment, position durable,
                               std::uint64_t next_sequence, position front, std::uint64_t now_ms)
 {

@@ -30,7 +30,7 @@ public:
     }
 
     log_directories const& directories() const noexcept { return directories_; }
-    /// Where new segments are made.
+    /// The directory for new segments.
     std::string const& directory() const noexcept { return directory_; }
     std::string path(std::uint64_t sequence,
                      std::string_view suffix = wal_format::segment_suffix) const
@@ -42,7 +42,7 @@ public:
         directories_ = std::move(directories);
         directory_ = directories_.first;
     }
-    /// From now on that is the second directory. False if there is none.
+    /// Switches to the second directory. Returns false if there is none.
     bool move_on()
     {
         if (directories_.second.empty())
@@ -55,7 +55,7 @@ public:
     /// Whether the sync of that segment's name has failed. It cannot be made again.
     bool is_unproven(std::uint64_t sequence) const noexcept { return sequence == unproven_; }
 
-    /// One that a log goes on in after it was opened or cut.
+    /// Creates the segment in which a log continues after it was opened or cut.
     template <class Rewriter>
     file make_with_groups(Files& fs, wal_format::segment_header header, Rewriter& rewriter,
                           recovered_log const& log, std::uint64_t now_ms, chain_segment& made,
@@ -81,7 +81,7 @@ public:
     template <class Fill>
     file make(Files& fs, wal_format::segment_header header, Fill&& fill, error_code& ec)
     {
-        if (header.sequence == unproven_) { // Trying again would only come to that it exists.
+        if (header.sequence == unproven_) { // Another try would only fail with file_exists.
             ec = unproven_cause_;
             return {};
         }
@@ -130,7 +130,7 @@ private:
     log_directories directories_;
     std::string directory_;
     group_packer packer_;
-    std::uint64_t unproven_ = 0; // A segment that has its name, perhaps not for good, and why.
+    std::uint64_t unproven_ = 0; // A segment whose name may not be durable, and the error.
     error_code unproven_cause_;
 };
 

@@ -20,12 +20,12 @@
 
 namespace perdure::detail {
 
-/// As far as can be told: a lambda with captures cannot be assigned, and has no default constructor.
+/// An approximation: a lambda with captures cannot be assigned, and has no default constructor.
 template <class T>
 concept like_lambda =
     std::is_class_v<T> && !std::is_move_assignable_v<T> && !std::is_default_constructible_v<T>;
 
-/// `Arg` is what a forwarding reference has deduced.
+/// `Arg` is the deduced type of a forwarding reference.
 template <class Arg>
 inline constexpr bool safe_in_co_await =
     !PERDURE_CO_AWAIT_BUG || std::is_reference_v<Arg> || std::is_trivially_destructible_v<Arg> ||
@@ -71,7 +71,8 @@ void warn_of_co_await_bug()
 
 #endif
 
-/// For a function whose result is always awaited. `Args` are what its forwarding references have deduced.
+/// For a function whose result is always awaited. `Args` are the deduced types of its forwarding
+/// references.
 template <class... Args>
 PERDURE_WARNING_CALL inline void warn_of_temporaries()
 {

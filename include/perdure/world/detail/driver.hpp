@@ -17,11 +17,12 @@
 
 namespace perdure::detail {
 
-/// What drivers have in common: a World, and handlers that run on its loop and do nothing once the driver has ended or is gone.
+/// The base of drivers. It holds a World, and makes handlers that run on its loop and do nothing
+/// once the driver has ended or is gone.
 template <class Self, class World>
 class driver : public std::enable_shared_from_this<Self> {
 public:
-    /// Drivers that end before they are gone have their own.
+    /// Drivers that can end before their destruction hide this function with their own.
     bool has_ended() const noexcept { return false; }
 
 protected:

@@ -15,10 +15,12 @@
 
 namespace perdure::detail {
 
-/* The same error, whose what() also has `text`. So has the exception that a coroutine or a future gets for it.
+/* Returns the same error, with `text` added to its what(). The exception that a coroutine or a
+ * future gets for it has the text too.
  *
- * An error_code can only point to a source location, which must live forever. So the texts are kept, each of them once. After 1 000
- * different ones, errors stay as they are. Texts should not hold what differs at each attempt, such as times.
+ * An error_code can only point to a source location, which must live forever. So the texts are
+ * kept, each of them once. After 1 000 different ones, errors stay as they are. Texts should not
+ * contain details that differ at each attempt, such as times.
  */
 inline error_code explained(error_code ec, std::string text,
                             boost::source_location const& by = BOOST_CURRENT_LOCATION)

@@ -8,9 +8,10 @@
 
 namespace perdure::detail {
 
-/** How many execution contexts were told that a fork comes, and not yet what came of it.
+/** The number of execution contexts that were notified before a fork, but not yet after it.
  *
- *  A process that becomes a daemon never hears: its child goes on, and needs the locks that the parent has while it ends.
+ *  A parent that forks a daemon never sends the second notification. Its child continues, and needs
+ *  the locks that the exiting parent holds.
  */
 inline std::atomic<int>& forks_under_way() noexcept
 {

@@ -17,7 +17,7 @@ struct host_port {
     std::string host;
     std::uint16_t port = 0;
 
-    /// False if the text has another form; the host may still be none.
+    /// Returns false if the text has another form. The host itself is not validated.
     bool parse(std::string_view text)
     {
         auto const colon = text.rfind(':');
@@ -31,7 +31,7 @@ struct host_port {
         if (name.starts_with('[') && name.ends_with(']'))
             name = name.substr(1, name.size() - 2);
         else if (name.find(':') != name.npos)
-            return false; // Which of the colons ends an IPv6 address, nobody can tell.
+            return false; // Without brackets, the end of an IPv6 address is ambiguous.
         host = name;
         return !host.empty();
     }

@@ -47,7 +47,7 @@ public:
     {
         return is_ours() && loop_->connection && loop_->connection->stream().is_open();
     }
-    /// Of the server; 0 until an address was tried.
+    /// The server's port; 0 until an address was tried.
     std::uint16_t port() const noexcept { return port_; }
     /// Precondition: it has connected.
     http_connection* operator->() const noexcept { return loop_->connection.get(); }
@@ -117,16 +117,16 @@ private:
         any_world world = erase_source<system_world>(io).with(streams_of<system_world>(io));
         std::shared_ptr<http_connection> connection;
         decltype(process_id()) process = process_id();
-        int descriptor = -1;      ///< Of the connection; not on Windows.
-        bool may_look_up = false; ///< A name that it has given up.
+        int descriptor = -1;      ///< The connection's descriptor; unused on Windows.
+        bool may_look_up = false; ///< A lookup that timed out may still be running.
     };
     struct deleter {
         void operator()(loop* l) const
         try {
             if (l->process != process_id())
                 leave_to_parent(*l);
-            else if (
-                l->may_look_up) // Its end waits for the system, and this may be the program's event loop.
+            else if (l->may_look_up)
+                // Destruction waits for the lookup, and this may be the program's event loop.
                 std::thread([l] { delete l; }).detach();
             else
                 delete l;
@@ -161,7 +161,8 @@ private:
         port_ = to.port();
         asio::ip::tcp::socket socket(loop_->io);
         std::function<int()> unconfirmed;
-#if defined(__linux__) // At once, because another thread may start a program just now.
+#if defined(__linux__)
+        // Sets close-on-exec atomically, because another thread may be starting a program.
         if (int const s = ::socket(to.protocol().family(), SOCK_STREAM | SOCK_CLOEXEC, 0); s < 0)
             ec.assign(errno, boost::system::system_category());
         else if (socket.assign(to.protocol(), s, ec); ec)

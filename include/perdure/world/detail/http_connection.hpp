@@ -63,7 +63,8 @@ inline asio::awaitable<void> find_server(any_world const& world, std::string con
 
 /* Requests and answers of HTTP/1.1, one after the other. It closes after an error, and after an answer that no other can follow.
  *
- * Beast only parses. Its own way to send and receive goes through the loop several times, which is a tenth of what etcd takes for a request.
+ * Beast only parses. Its own way to send and receive goes through the loop several times, which
+ * costs a tenth of etcd's time for a request.
  */
 class http_connection : public http_transport {
 public:
@@ -73,7 +74,7 @@ public:
     asio::awaitable<void> ask(std::string_view head, std::span<std::byte const> body,
                               std::uint64_t body_bytes_max, error_code& ec)
     {
-        // A server may answer, and turn away, before it has read everything.
+        // A server may answer and close before it has read the whole request.
         error_code cut;
         co_await send(head, body, cut);
         keep_ = false;
@@ -85,7 +86,7 @@ public:
             for (ec = {}; !ec && !parser_->is_header_done();)
                 co_await parse_more(ec);
         } while (!ec && answer().result_int() < 200 && answer().result_int() != 101);
-        // What follows 101 is another protocol.
+        // After status 101, the connection carries another protocol.
         keep_ = !ec && !cut && answer().result_int() != 101 && parser_->keep_alive();
         settle(ec);
     }
@@ -134,7 +135,7 @@ public:
     }
 
 private:
-    /// Headers, and whatever else is not the body, are refused beyond this.
+    /// The size limit for headers, and for all other data outside the body.
     static constexpr std::uint32_t header_bytes_max = 64 * 1024;
 
     /// Parses the headers, or a piece of the body. If too little is there, it receives more instead.
@@ -144,7 +145,8 @@ private:
             try {
                 unread_ = unread_.subspan(
                     parser_->put(asio::const_buffer(unread_.data(), unread_.size()), ec));
-            } catch (std::bad_alloc const&) { // The parser reserves what an answer announces.
+            } catch (std::bad_alloc const&) {
+                // The parser reserves the length that an answer announces.
                 ec = http::error::body_limit;
             }
             if (ec != http::error::need_more)
@@ -174,8 +176,8 @@ private:
 
     std::optional<http::response_parser<http_answer::body_type>> parser_;
     std::vector<std::byte> buffer_ = std::vector<std::byte>(header_bytes_max);
-    std::span<std::byte> unread_; ///< Of the buffer.
-    std::uint64_t taken_ = 0;     ///< Of the body, by read_into.
+    std::span<std::byte> unread_; ///< The unparsed part of the buffer.
+    std::uint64_t taken_ = 0;     ///< Bytes of the body that read_into has taken.
     bool keep_ = false;           ///< The connection can take another request after this answer.
 };
 

@@ -135,7 +135,7 @@ private:
         else if (late_)
             ec = errc::timed_out;
         else if (ec.category().name() == std::string_view("asio.ssl.stream"))
-            ec = asio::error::connection_reset; // TLS did not end it: anybody could have cut it.
+            ec = asio::error::connection_reset; // Without a TLS close, anybody could have cut it.
         sending_ = false;
     }
     void note_life()

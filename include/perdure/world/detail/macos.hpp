@@ -29,7 +29,7 @@
 namespace perdure::detail {
 
 struct file_calls : posix_file_calls {
-    // There fsync hands the bytes to the disk, which may keep them in memory for long.
+    // On macOS, fsync only hands the bytes to the disk, which may keep them in its cache for long.
     int fsync(int fd) const noexcept
     {
         if (::fcntl(fd, F_FULLFSYNC) != -1)

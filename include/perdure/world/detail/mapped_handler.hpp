@@ -10,7 +10,8 @@
 
 namespace perdure::detail {
 
-/// Calls `map(handler, results...)` in place of a handler, and has what that is associated with.
+/// Calls `map(handler, results...)` in place of a handler, and keeps the handler's associated
+/// executor, allocator and cancellation slot.
 template <class Handler, class Map>
 struct mapped_handler {
     Handler handler;

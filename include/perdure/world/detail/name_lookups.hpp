@@ -28,8 +28,9 @@ namespace perdure::detail {
 
 /* The host names that are being looked up in an execution context.
  *
- * The system may take many seconds for a name, and cannot be stopped. So each name has a thread meanwhile, and holds up no other. Who asks for a name that
- * is being looked up gets the same answer: there are never more threads than names.
+ * The system may take many seconds for a name, and cannot be stopped. So each name has a thread
+ * meanwhile, and holds up no other. Concurrent requests for one name share a lookup, so there are
+ * never more threads than names.
  */
 class name_lookups final : public asio::execution_context::service {
 public:
@@ -45,7 +46,7 @@ public:
              std::unique_ptr<resolve_operation> o)
     {
         name const n(host, port);
-        // It may wait for the look-up of another one, whose work is not its own.
+        // The request may join another one's lookup, so it must keep its own executor busy.
         o->executor = asio::prefer(o->executor, asio::execution::outstanding_work.tracked);
         std::unique_lock lock(mutex_);
         if (shut_down_)
@@ -60,7 +61,7 @@ public:
             file_job_initiation<nothing>{thread, {}, home}(
                 [this, n](error_code ec, endpoints const& found) { ended(n, ec, found); },
                 [n](nothing&, error_code& ec) { return ask_system(n, ec); });
-        } catch (std::system_error const& e) { // There is no thread to be had.
+        } catch (std::system_error const& e) { // No thread could be started.
             ended(n, e.code(), {});
         }
     }
@@ -98,10 +99,10 @@ private:
         std::unique_lock lock(mutex_);
         shut_down_ = true;
         auto const dropped = std::exchange(under_way_, {});
-        lock.unlock(); // What handlers own may ask for another name.
+        lock.unlock(); // Destroying a handler may start another lookup.
         for (auto const& [unused, l] : dropped)
             if (l.thread)
-                l.thread->stop(); // It refers to its lane until then.
+                l.thread->stop(); // The thread refers to its lane until it stops.
     }
 
     flusher& threads_;

@@ -9,7 +9,8 @@
 
 namespace perdure::detail {
 
-/** Where a public object has its engine, which lives until its operations have ended. When the object is gone, the engine is told.
+/** The pointer from a public object to its engine, which lives until its operations have ended. The
+ *  destructor calls abandon() on the engine.
  *
  *  @tparam Engine  with a function abandon()
  */
@@ -31,7 +32,7 @@ public:
             (*this)->abandon();
     }
 
-    /// For who keeps it alive.
+    /// For code that must keep the engine alive.
     std::shared_ptr<Engine> const& shared() const noexcept { return *this; }
 };
 

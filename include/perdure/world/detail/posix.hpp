@@ -4,7 +4,7 @@
 #ifndef PERDURE_WORLD_DETAIL_POSIX_HPP
 #define PERDURE_WORLD_DETAIL_POSIX_HPP
 
-// What Linux and macOS have in common of detail/system.hpp.
+// The part of detail/system.hpp that Linux and macOS share.
 
 #include <perdure/world/files.hpp>
 
@@ -95,7 +95,7 @@ T call_result(T returned) noexcept
     return returned < 0 ? static_cast<T>(-errno) : returned;
 }
 
-// What a call for datagrams did: how many, 0 if it would have to wait.
+// Runs a call that transfers datagrams. Returns their number, or 0 if the call would block.
 template <class Call>
 std::size_t datagrams_done(Call call, error_code& ec)
 {
@@ -185,7 +185,7 @@ struct posix_file_calls {
                     continue; // Removed meanwhile, or a link to nothing.
                 if (!is_of_the_entry(errno))
                     return -errno;
-                // Who needs it is told when opening it; the others must not suffer.
+                // Opening the entry will report the error. It must not fail the whole listing.
                 s.st_mode = found->d_type == DT_DIR ? S_IFDIR : S_IFREG;
             }
             bool const is_directory = S_ISDIR(s.st_mode);
@@ -196,7 +196,8 @@ struct posix_file_calls {
     }
 
 private:
-    // Links that lead nowhere, and what this user may not look at; not a disk that fails.
+    // Errors of one entry, such as a broken link or a missing permission, as opposed to a failing
+    // disk.
     static bool is_of_the_entry(int error) noexcept
     {
         return error == ELOOP || error == ENOTDIR || error == ENAMETOOLONG || error == EACCES ||

@@ -56,7 +56,8 @@ private:
     static constexpr bool fits = std::is_nothrow_move_constructible_v<F> &&
                                  sizeof(F) <= room_size && alignof(F) <= alignof(void*);
 
-    /// The function ends `here`, and moves `there` unless that is null.
+    /// Calls the function stored `here`, or destroys it after moving it `there` unless that is
+    /// null.
     template <class F>
     static void act(step s, void* here, void* there)
     {
@@ -79,7 +80,7 @@ private:
     alignas(void*) std::byte room_[room_size];
 };
 
-/// What asio::post does with a function that is associated with nothing.
+/// Like asio::post, for a function without associated executor or allocator.
 inline void run_on(asio::any_io_executor const& executor, plain_function f)
 {
     asio::prefer(asio::require(executor, asio::execution::blocking.never),

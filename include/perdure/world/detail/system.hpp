@@ -4,9 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_SYSTEM_HPP
 #define PERDURE_WORLD_DETAIL_SYSTEM_HPP
 
-/* What systems do in ways of their own stands in one file for each; everything else is the same code everywhere.
+/* Each operating system has one file that defines the names below. All other code is portable.
  *
- *  | name                                | what it is                                                       |
+ *  | name                                | meaning                                                          |
  *  |-------------------------------------|------------------------------------------------------------------|
  *  | file_calls                          | the calls of posix_calls, which see                              |
  *  | iovec, mode_t                       | their arguments, where the system has none                       |
@@ -14,7 +14,7 @@
  *  | open_private                        | writer; not for programs that this one starts                    |
  *  | file_offset                         | the type of the system's own offsets                             |
  *  | is_no_space(errno)                  | whether a disk or a quota is full                                |
- *  | errno_category()                    | whose numbers those errnos are                                   |
+ *  | errno_category()                    | the category of those errnos                                     |
  *  | process_id(), host_name()           | of this process; "?" if it is not to be known                    |
  *  | absolute_file(path)                 | the path from the root, with '/'                                 |
  *  | slashes(path)                       | the path with '/' alone between its names                        |
@@ -22,8 +22,8 @@
  *  | fill_random(bytes, size)            | 0, or the errno                                                  |
  *  | quiet_thread                        | for the lifetime of one, threads that are started get no signals |
  *  | name_thread(thread, name)           | for debuggers and people; the first 15 characters                |
- *  | open_process(pid, ec)               | what Asio can wait for: that the process has ended               |
- *  | receive_datagrams(s, slots, ec)     | takes what waits, datagrams_at_once at most; returns how many    |
+ *  | open_process(pid, ec)               | a handle on which Asio can await the process's end               |
+ *  | receive_datagrams(s, slots, ec)     | reads at most datagrams_at_once datagrams; returns how many      |
  *  | send_datagrams(s, datagrams, ec)    | the same for the first of those to send                          |
  */
 #if defined(__linux__)

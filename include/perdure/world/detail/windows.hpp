@@ -35,7 +35,7 @@ struct iovec {
     void* iov_base;
     std::size_t iov_len;
 };
-using mode_t = int; ///< Not heeded.
+using mode_t = int; ///< Ignored.
 
 } // namespace perdure
 
@@ -43,7 +43,7 @@ namespace perdure::detail {
 
 inline constexpr int open_directory = 1 << 24;
 inline constexpr int open_at_once = 0;
-inline constexpr int open_private = 0; // Handles are, unless one says otherwise.
+inline constexpr int open_private = 0; // Handles are not inherited by default.
 
 using file_offset = std::int64_t;
 
@@ -56,7 +56,7 @@ inline boost::system::error_category const& errno_category() noexcept
     return boost::system::generic_category();
 }
 
-// What the last call complained of, as a negated errno.
+// The error of the last call, as a negated errno.
 inline int last_error() noexcept
 {
     auto const code = ::GetLastError();
@@ -77,7 +77,8 @@ inline int last_error() noexcept
                : -EIO;
 }
 
-// Names are UTF-8 here, and UTF-16 there. What is neither is the name of nothing.
+// perdure's names are UTF-8, and Windows' are UTF-16. Invalid UTF-8 becomes an empty name, which
+// matches no file.
 inline std::wstring utf16(std::string_view text)
 {
     auto const size = static_cast<int>(text.size());
@@ -140,7 +141,7 @@ inline std::string absolute_file(std::string const& path)
     return full.empty() ? path : slashes(utf8(full));
 }
 
-// Windows' steady clock goes on while the machine sleeps.
+// Windows' steady clock continues while the machine sleeps.
 inline std::chrono::nanoseconds time_with_suspend() noexcept
 {
     return std::chrono::steady_clock::now().time_since_epoch();
@@ -197,8 +198,9 @@ struct file_calls {
     }
 
     int fdatasync(int fd) const noexcept { return fsync(fd); }
-    /* Of a directory it is asked for as well, and some file systems refuse. NTFS needs none: it notes changes of names in
-     * its journal, in their order, and that is on disk with the next flush of any file, or move that is written through.
+    /* Callers also sync directories, which some file systems refuse. NTFS does not need that: it
+     * notes changes of names in its journal, in their order, and that is on disk with the next
+     * flush of any file, or move that is written through.
      */
     int fsync(int fd) const noexcept
     {
@@ -224,7 +226,7 @@ struct file_calls {
         return size < o + n ? ftruncate(fd, o + n) : 0;
     }
     int drop_cached(int, std::int64_t) const noexcept { return 0; }
-    // Known of sparse files only.
+    // Only sparse files provide this information.
     std::int64_t next_data(int, std::int64_t) const noexcept { return -EOPNOTSUPP; }
     std::int64_t next_hole(int, std::int64_t) const noexcept { return -EOPNOTSUPP; }
     int punch_hole(int, std::int64_t, std::int64_t) const noexcept { return -EOPNOTSUPP; }
@@ -236,7 +238,7 @@ struct file_calls {
         return done(::SetFileInformationByHandle(handle(fd), FileEndOfFileInfo, &end, sizeof end));
     }
 
-    // A lock keeps others from the bytes that it covers, so it covers one that no file has.
+    // A lock blocks access to the bytes that it covers, so it covers a byte that no file has.
     int lock(int fd) const noexcept
     {
         auto at = position(lock_offset);
@@ -298,7 +300,7 @@ struct file_calls {
                 continue;
             directory_entry entry;
             entry.name = utf8(name);
-            // What the search says of a file that is open may be old.
+            // The search may return stale data for an open file.
             int const looked = look_at(system_path(std::string(path) + '/' + entry.name), entry);
             if (looked == -ENOENT)
                 continue; // Removed meanwhile, or a link to nothing.
@@ -431,7 +433,7 @@ std::size_t receive_datagrams(SOCKET socket, std::span<Datagram> slots, error_co
                        static_cast<int>(slot.storage.size()), 0, slot.peer.data(), &size);
         int const error = n < 0 ? ::WSAGetLastError() : 0;
         if (error == WSAECONNRESET || error == WSAENETRESET)
-            continue; // Nobody received what was sent before: that is said of datagrams nowhere else.
+            continue; // An earlier datagram was not delivered. Other systems ignore that here.
         if (error == 0 || error == WSAEMSGSIZE) {
             slot.peer.resize(static_cast<std::size_t>(size));
             slot.truncated = error != 0;

@@ -31,7 +31,7 @@ struct executor_of_world<basic_system_world<Calls>> {
     using type = asio::any_io_executor;
 };
 
-/// What the real World is made of.
+/// A source from which the real World can be made: an executor or an execution context.
 template <class Source>
 concept real_source =
     std::convertible_to<Source, asio::any_io_executor> ||
@@ -43,9 +43,9 @@ concept real_source =
 
 } // namespace detail
 
-/** What a driver's constructor accepts: an execution context, an executor, or a World.
+/** The first argument of a driver's constructor: an execution context, an executor, or a World.
  *
- *  Who uses the system's world never sees World: `wal log(io_context, options)`.
+ *  With the system's World, you never name the type: `wal log(io_context, options)`.
  */
 template <class Source, class World>
 concept world_source =
@@ -104,7 +104,8 @@ inline std::shared_ptr<streams_inside const> erase_streams(any_world const& worl
     return world.streams();
 }
 
-/// What a driver over streams adds to its World: `erase_source<World>(source).with(streams_of<World>(source))`.
+/// The streams that a driver adds to its World:
+/// `erase_source<World>(source).with(streams_of<World>(source))`.
 template <class World, class Source>
 std::shared_ptr<streams_inside const> streams_of(Source&& source)
 {

@@ -17,8 +17,8 @@ namespace perdure::availability::detail {
 
 /** Builds the gates of a region in one decision diagram, inputs first.
  *
- *  Most of what is built on the way belongs to gates that are done with. With `collect`, it is freed
- *  when the diagram is full, so that only nodes still needed count against its limit.
+ *  Most intermediate nodes belong to finished gates. With `collect`, they are freed when the
+ *  diagram is full, so only nodes that are still needed count against its limit.
  */
 class gate_joiner {
 public:
@@ -33,7 +33,7 @@ public:
         }
     }
 
-    /// Joins the region's gate number `index`. The diagram says whether it had room.
+    /// Joins the region's gate number `index`. The diagram reports whether it had room.
     void operator()(std::uint32_t index, formula::gate const& gate)
     {
         index_ = index;
@@ -41,7 +41,7 @@ public:
         for (std::size_t i = 0; i < gate.inputs.size(); ++i) {
             inputs_.push_back(edges_[region_.inputs[index][i]] ^ (gate.inputs[i] & 1));
         }
-        // From the last variable to the first, each step adds on top of what is there.
+        // From the last variable to the first, each step adds nodes on top of the previous result.
         std::ranges::sort(inputs_, std::ranges::greater{},
                           [&](edge e) { return diagram_.level(e); });
         if (gate.kind == node_kind::at_least) {
@@ -67,7 +67,8 @@ public:
 private:
     void join_threshold(std::uint32_t threshold)
     {
-        partial_.assign(threshold + 1, decision_diagram::no); // j more are needed
+        // partial_[j]: j more inputs are needed
+        partial_.assign(threshold + 1, decision_diagram::no);
         partial_[0] = decision_diagram::yes;
         for (edge const& input : inputs_) {
             for (std::uint32_t j = threshold; j >= 1; --j) {
@@ -77,8 +78,8 @@ private:
         }
     }
 
-    /// One operation makes no node that its result lacks, so one that fails again after all others
-    /// were freed is really too large.
+    /// Retries an operation after freeing unused nodes. An operation makes only nodes that its
+    /// result needs, so a second failure means that the result is too large.
     template <class Operation>
     edge with_room(Operation&& operation)
     {
@@ -87,12 +88,13 @@ private:
             forget_finished();
             diagram_.keep_only({edges_, inputs_, partial_});
             result = operation();
-            collect_ = !diagram_.exceeded(); // else it stays exceeded: what follows means nothing
+            // Else it stays exceeded, and later results are meaningless.
+            collect_ = !diagram_.exceeded();
         }
         return result;
     }
 
-    /// Lets go of what no gate from the present one on refers to.
+    /// Drops the edges that neither the current gate nor a later one refers to.
     void forget_finished()
     {
         std::vector<bool> needed(edges_.size());
@@ -112,7 +114,7 @@ private:
     std::uint32_t index_ = 0;
     std::vector<edge> edges_;   ///< of the region's items
     std::vector<edge> inputs_;  ///< of the present gate
-    std::vector<edge> partial_; ///< what has been joined of it
+    std::vector<edge> partial_; ///< partial results of that gate
 };
 
 } // namespace perdure::availability::detail

@@ -45,7 +45,7 @@ public:
         auto const& e = entries_[static_cast<std::size_t>(number)];
         return e.invoke(e.function, p, a);
     }
-    /// The arguments that the simulator looks at, for people: ("data/log", 2).
+    /// Formats the arguments that the simulator uses: ("data/log", 2).
     std::string text(long number, call_arguments const& a) const
     {
         return entries_[static_cast<std::size_t>(number)].text(a);

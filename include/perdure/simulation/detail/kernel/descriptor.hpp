@@ -44,7 +44,7 @@ struct socket_address {
     socklen_t size = 0;
 };
 
-/// What a read or a write has besides its bytes.
+/// The parameters and results of a read or write, other than its bytes.
 struct transfer {
     int flags = 0;                        ///< MSG_PEEK and its like.
     std::optional<off_t> offset{};        ///< Of pread and pwrite.
@@ -52,7 +52,7 @@ struct transfer {
     std::size_t cut_off = 0;              ///< Bytes of a message that did not fit.
 };
 
-/// Whatever a descriptor's number refers to. dup() gives one of these several numbers.
+/// An open file description. After dup(), several numbers refer to one of these.
 class descriptor {
 public:
     /// An entry of an epoll set. The watched descriptor owns it, so closing that one removes it.
@@ -89,7 +89,7 @@ public:
     /// For epoll sets: one of their descriptors has changed.
     virtual void notice(std::shared_ptr<watch> const&) {}
 
-    /// Something has happened to it: all who wait for it look again.
+    /// Wakes all threads and epoll sets that wait for this descriptor.
     void changed()
     {
         if (!owner.is_alive())
@@ -156,13 +156,13 @@ long wait_until_done(descriptor& d, int flags, duration timeout, Attempt attempt
     }
 }
 
-/// What a system call returns for an error of the simulated disk or network.
+/// Converts an error of the simulated disk or network to a system call's result.
 inline long result_of(error_code const& ec)
 {
     return ec == errc::no_space ? -ENOSPC : -ec.value();
 }
 
-/// The same for what a real call has returned.
+/// The same for the result of a real call.
 inline long real_result(long result) noexcept
 {
     return result == -1 ? -errno : result;

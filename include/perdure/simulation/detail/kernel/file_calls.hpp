@@ -59,7 +59,7 @@ inline std::string full_path(process& p, int directory, std::string_view path)
     return full.empty() ? "/" : full;
 }
 
-/// Names of files, and what only files and directories can do.
+/// The calls that take file names, and those that apply only to files and directories.
 namespace file_calls {
 
 // They would show the real machine. The allocator asks for one while it is locked.

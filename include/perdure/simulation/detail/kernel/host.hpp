@@ -58,7 +58,7 @@ struct host {
     std::weak_ptr<kernel::traps> traps;
     std::uint64_t switches = 0, switches_at_tick = 0;
     std::chrono::nanoseconds spun{};                ///< Processor time since the last switch.
-    bool shows_calls = false, shows_output = false; ///< What PERDURE_SHOW asks for.
+    bool shows_calls = false, shows_output = false; ///< Set by PERDURE_SHOW.
 };
 
 /// Every process sees the same value, because it is set before the variables are copied.

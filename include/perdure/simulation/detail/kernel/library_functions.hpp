@@ -172,7 +172,7 @@ PERDURE_REPLACES("pthread_cond_clockwait", int, wait_with_deadline, pthread_cond
     return original<wait_with_deadline>("pthread_cond_clockwait")(c, m, clock, t);
 }
 
-// ---- what must end with the simulated process
+// ---- state that must end with the simulated process
 
 PERDURE_REPLACES("exit", void, exit_process, int status)
 {

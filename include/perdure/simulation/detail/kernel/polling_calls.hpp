@@ -42,7 +42,8 @@ public:
             listed_.push_back(w);
         changed();
     }
-    /// Reports what has changed, and what is still ready unless it was added with EPOLLET.
+    /// Reports the descriptors that have changed, and those still ready that were added without
+    /// EPOLLET.
     long take(std::span<epoll_event> events)
     {
         std::size_t n = 0;

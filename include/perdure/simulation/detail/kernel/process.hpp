@@ -80,7 +80,7 @@ public:
         std::shared_ptr<descriptor> what;
         bool closes_on_exec = false;
     };
-    /// What the C library would keep for all processes together.
+    /// State that the C library would otherwise share between all processes.
     struct library_state {
         struct exit_function {
             void (*call)(void*);
@@ -348,7 +348,7 @@ public:
             program_.ended(has_failed() ? failure_ + stack_.text() : "");
     }
 
-    /// What one group of calls keeps for a process. Its first use makes it.
+    /// The per-process state of one group of calls. It is created on first use.
     template <class T>
     T& state()
     {

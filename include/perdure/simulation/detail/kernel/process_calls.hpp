@@ -23,7 +23,7 @@
 
 namespace perdure::simulation::detail::kernel {
 
-/// Threads, and what a process asks about itself and its machine.
+/// The calls for threads, and for information about a process and its machine.
 namespace process_calls {
 
 inline long clone(process& p, unsigned long flags, void* stack, int* id, int* id_word,

@@ -86,7 +86,8 @@ public:
         }
     }
 
-    /// Does what the loader does before main(). The variables must be a copy of pristine().
+    /// Runs the initialisers, as the loader does before main(). The variables must be a copy of
+    /// pristine().
     void initialise(int argc, char** argv) const
     {
         *open_files_ = nullptr;
@@ -95,7 +96,7 @@ public:
         stderr = ::fdopen(2, "w");
         std::setvbuf(stdout, nullptr, _IOLBF, 0);
         std::setvbuf(stderr, nullptr, _IONBF, 0);
-        optind = 0; // getopt() then forgets what another process had parsed
+        optind = 0; // resets the state that getopt() kept for another process
         for (auto const f : initialisers_)
             f(argc, argv, environ);
     }

@@ -29,7 +29,7 @@ inline int flush_files()
     return result;
 }
 
-/// What exit() does, with the functions that this process has registered.
+/// Like exit(), with the functions that this process has registered.
 [[noreturn]] inline void exit_program(process& p, int status)
 {
     if (auto* const destroy_thread_locals = ::dlsym(RTLD_NEXT, "__call_tls_dtors"))

@@ -32,7 +32,7 @@ constexpr bool is_signal(int number) noexcept
 /// The C library sends it for pthread_cancel.
 constexpr int cancellation_signal = 32;
 
-/// What rt_sigaction takes. The C library's struct sigaction has another layout.
+/// The argument of rt_sigaction. The C library's struct sigaction has another layout.
 struct signal_action {
     void (*handler)(int) = SIG_DFL;
     unsigned long flags = 0;

@@ -21,7 +21,8 @@
 
 namespace perdure::simulation::detail::kernel {
 
-/// What all sockets have. The defaults are the answers of a socket that cannot do the thing.
+/// The base of all sockets. The default functions answer like a socket that does not support the
+/// call.
 class socket : public descriptor {
 public:
     socket(process& p, int f, int t) noexcept : descriptor(p), family(f), type(t) {}
@@ -44,7 +45,7 @@ public:
     virtual int take_error() { return 0; }
     virtual void options_changed() {}
 
-    /// What setsockopt() has stored.
+    /// Returns the value that setsockopt() has stored.
     template <class T = int>
     T option(int level, int name, T otherwise = {}) const
     {

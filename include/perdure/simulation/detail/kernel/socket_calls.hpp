@@ -160,7 +160,7 @@ long several(process& p, int number, mmsghdr* all, unsigned count, int flags)
     return count;
 }
 
-// Those that the sockets use, and those that change nothing that the simulation has.
+// Accepts the options that the sockets use, and those that have no effect in the simulation.
 inline void check_option(process& p, char const* call, int level, int name)
 {
     auto const among = [name](std::initializer_list<int> all) {

@@ -64,7 +64,8 @@ public:
             return static_cast<long>(copy_bytes(link_->received(side_), to));
         error_code ec;
         auto const n = link_->read(side_, to, ec);
-        // The network has shortened it. Who waits for edges takes a short read for the last one.
+        // The network shortened this read. Edge-triggered readers take a short read for the last
+        // one, so they need another event.
         if (n < to.size() && link_->has_received(side_))
             changed();
         return static_cast<long>(n);

@@ -109,7 +109,7 @@ private:
         for (auto const& port : std::exchange(ports_, {}))
             network().unbind(owner.machine(), *port);
     }
-    // A connected socket drops what others send.
+    // A connected socket drops datagrams from other senders.
     datagram_port* waiting_port()
     {
         for (auto const& port : ports_) {

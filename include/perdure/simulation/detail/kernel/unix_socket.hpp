@@ -200,7 +200,7 @@ private:
             throw call_error{found ? EPROTOTYPE : ECONNREFUSED};
         return found;
     }
-    // If it is, the next read reports that to the sender.
+    // If the socket is full, the next read notifies the sender.
     bool is_full(unix_socket& sender)
     {
         auto const is_sender = [&](auto const& weak) { return weak.lock().get() == &sender; };
