@@ -83,7 +83,7 @@ private:
 
     class core : public detail::driver<core, any_world> {
     public:
-        core(any_world const& w, prober_options o) : driver(w), options_(std::move(o)), turn_(w) {}
+        core(any_world const& w, prober_options o) : driver(w), options_(std::move(o)), timer_(w) {}
 
         void add(node_id node, detail::check_target t)
         {
@@ -105,7 +105,7 @@ private:
             peers_.clear();
             due_.clear();
             waiting_.clear();
-            turn_.cancel();
+            timer_.cancel();
         }
 
     private:
@@ -115,7 +115,7 @@ private:
             bool silent = false;      ///< It did not answer the last check.
         };
 
-        void look()
+        void check_due()
         {
             while (!due_.empty() && due_.begin()->first <= world_.now()) {
                 auto const node = due_.begin()->second;
@@ -131,7 +131,7 @@ private:
         void arm()
         {
             if (!due_.empty())
-                set(turn_, due_.begin()->first - world_.now(), [this] { look(); });
+                set(timer_, due_.begin()->first - world_.now(), [this] { check_due(); });
         }
         void check(node_id node, peer const& p)
         {
@@ -165,11 +165,11 @@ private:
                 waiting_.pop_front();
                 check(first, peers_.at(first));
             }
-            look();
+            check_due();
         }
 
         prober_options options_;
-        detail::alarm<any_world> turn_;
+        detail::alarm<any_world> timer_;
         std::map<node_id, peer> peers_;
         std::set<std::pair<time_point, node_id>> due_;
         std::deque<node_id> waiting_;    ///< Silent peers that are due and wait for their turn.

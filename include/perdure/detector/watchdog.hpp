@@ -49,7 +49,7 @@ class watchdog {
     struct watched {
         std::string name;
         asio::any_io_executor loop; ///< Empty for a thread.
-        std::atomic<bool> said{true};
+        std::atomic<bool> responded{true};
         std::chrono::nanoseconds silent{};
         bool reported = false;
     };
@@ -91,7 +91,7 @@ public:
         auto w = std::make_shared<watched>();
         w->name = std::move(name);
         add(w);
-        return [w] { w->said = true; };
+        return [w] { w->responded = true; };
     }
     /// Stops watching all loops and threads with this name.
     void remove(std::string const& name)
@@ -120,7 +120,7 @@ private:
             last = now;
             // Under the lock, because a loop may be destroyed as soon as remove() returns.
             for (auto const& w : all_)
-                look(w, passed);
+                poll(w, passed);
             while (report_one(lock)) {
             }
         }
@@ -143,13 +143,13 @@ private:
         return true;
     }
 
-    static void look(std::shared_ptr<watched> const& w, std::chrono::nanoseconds passed)
+    static void poll(std::shared_ptr<watched> const& w, std::chrono::nanoseconds passed)
     {
-        if (w->said.exchange(false)) {
+        if (w->responded.exchange(false)) {
             w->silent = {};
             w->reported = false;
             if (w->loop)
-                asio::post(w->loop, [w] { w->said = true; });
+                asio::post(w->loop, [w] { w->responded = true; });
             return;
         }
         w->silent += passed;

@@ -25,17 +25,17 @@ public:
     void add(std::chrono::nanoseconds took)
     {
         last_[count_++ % last_.size()] = took;
-        if (count_ >= enough && count_ % 16 == 0)
-            look();
+        if (count_ >= samples_min && count_ % 16 == 0)
+            update_quantile();
     }
 
     /// The quantile, or 0 until 48 calls were recorded.
     std::chrono::nanoseconds value() const noexcept { return value_; }
 
 private:
-    static constexpr std::size_t enough = 48;
+    static constexpr std::size_t samples_min = 48;
 
-    void look()
+    void update_quantile()
     {
         auto sorted = last_;
         auto const size = (std::min)(count_, sorted.size());

@@ -108,62 +108,62 @@ private:
         auto const number = ++result_.attempts;
         result_.found = health::silent;
         result_.cause = {};
-        asked_ = begun;
+        attempt_begun_ = begun;
         limit_.expires_at(after(begun, options_.timeout));
         limit_.async_wait([self = shared_from_this(), number](error_code ec) {
-            if (ec || !self->lasts(number))
+            if (ec || !self->is_current(number))
                 return;
             if (self->cancelled_ && self->cancelled_())
                 return self->drop();
-            self->stop_asking();
+            self->close_probe();
             self->result_.attempts < self->options_.attempts ? self->attempt(self->world_.now())
                                                              : self->end();
         });
         if (target_.what == check_target::kind::call)
-            return target_.call(heard(number, &check_run::answered));
+            return target_.call(if_current(number, &check_run::answered));
         if (address_)
-            return ask(number);
+            return probe(number);
         resolve(world_, target_.at.host, std::to_string(target_.at.port),
                 [self = shared_from_this(),
                  number](error_code ec, std::vector<asio::ip::tcp::endpoint> const& found) {
-                    if (!self->lasts(number))
+                    if (!self->is_current(number))
                         return;
                     if (ec || found.empty())
                         return self->fail(health::unreachable,
                                           ec ? ec : error_code(asio::error::host_not_found));
                     if (found.size() > 1)
-                        return self->ask_each(found);
+                        return self->probe_each(found);
                     self->address_ = found.front();
-                    self->ask(number);
+                    self->probe(number);
                 });
     }
 
     /// Continues this attempt and the later ones with one check for each address. The first that is
     /// alive counts.
-    void ask_each(std::vector<asio::ip::tcp::endpoint> const& addresses)
+    void probe_each(std::vector<asio::ip::tcp::endpoint> const& addresses)
     {
         struct joint {
-            done tell;
+            done report;
             std::vector<std::weak_ptr<check_run>> running{};
             std::size_t ended = 0;
             check_result best{.found = health::unreachable};
         };
         auto const all = std::make_shared<joint>(joint{std::exchange(done_, nullptr)});
         limit_.cancel();
-        auto const hear = [all, count = addresses.size()](check_result const& r) {
-            if (says_more(r.found, all->best.found) || all->ended == 0)
+        auto const on_result = [all, count = addresses.size()](check_result const& r) {
+            if (takes_precedence(r.found, all->best.found) || all->ended == 0)
                 all->best = r;
             if (++all->ended != count && !r.alive())
                 return;
             for (auto const& other : all->running)
                 if (auto const run = other.lock())
                     run->drop();
-            std::exchange(all->tell, nullptr)(all->best);
+            std::exchange(all->report, nullptr)(all->best);
         };
         std::vector<std::shared_ptr<check_run>> runs; // All checks are created before any can end.
         for (auto const& a : addresses) {
             auto const& run = runs.emplace_back(
-                std::make_shared<check_run>(world_, target_, options_, hear, cancelled_));
+                std::make_shared<check_run>(world_, target_, options_, on_result, cancelled_));
             run->address_ = a;
             run->begun_ = begun_;
             run->result_.attempts = result_.attempts - 1;
@@ -171,10 +171,10 @@ private:
         }
         for (auto const& run : runs)
             if (run->done_)
-                run->attempt(asked_);
+                run->attempt(attempt_begun_);
     }
     /// Whether `a` takes precedence over `b` when two addresses of one server disagree.
-    static bool says_more(health a, health b)
+    static bool takes_precedence(health a, health b)
     {
         constexpr health order[] = {health::alive, health::unwell, health::silent, health::refused};
         auto const* const last = std::end(order); // unreachable
@@ -185,20 +185,20 @@ private:
     {
         done_ = nullptr;
         limit_.cancel();
-        stop_asking();
+        close_probe();
     }
 
-    void ask(std::uint32_t number)
+    void probe(std::uint32_t number)
     {
         if (target_.what == check_target::kind::udp)
-            return ask_by_datagram(number);
+            return probe_udp(number);
         stream_ = std::make_shared<http_transport>(world_, any_stream(world_));
         bool const http = target_.what == check_target::kind::http;
         stream_->stream().async_connect(
-            *address_, heard(number, http ? &check_run::ask_for_status : &check_run::answered));
+            *address_, if_current(number, http ? &check_run::probe_http : &check_run::answered));
     }
 
-    void ask_by_datagram(std::uint32_t number)
+    void probe_udp(std::uint32_t number)
     {
         using udp = asio::ip::udp;
         udp::endpoint const to(address_->address(), address_->port());
@@ -210,10 +210,10 @@ private:
             socket_->try_send({&ping, 1}, ec);
         if (ec)
             return answered(ec);
-        socket_->async_wait(asio::socket_base::wait_read, heard(number, &check_run::answered));
+        socket_->async_wait(asio::socket_base::wait_read, if_current(number, &check_run::answered));
     }
 
-    void ask_for_status(error_code ec)
+    void probe_http(error_code ec)
     {
         if (ec)
             return answered(ec);
@@ -241,7 +241,7 @@ private:
             text.append(reinterpret_cast<char const*>(piece.data()), n);
             skip_interim(text);
         }
-        if (lasts(number))
+        if (is_current(number))
             sent ? judge_status(text, ec) : answered(ec);
     }
     /// Returns 0 if the text does not begin with a status line.
@@ -292,32 +292,33 @@ private:
     {
         result_.found = h;
         result_.cause = ec;
-        stop_asking();
+        close_probe();
         if (result_.attempts == options_.attempts)
             end();
     }
 
     void end()
     {
-        result_.took = world_.now() - (result_.alive() ? asked_ : begun_);
+        result_.took = world_.now() - (result_.alive() ? attempt_begun_ : begun_);
         limit_.cancel();
-        stop_asking();
+        close_probe();
         std::exchange(done_, nullptr)(result_);
     }
-    void stop_asking()
+    void close_probe()
     {
         if (auto const stream = std::exchange(stream_, nullptr))
             stream->close();
         socket_.reset();
     }
 
-    bool lasts(std::uint32_t number) const { return done_ && result_.attempts == number; }
+    bool is_current(std::uint32_t number) const { return done_ && result_.attempts == number; }
 
     /// Returns a handler that ignores the result if the attempt is already over.
-    std::function<void(error_code)> heard(std::uint32_t number, void (check_run::*f)(error_code))
+    std::function<void(error_code)> if_current(std::uint32_t number,
+                                               void (check_run::*f)(error_code))
     {
         return [self = shared_from_this(), number, f](error_code ec) {
-            if (self->lasts(number))
+            if (self->is_current(number))
                 ((*self).*f)(ec);
         };
     }
@@ -331,7 +332,7 @@ private:
     std::optional<asio::ip::tcp::endpoint> address_;
     std::shared_ptr<http_transport> stream_;
     std::optional<any_datagram_socket> socket_;
-    time_point begun_{}, asked_{};
+    time_point begun_{}, attempt_begun_{};
     check_result result_{};
 };
 

@@ -46,7 +46,7 @@ public:
           boot_(std::move(boot)),
           add_(std::move(add)),
           remove_(std::move(remove)),
-          turn_(world_)
+          timer_(world_)
     {
     }
 
@@ -55,7 +55,7 @@ public:
         remove(node);
         hosts_[node] = {std::move(name), ++last_};
         if (opened_)
-            look();
+            resolve_due();
     }
     void remove(node_id node)
     {
@@ -67,12 +67,12 @@ public:
     void open()
     {
         opened_ = true;
-        look();
+        resolve_due();
     }
     void close()
     {
         opened_ = false;
-        turn_.cancel();
+        timer_.cancel();
     }
 
 private:
@@ -81,37 +81,37 @@ private:
         std::uint64_t number = 0; // distinguishes repeated additions of one node
         std::vector<endpoint> found{};
         boot_id boot = 0; // the node's boot id at the last lookup
-        bool looking = false;
+        bool resolving = false;
     };
 
-    void look()
+    void resolve_due()
     {
         for (auto& [node, h] : hosts_) {
             auto const boot = boot_(node);
-            if (h.looking || (!h.found.empty() && boot != 0 && boot == h.boot))
+            if (h.resolving || (!h.found.empty() && boot != 0 && boot == h.boot))
                 continue;
             h.boot = boot;
-            h.looking = true;
+            h.resolving = true;
             resolve(world_, h.name.host, std::to_string(h.name.port),
                     [weak = weak_from_this(), node = node, number = h.number](
                         error_code ec, std::vector<asio::ip::tcp::endpoint> const& found) {
                         if (auto const self = weak.lock())
-                            self->looked(node, number, ec, found);
+                            self->on_resolved(node, number, ec, found);
                     });
         }
         if (hosts_.empty())
             return;
-        set(turn_, pause, [this] { look(); });
+        set(timer_, pause, [this] { resolve_due(); });
     }
 
-    void looked(node_id node, std::uint64_t number, error_code ec,
-                std::vector<asio::ip::tcp::endpoint> const& found)
+    void on_resolved(node_id node, std::uint64_t number, error_code ec,
+                     std::vector<asio::ip::tcp::endpoint> const& found)
     {
         auto const at = hosts_.find(node);
         if (at == hosts_.end() || at->second.number != number)
             return;
         auto& h = at->second;
-        h.looking = false;
+        h.resolving = false;
         if (ec || found.empty())
             return;
         std::vector<endpoint> now;
@@ -120,19 +120,19 @@ private:
             if (endpoint const e(f.address(), f.port());
                 std::find(now.begin(), now.end(), e) == now.end())
                 now.push_back(e);
-        auto const tell_missing = [](auto const& of, auto const& in, auto const& tell) {
+        auto const report_missing = [](auto const& of, auto const& in, auto const& report) {
             for (auto const& e : of)
                 if (std::find(in.begin(), in.end(), e) == in.end())
-                    tell(e);
+                    report(e);
         };
-        tell_missing(h.found, now, remove_);
-        tell_missing(now, h.found, add_);
+        report_missing(h.found, now, remove_);
+        report_missing(now, h.found, add_);
         h.found = std::move(now);
     }
 
     std::function<boot_id(node_id)> boot_;
     std::function<void(endpoint const&)> add_, remove_;
-    alarm<any_world> turn_;
+    alarm<any_world> timer_;
     std::map<node_id, host> hosts_;
     std::uint64_t last_ = 0;
     bool opened_ = false;

@@ -34,7 +34,7 @@ class retry_core final : public retry_engine,
                          public std::enable_shared_from_this<retry_core<World>> {
     using kind = retry_event_kind;
     /// The grace period of a cancelled attempt.
-    static constexpr std::chrono::milliseconds patience{100};
+    static constexpr std::chrono::milliseconds grace_period{100};
 
 public:
     retry_core(World world, retry_options options)
@@ -78,7 +78,7 @@ public:
 
     void cancel(std::uint32_t slot, std::uint64_t id) override
     {
-        if (telling_)
+        if (in_on_event_)
             return run_on(executor_,
                           [self = this->shared_from_this(), slot, id] { self->cancel(slot, id); });
         if (auto* const c = calls_[slot]; c && c->id == id)
@@ -100,7 +100,7 @@ public:
     void abandon() override
     {
         abandoned_ = true;
-        if (telling_)
+        if (in_on_event_)
             return run_on(executor_, [self = this->shared_from_this()] { self->abandon(); });
         options_.on_event = nullptr;
         for (auto* const c : std::vector(calls_))
@@ -132,17 +132,20 @@ private:
 
     // -- attempts
 
-    bool has_place() const { return options_.running_max == 0 || running_ < options_.running_max; }
+    bool has_capacity() const
+    {
+        return options_.running_max == 0 || running_ < options_.running_max;
+    }
 
     /// `again`: the call had an attempt before.
     void queue(retry_call& c, bool again)
     {
-        if (has_place())
+        if (has_capacity())
             return start(c, again);
         if (!again && waiting_.size() >= options_.waiting_max)
             return refuse(c, kind::too_much_under_way, errc::overloaded, again);
         waiting_.push_back(&c);
-        plan(c);
+        schedule(c);
     }
 
     void next_in_queue()
@@ -167,10 +170,10 @@ private:
             if (c.waits_for_rate)
                 return pause(c, wait);
         }
-        make(c, posted);
+        start_attempt(c, posted);
     }
 
-    void make(retry_call& c, bool posted)
+    void start_attempt(retry_call& c, bool posted)
     {
         auto const permit = breaker_.allow(now_);
         if (!permit)
@@ -193,7 +196,7 @@ private:
         c.hedges =
             options_.hedge_after != 0 && usual.count() != 0 && c.made == 1 && options_.attempts > 1;
         c.next = now_ + usual + std::chrono::nanoseconds(1);
-        plan(c);
+        schedule(c);
         c.start(a);
     }
 
@@ -228,7 +231,7 @@ private:
     {
         now_ = world_.now();
         bool const unwanted = c.winner >= 0 || c.cancelled;
-        auto const means = meaning_of(ec);
+        auto const means = classify(ec);
         if (unwanted)
             breaker_.forget(a.permit);
         else if (means == verdict::final)
@@ -243,7 +246,7 @@ private:
         }
         if (runs(c)) {
             if (means == verdict::final && !unwanted) {
-                tell({kind::final, c.made, ec, {}});
+                emit_event({kind::final, c.made, ec, {}});
                 c.winner = a.place;
                 stop_all(c);
             }
@@ -256,7 +259,7 @@ private:
         again(c, means);
     }
 
-    verdict meaning_of(error_code ec) const
+    verdict classify(error_code ec) const
     try {
         return options_.judge && ec != errc::timed_out ? options_.judge(ec) : judge(ec);
     } catch (...) { // The user's predicate threw, so no retry is known to be safe.
@@ -281,7 +284,7 @@ private:
             return give_up(c, kind::no_time);
         if (!budget_.take(means, now_))
             return give_up(c, kind::budget_used);
-        tell({kind::again, c.made, c.cause, wait});
+        emit_event({kind::again, c.made, c.cause, wait});
         pause(c, wait);
     }
 
@@ -290,25 +293,25 @@ private:
         c.pauses = true;
         c.hedges = false;
         c.next = after(now_, wait);
-        plan(c);
+        schedule(c);
     }
 
     void hedge(retry_call& c)
     {
         c.hedges = false;
-        if (!has_place() || breaker_.now_is() != circuit_breaker::state::closed ||
+        if (!has_capacity() || breaker_.now_is() != circuit_breaker::state::closed ||
             rate_.wait(now_).count() != 0 || !budget_.take(verdict::unknown, now_))
-            return plan(c);
+            return schedule(c);
         rate_.take(now_);
-        tell({kind::hedged, c.made, {}, {}});
-        make(c, true);
+        emit_event({kind::hedged, c.made, {}, {}});
+        start_attempt(c, true);
     }
 
     /// Marks the attempt as cancelled, and starts its grace period.
     void stop(retry_attempt& a)
     {
         if (!std::exchange(a.cancelled, true))
-            a.until = now_ + patience;
+            a.until = now_ + grace_period;
     }
     void stop_all(retry_call& c)
     {
@@ -318,7 +321,7 @@ private:
         for (auto const& a : all)
             if (a)
                 stop(*a);
-        plan(c);
+        schedule(c);
         for (auto const& a : all)
             if (a && a->call)
                 a->stop.emit(asio::cancellation_type::all);
@@ -329,7 +332,7 @@ private:
     /// Ends the call with the error of its last attempt.
     void give_up(retry_call& c, retry_event_kind why)
     {
-        tell({why, c.made, c.cause, {}});
+        emit_event({why, c.made, c.cause, {}});
         end_as_last(c);
     }
 
@@ -344,7 +347,7 @@ private:
 
     void refuse(retry_call& c, retry_event_kind why, error_code ec, bool posted)
     {
-        tell({why, c.made, c.cause, {}});
+        emit_event({why, c.made, c.cause, {}});
         if (c.made != 0 && c.cause)
             return end_as_last(c); // The last attempt's error is more informative.
         end(c, ec, posted);
@@ -390,7 +393,7 @@ private:
     // -- time
 
     /// Schedules the earliest deadline of this call.
-    void plan(retry_call const& c)
+    void schedule(retry_call const& c)
     {
         auto at = c.ends ? (time_point::max)() : c.options.deadline;
         if (!c.ends && (c.pauses || c.hedges))
@@ -413,11 +416,11 @@ private:
         auto const at = (std::min)(due_.top().at, world_.now() + std::chrono::seconds(1));
         timer_.set(at, [weak = this->weak_from_this()] {
             if (auto const self = weak.lock())
-                self->look();
+                self->on_timer();
         });
     }
 
-    void look()
+    void on_timer()
     try {
         now_ = world_.now();
         while (!due_.empty() && due_.top().at <= now_) {
@@ -432,7 +435,7 @@ private:
             } else if (lasts && c.hedges && now_ >= c.next) {
                 hedge(c);
             } else {
-                look_at_attempts(c);
+                expire_attempts(c);
             }
         }
         set_timer();
@@ -442,7 +445,7 @@ private:
     }
 
     /// One at a time, since the call may end with it.
-    void look_at_attempts(retry_call& c)
+    void expire_attempts(retry_call& c)
     {
         auto const all = c.attempts;
         for (auto const& a : all) {
@@ -452,17 +455,17 @@ private:
                 return conclude(*a, asio::error::operation_aborted);
             a->late = true;
             stop(*a);
-            plan(c);
+            schedule(c);
             return a->stop.emit(asio::cancellation_type::all);
         }
-        plan(c);
+        schedule(c);
     }
 
     /// Its pause is over. A call that has waited for the rate must not ask it again, or it would wait for ever.
     void resume(retry_call& c)
     {
-        if (std::exchange(c.waits_for_rate, false) && has_place())
-            return make(c, true);
+        if (std::exchange(c.waits_for_rate, false) && has_capacity())
+            return start_attempt(c, true);
         queue(c, true);
     }
 
@@ -481,7 +484,7 @@ private:
     // --
 
     /// Callers continue with their call, so cancellations by on_event take effect later.
-    void tell(retry_event const& e)
+    void emit_event(retry_event const& e)
     {
         if (!options_.on_event || abandoned_)
             return;
@@ -489,7 +492,7 @@ private:
             bool& flag;
             bool before;
             ~restore() { flag = before; }
-        } const guard{telling_, std::exchange(telling_, true)};
+        } const guard{in_on_event_, std::exchange(in_on_event_, true)};
         options_.on_event(e);
     }
 
@@ -535,7 +538,7 @@ private:
     std::vector<retry_call*> calls_;  ///< By slot.
     std::vector<std::uint32_t> free_;
     std::uint64_t last_id_ = 0;
-    bool telling_ = false; ///< on_event runs.
+    bool in_on_event_ = false; ///< on_event runs.
     bool abandoned_ = false;
     deadline_heap due_;
     alarm<World> timer_;

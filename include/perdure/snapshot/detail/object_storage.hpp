@@ -70,17 +70,17 @@ public:
     // One call may run beside the caller; every other one waits for it.
     Client& client()
     {
-        if (beside_.valid())
-            beside_.get();
+        if (background_.valid())
+            background_.get();
         return client_;
     }
     template <class Call>
-    void beside(Call call)
+    void in_background(Call call)
     {
         client();
         // Where no thread can be made, it runs when it is waited for.
-        beside_ = std::async(std::launch::async | std::launch::deferred,
-                             [this, call = std::move(call)] { call(client_); });
+        background_ = std::async(std::launch::async | std::launch::deferred,
+                                 [this, call = std::move(call)] { call(client_); });
     }
 
     object_backend_options options;
@@ -110,7 +110,7 @@ public:
             return;
         catalogue = std::move(found);
         tag = std::move(current);
-        unsure_ = false;
+        outcome_unknown_ = false;
     }
 
     // The same, but checks ownership. With the tag of another owner's catalogue, the next change
@@ -144,12 +144,12 @@ public:
             next.owner = owner;
             ++next.revision;
             auto const bytes = encode_object_catalogue(next);
-            unsure_ = true;
+            outcome_unknown_ = true;
             auto const put = client().put_if(catalogue_key(), tag, bytes, ec);
             if (!ec && put.stored) {
                 catalogue = std::move(next);
                 tag = put.tag;
-                unsure_ = false;
+                outcome_unknown_ = false;
                 return;
             }
             failed = ec;
@@ -175,7 +175,7 @@ public:
     // Reads the catalogue again after a change with an unknown outcome.
     void make_sure(error_code& ec)
     {
-        if (unsure_ && owner != 0)
+        if (outcome_unknown_ && owner != 0)
             read_own(ec);
     }
 
@@ -201,8 +201,8 @@ public:
             return;
         if (options.read_only)
             return read(ec);
-        while (mine_ == 0)
-            if (int const failed = detail::fill_random(&mine_, sizeof mine_); failed != 0) {
+        while (owner_id_ == 0)
+            if (int const failed = detail::fill_random(&owner_id_, sizeof owner_id_); failed != 0) {
                 ec = error_code(failed, boost::system::system_category());
                 return;
             }
@@ -219,12 +219,12 @@ public:
                 read(ec);
         }
         // An earlier attempt of this object may have taken it, and lost the answer.
-        if (!ec && catalogue.owner != 0 && catalogue.owner != mine_ && !options.take_over)
+        if (!ec && catalogue.owner != 0 && catalogue.owner != owner_id_ && !options.take_over)
             ec = errc::locked;
         if (ec)
             return;
         auto leftovers = catalogue.pending;
-        owner = mine_;
+        owner = owner_id_;
         update([&](object_catalogue& c, error_code&) { leftovers = c.pending; }, ec);
         if (ec) {
             owner = 0;
@@ -242,7 +242,7 @@ public:
             if (tag.empty()) // The store did not return a tag.
                 read_own(ec);
             // After a change whose answer was lost, the tag may be an old one.
-            if (!release(ec) && !ec && unsure_) {
+            if (!release(ec) && !ec && outcome_unknown_) {
                 read_own(ec);
                 release(ec);
             }
@@ -296,9 +296,9 @@ private:
     }
 
     Client client_;
-    std::uint64_t mine_ = 0; // The owner's number in every attempt to open.
-    bool unsure_ = false;    // Whether the catalogue is still the one that was read last.
-    std::future<void> beside_;
+    std::uint64_t owner_id_ = 0;   // The owner's number in every attempt to open.
+    bool outcome_unknown_ = false; // The stored catalogue may differ from the last one read.
+    std::future<void> background_;
 };
 
 } // namespace detail

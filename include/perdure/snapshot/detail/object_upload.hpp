@@ -37,7 +37,7 @@ public:
     ~object_upload()
     {
         // After a failed commit, the object may be published anyway, now or later.
-        if (id_ == 0 || asked_ || storage_->owner == 0)
+        if (id_ == 0 || commit_requested_ || storage_->owner == 0)
             return;
         try {
             storage_->remove_parts(id_, parts_ + 1);
@@ -76,7 +76,7 @@ public:
                     refused = make_error_code(boost::system::errc::file_exists);
                     return;
                 }
-                asked_ = true;
+                commit_requested_ = true;
                 std::erase_if(c.pending, [&](auto const& u) { return u.id == id_; });
                 c.add({name_, id_, size_, storage_->part_size(), false});
             },
@@ -120,7 +120,7 @@ private:
         if (!sending_->failed && !buffer_.empty()) {
             std::swap(buffer_, sending_->bytes);
             buffer_.clear();
-            storage_->beside([s = sending_, digest = std::move(digest)](Client& c) {
+            storage_->in_background([s = sending_, digest = std::move(digest)](Client& c) {
                 if constexpr (digests)
                     c.put_piece(s->to, s->bytes, digest, s->failed);
                 else
@@ -181,7 +181,7 @@ private:
     std::uint64_t id_;
     std::uint64_t parts_ = 0;
     std::uint64_t size_ = 0;
-    bool asked_ = false;               // A commit was requested.
+    bool commit_requested_ = false;    // A commit was requested.
     std::shared_ptr<sending> sending_; // the part that is not finished
 };
 

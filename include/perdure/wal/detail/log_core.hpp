@@ -157,7 +157,7 @@ public:
         if (!ec && !begun) {
             writing_.accept(r.synced);
             if (flight().continues)
-                tell(wal_event_kind::continued, flight().cause, {}, making_in());
+                add_event(wal_event_kind::continued, flight().cause, {}, segment_directory());
             return outcome::written;
         }
         if (is_closed)
@@ -174,14 +174,14 @@ public:
     void gave_up(error_code const& cause)
     {
         lack_space(cause, flight().wants,
-                   writing_.counters().failures == 0 ? options_->directory : making_in());
+                   writing_.counters().failures == 0 ? options_->directory : segment_directory());
     }
     /// A failed write or sync is final: the system may have dropped the bytes and report success next.
     void fail(error_code const& cause)
     {
         failed_ = errc::log_failed;
         cause_ = cause;
-        tell(wal_event_kind::failed, cause);
+        add_event(wal_event_kind::failed, cause);
     }
 
     /// Names the segment that follows the one in use, to be made beforehand.
@@ -325,7 +325,7 @@ public:
         if (!working_)
             return true;
         stalled_ = true;
-        tell(wal_event_kind::disk_stalled, {}, now - began_);
+        add_event(wal_event_kind::disk_stalled, {}, now - began_);
         return false;
     }
 
@@ -346,7 +346,7 @@ private:
         working_ = false;
         ended_ = now;
         if (stalled_)
-            tell(wal_event_kind::disk_answered, {}, now - began_);
+            add_event(wal_event_kind::disk_answered, {}, now - began_);
     }
 
     bool may_continue() const
@@ -354,7 +354,7 @@ private:
         return options_->after_failure == after_failure::continue_elsewhere &&
                !writing_.flight().continues && writing_.is_begun();
     }
-    std::string const& making_in() const
+    std::string const& segment_directory() const
     {
         return options_->second_directory.empty() ? options_->directory
                                                   : options_->second_directory;
@@ -363,10 +363,10 @@ private:
     void lack_space(error_code const& cause, std::uint64_t bytes, std::string const& in)
     {
         lacked_ = bytes;
-        tell(wal_event_kind::no_space, cause, {}, in, bytes);
+        add_event(wal_event_kind::no_space, cause, {}, in, bytes);
     }
-    void tell(wal_event_kind kind, error_code const& cause, std::chrono::nanoseconds took = {},
-              std::string directory = {}, std::uint64_t bytes = 0)
+    void add_event(wal_event_kind kind, error_code const& cause, std::chrono::nanoseconds took = {},
+                   std::string directory = {}, std::uint64_t bytes = 0)
     {
         if (options_->on_event)
             events_.push_back({kind, writing_.durable(), took, cause, std::move(directory), bytes});

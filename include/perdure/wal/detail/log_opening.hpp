@@ -192,7 +192,7 @@ public:
         bool const undamaged =
             !log.readable.empty() && log.report.outcome != recovery_outcome::damaged;
         if (ec == errc::no_space && !again && undamaged)
-            if (auto const e = hold_readable(in, log); e && e != errc::no_space) {
+            if (auto const e = rewrite_in_place(in, log); e && e != errc::no_space) {
                 ec = e;
                 failed(maker.path(log.readable.back().header.sequence), ec);
             }
@@ -210,7 +210,7 @@ public:
             if (undamaged) {
                 out.report.no_space = true;
                 lock.write_owner(o_.owner, ec);
-                show(log, header.allocated_bytes, ec);
+                open_without_segment(log, header.allocated_bytes, ec);
             }
             return;
         }
@@ -251,7 +251,7 @@ private:
 
     void read_only(recovered_log const& log, log_directories const& in, error_code& ec)
     {
-        show(log, segment_size(o_, log.next_link.used_bytes), ec);
+        open_without_segment(log, segment_size(o_, log.next_link.used_bytes), ec);
         if (log.readable.empty()) {
             ec = make_error_code(boost::system::errc::no_such_file_or_directory);
             out.report.detail = "there is no log in " + in.first + " to be read";
@@ -264,7 +264,7 @@ private:
     }
 
     // Opens the log as it is, without a segment to write to, which would need `lacks` bytes.
-    void show(recovered_log const& log, std::uint64_t lacks, error_code& ec)
+    void open_without_segment(recovered_log const& log, std::uint64_t lacks, error_code& ec)
     {
         ec = {};
         out.log = log.log;
@@ -279,7 +279,7 @@ private:
     // there is space.
     // A copy-on-write file system may lack space for that too. The records then stay readable as
     // long as the cache holds them.
-    error_code hold_readable(log_directories const& in, recovered_log const& log)
+    error_code rewrite_in_place(log_directories const& in, recovered_log const& log)
     {
         error_code ec;
         auto const& newest = log.readable.back();

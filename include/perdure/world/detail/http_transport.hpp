@@ -142,8 +142,8 @@ private:
     {
         if (patience_)
             silent_at_ = world_.now() + patience_->step;
-        if (unconfirmed_ && (sending_ || on_the_way_ != 0))
-            on_the_way_ = unconfirmed_();
+        if (unconfirmed_ && (sending_ || bytes_in_flight_ != 0))
+            bytes_in_flight_ = unconfirmed_();
     }
     time_point deadline() const
     {
@@ -162,7 +162,7 @@ private:
     void wake()
     {
         // The system takes bytes long before a slow network does: each one that arrives there is a sign of life.
-        if (unconfirmed_ && unconfirmed_() < on_the_way_)
+        if (unconfirmed_ && unconfirmed_() < bytes_in_flight_)
             note_life();
         auto const now = world_.now();
         // A server that takes no more bytes may have answered: the caller gets a moment to read that.
@@ -182,9 +182,9 @@ private:
     std::function<int()> unconfirmed_;
     std::optional<http_patience> patience_;
     std::optional<time_point>
-        steady_until_;       ///< The next bytes must come by then, given those so far.
-    time_point silent_at_{}; ///< A step after the last sign of life.
-    int on_the_way_ = 0;     ///< Unconfirmed bytes at that sign.
+        steady_until_;        ///< The next bytes must come by then, given those so far.
+    time_point silent_at_{};  ///< A step after the last sign of life.
+    int bytes_in_flight_ = 0; ///< Unconfirmed bytes at that sign.
     bool sending_ = false;
     bool late_ = false;
 };

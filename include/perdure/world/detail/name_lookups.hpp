@@ -51,7 +51,7 @@ public:
         std::unique_lock lock(mutex_);
         if (shut_down_)
             return; // Nothing can complete any more.
-        auto& l = under_way_[n];
+        auto& l = in_flight_[n];
         l.waiting.push_back(std::move(o));
         if (l.thread)
             return;
@@ -85,7 +85,7 @@ private:
     void ended(name const& n, error_code ec, endpoints const& found)
     {
         std::unique_lock lock(mutex_);
-        auto l = std::move(under_way_.extract(n).mapped());
+        auto l = std::move(in_flight_.extract(n).mapped());
         lock.unlock();
         for (auto& o : l.waiting) {
             o->result = found;
@@ -98,7 +98,7 @@ private:
     {
         std::unique_lock lock(mutex_);
         shut_down_ = true;
-        auto const dropped = std::exchange(under_way_, {});
+        auto const dropped = std::exchange(in_flight_, {});
         lock.unlock(); // Destroying a handler may start another lookup.
         for (auto const& [unused, l] : dropped)
             if (l.thread)
@@ -107,7 +107,7 @@ private:
 
     flusher& threads_;
     std::mutex mutex_;
-    std::map<name, lookup> under_way_;
+    std::map<name, lookup> in_flight_;
     bool shut_down_ = false;
 };
 
