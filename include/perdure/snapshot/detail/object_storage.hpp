@@ -21,7 +21,7 @@
 
 namespace perdure {
 
-/// Where in the store snapshots lie, and in parts of which size.
+/// The key prefix, part size and access mode of snapshots in an object store.
 struct object_backend_options {
     std::string prefix{}; ///< Before every key, for example "orders/".
     /// An object is stored in parts of this size, at least 1. With S3 they are the pieces of one object, and hold 16 MiB at least.
@@ -31,7 +31,8 @@ struct object_backend_options {
      *  Nothing else frees it when its owner crashed: there are no clocks to trust.
      */
     bool take_over = false;
-    /// Only reads, also what an owner has that may be alive. Changes fail with errc::locked.
+    /// Only reads, even if the storage has an owner that may be alive. Changes fail with
+    /// errc::locked.
     bool read_only = false;
 };
 
@@ -69,17 +70,17 @@ public:
     // One call may run beside the caller; every other one waits for it.
     Client& client()
     {
-        if (beside_.valid())
-            beside_.get();
+        if (background_.valid())
+            background_.get();
         return client_;
     }
     template <class Call>
-    void beside(Call call)
+    void in_background(Call call)
     {
         client();
         // Where no thread can be made, it runs when it is waited for.
-        beside_ = std::async(std::launch::async | std::launch::deferred,
-                             [this, call = std::move(call)] { call(client_); });
+        background_ = std::async(std::launch::async | std::launch::deferred,
+                                 [this, call = std::move(call)] { call(client_); });
     }
 
     object_backend_options options;
@@ -93,13 +94,13 @@ public:
         return options.prefix + "part-" + std::to_string(id) + '-' + std::to_string(n);
     }
 
-    // Of every part but the last.
+    // The size of every part but the last.
     std::uint64_t part_size() const
     {
         return std::uint64_t{options.part_bytes} * pieces::count_max;
     }
 
-    // What is in memory stays as it is where that fails.
+    // Reads the catalogue. A failure leaves the copy in memory unchanged.
     void read(error_code& ec)
     {
         std::string current;
@@ -109,10 +110,11 @@ public:
             return;
         catalogue = std::move(found);
         tag = std::move(current);
-        unsure_ = false;
+        outcome_unknown_ = false;
     }
 
-    // The same for the owner. With the tag of another one's catalogue the next change would take it from that one.
+    // The same, but checks ownership. With the tag of another owner's catalogue, the next change
+    // would steal it.
     void read_own(error_code& ec)
     {
         read(ec);
@@ -128,12 +130,13 @@ public:
     {
         error_code failed;
         for (int attempt = 0; attempt != 5; ++attempt) {
-            if (owner == 0) { // It is another's by now.
+            if (owner == 0) { // Another owner has taken over.
                 ec = errc::locked;
                 return;
             }
             auto next = catalogue;
-            auto const before = catalogue.owner; // Another one, if this change makes it ours.
+            // This is another owner if the change takes the catalogue over.
+            auto const before = catalogue.owner;
             ec = {};
             change(next, ec);
             if (ec)
@@ -141,12 +144,12 @@ public:
             next.owner = owner;
             ++next.revision;
             auto const bytes = encode_object_catalogue(next);
-            unsure_ = true;
+            outcome_unknown_ = true;
             auto const put = client().put_if(catalogue_key(), tag, bytes, ec);
             if (!ec && put.stored) {
                 catalogue = std::move(next);
                 tag = put.tag;
-                unsure_ = false;
+                outcome_unknown_ = false;
                 return;
             }
             failed = ec;
@@ -169,10 +172,10 @@ public:
                            : make_error_code(boost::system::errc::resource_unavailable_try_again);
     }
 
-    // After a change of which nobody said whether it happened.
+    // Reads the catalogue again after a change with an unknown outcome.
     void make_sure(error_code& ec)
     {
-        if (unsure_ && owner != 0)
+        if (outcome_unknown_ && owner != 0)
             read_own(ec);
     }
 
@@ -189,7 +192,8 @@ public:
         client().remove(key, ignored);
     }
 
-    /// Takes the catalogue, and removes what uploads left that were not committed, and what was removed.
+    /// Takes ownership of the catalogue, and deletes the parts of uncommitted uploads and removed
+    /// objects.
     void open(error_code& ec)
     {
         ec = {};
@@ -197,13 +201,14 @@ public:
             return;
         if (options.read_only)
             return read(ec);
-        while (mine_ == 0)
-            if (int const failed = detail::fill_random(&mine_, sizeof mine_); failed != 0) {
+        while (owner_id_ == 0)
+            if (int const failed = detail::fill_random(&owner_id_, sizeof owner_id_); failed != 0) {
                 ec = error_code(failed, boost::system::system_category());
                 return;
             }
         read(ec);
-        // To those who may not list them, some stores say of objects that are not there that they may not be read.
+        // Some stores report a missing object as "permission denied" to clients that may not list
+        // objects.
         if (ec == boost::system::errc::no_such_file_or_directory ||
             ec == boost::system::errc::permission_denied) {
             catalogue = {};
@@ -214,12 +219,12 @@ public:
                 read(ec);
         }
         // An earlier attempt of this object may have taken it, and lost the answer.
-        if (!ec && catalogue.owner != 0 && catalogue.owner != mine_ && !options.take_over)
+        if (!ec && catalogue.owner != 0 && catalogue.owner != owner_id_ && !options.take_over)
             ec = errc::locked;
         if (ec)
             return;
         auto leftovers = catalogue.pending;
-        owner = mine_;
+        owner = owner_id_;
         update([&](object_catalogue& c, error_code&) { leftovers = c.pending; }, ec);
         if (ec) {
             owner = 0;
@@ -234,10 +239,10 @@ public:
             return;
         try {
             error_code ec;
-            if (tag.empty()) // The store did not say it.
+            if (tag.empty()) // The store did not return a tag.
                 read_own(ec);
             // After a change whose answer was lost, the tag may be an old one.
-            if (!release(ec) && !ec && unsure_) {
+            if (!release(ec) && !ec && outcome_unknown_) {
                 read_own(ec);
                 release(ec);
             }
@@ -250,7 +255,8 @@ public:
     void remove_leftovers(std::vector<object_catalogue::upload> const& leftovers)
     {
         for (auto const& u : leftovers) {
-            // How many parts an upload had that was never committed is unknown: up to the first that is not there.
+            // An uncommitted upload has an unknown number of parts, so removal continues up to the
+            // first missing one.
             if (u.parts != 0) {
                 remove_parts(u.id, u.parts);
                 continue;
@@ -265,7 +271,7 @@ public:
                     break;
             }
         }
-        error_code ignored; // Listed twice they are looked for twice.
+        error_code ignored; // If this fails, the next opening only looks for them again.
         update(
             [&](object_catalogue& c, error_code&) {
                 std::erase_if(c.pending, [&](auto const& p) {
@@ -290,9 +296,9 @@ private:
     }
 
     Client client_;
-    std::uint64_t mine_ = 0; // The owner's number in every attempt to open.
-    bool unsure_ = false;    // Whether the catalogue is still the one that was read last.
-    std::future<void> beside_;
+    std::uint64_t owner_id_ = 0;   // The owner's number in every attempt to open.
+    bool outcome_unknown_ = false; // The stored catalogue may differ from the last one read.
+    std::future<void> background_;
 };
 
 } // namespace detail
