@@ -26,15 +26,18 @@
 
 namespace perdure {
 
-/// What tells a command from all others, so that it takes effect once: an idempotency key, or a client and its number.
+/// An idempotency key, or a client's id and sequence number. It identifies a command, so that the
+/// command takes effect once.
 template <class T>
 concept command_identity = std::convertible_to<T const&, std::string_view> ||
                            std::convertible_to<T const&, client_command>;
 
-/** The functions that execute commands: those of basic_durable, basic_replicated and basic_replicated_client.
+/** The functions that execute commands: those of basic_durable, basic_replicated and
+ *  basic_replicated_client.
  *
- *  Each of these classes says when a command counts, and which errors it adds. Handlers run on their associated executor, else on
- *  get_executor(), and never inline. A command cannot be cancelled, because it is on its way.
+ *  Each of these classes says when a command counts, and which errors it adds. Handlers run on
+ *  their associated executor, else on get_executor(), and never inline. A command cannot be
+ *  cancelled, because it is already in flight.
  *
  *  @par Thread safety  As that of the derived class.
  */
@@ -49,18 +52,19 @@ class basic_commands {
     static_assert(command_codec<Codec, Command>,
                   "Codec needs static functions encode and decode for Command; see command_codec");
 
-    /// Rvalues that GCC 12 may destroy twice go to overloads of their own, which warn.
+    /// Rvalues that GCC 12 may destroy twice go to separate overloads, which warn.
     using command_argument =
         std::conditional_t<detail::safe_in_co_await<Command>, Command, Command const&>;
 
 public:
-    /// Where its operations are started.
+    /// The type of the executor on which operations are started.
     using executor_type = typename detail::executor_of_world<World>::type;
-    using result_type = apply_result<State, Command>; ///< What applying a command gives.
-    /// `void(error_code, result_type)`, or `void(error_code)` if applying a command gives nothing.
+    using result_type = apply_result<State, Command>; ///< The result of applying a command.
+    /// `void(error_code, result_type)`, or `void(error_code)` if applying a command returns
+    /// nothing.
     using execute_signature = typename detail::execute_result<result_type>::signature;
 
-    /// That of the World, or of whatever it was constructed from.
+    /// The executor of the World, or of the source that this object was constructed from.
     executor_type get_executor() const noexcept
     {
         return detail::unerased<executor_type>(engine_->executor());
@@ -94,22 +98,27 @@ public:
         return execute(nullptr, std::move(command), std::forward<Token>(token));
     }
 
-    /** As async_execute, for a command that is sent again if its answer is missing (exactly once). It takes effect once, and completes with the
-     *  same result each time, even after a crash. State::exactly_once must be true.
+    /** Executes a command exactly once, by an idempotency key. As async_execute, for a command that
+     *  you send again if its response is lost. It takes effect once, and completes with the same
+     *  result each time, even after a crash. State::exactly_once must be true.
      *
      *      co_await shop.async_execute_once(request["Idempotency-Key"], "lamp", 1);
      *      co_await shop.async_execute_once({client, sequence}, "lamp", 1);
      *
-     *  **A key** is a text of 1 to 255 bytes, remembered for session_options::keys_for. It alone decides: another command with the same key
-     *  gets the result of the first one, and has no effect.
+     *  **A key** is a text of 1 to 255 bytes, remembered for session_options::keys_for. It alone
+     *  decides: another command with the same key gets the result of the first one, and has no
+     *  effect.
      *
-     *  **A client** numbers its commands from 1, one more each, and never uses an id again. Give its commands in the order of their
-     *  numbers, because one that arrives after a higher number is never applied. Clients need no clock, and less memory than keys.
+     *  **A client** numbers its commands from 1, one more each, and never uses an id again. Give
+     *  its commands in the order of their numbers, because one that arrives after a higher number
+     *  is never applied. Clients need no clock, and less memory than keys.
      *
-     *  @par Errors  As async_execute. It had no effect: asio::error::invalid_argument: the key is empty or too long, or the number is 0;
-     *               overloaded: see session_options::keys; session_expired: the client is not known (any more), and this is not its first
-     *               command. result_forgotten: it or a later command of the client was applied, and the result is not kept any more,
-     *               or as another type. If an error leaves the outcome unknown, calling again settles it.
+     *  @par Errors  As async_execute. It had no effect: asio::error::invalid_argument: the key is
+     *               empty or too long, or the number is 0; overloaded: see session_options::keys;
+     *               session_expired: the client is not known (any more), and this is not its first
+     *               command. result_forgotten: it or a later command of the client was applied, and
+     *               the result is not kept any more, or as another type. If an error leaves the
+     *               outcome unknown, calling again settles it.
      */
     template <class Made = Command, command_identity Identity = client_command, class... Args>
         requires exactly_once_state<State> &&
@@ -152,9 +161,9 @@ public:
     /// @endcond
 
 protected:
-    /// It abandons the engine when it is destroyed.
+    /// Owns the engine, and abandons it on destruction.
     explicit basic_commands(std::shared_ptr<Engine> e) : engine_(std::move(e)) {}
-    /// What runs the commands.
+    /// The engine that runs the commands.
     std::shared_ptr<Engine> const& engine() const noexcept { return engine_.shared(); }
 
 private:
@@ -175,7 +184,7 @@ private:
     };
     using initiate = detail::initiation<std::shared_ptr<Engine>, start_command>;
 
-    /// A deferred operation outlives the caller's text.
+    /// Copies the identity, because a deferred operation outlives the caller's text.
     template <class Identity>
     static auto own(Identity const& identity)
     {

@@ -15,14 +15,23 @@
 
 namespace perdure {
 
-/// What befell a durable state that no caller may have been told.
+/// The kind of a durable_event: an incident that may have reached no caller.
 enum class durable_event_kind : std::uint8_t {
-    command_threw, ///< `apply` threw and had no effect, as the state's type promises. The state goes on.
-    stopped, ///< `apply` threw and may have changed half of the state, which takes nothing more until it is opened anew.
-    snapshot_failed, ///< None was taken. The log is kept, and grows until one is.
-    snapshot_refused, ///< One was written and cannot be loaded. It is not relied on: the log is kept, and grows.
-    no_space, ///< The disk is full. Members of groups, and workflows, wait and go on when there is space.
-    differs, ///< A command came to another result on another member of the group. Do all have the same program?
+    /// `apply` threw and had no effect, as the state's type promises. The state continues.
+    command_threw,
+    /// `apply` threw and may have left the state half changed. The state accepts nothing until it
+    /// is reopened.
+    stopped,
+    /// No snapshot was taken. The log is kept, and grows until a snapshot succeeds.
+    snapshot_failed,
+    /// A snapshot was written but cannot be loaded. It is not relied on, so the log is kept and
+    /// grows.
+    snapshot_refused,
+    /// The disk is full. Group members and workflows wait, and resume when there is space.
+    no_space,
+    /// A command had a different result on another member of the group. Check that all members run
+    /// the same program.
+    differs,
 };
 
 /// In a few words, for people.
@@ -45,13 +54,13 @@ constexpr std::string_view to_string(durable_event_kind k) noexcept
     return "unknown event";
 }
 
-/// What durable_options::on_event is told.
+/// An incident that is reported to durable_options::on_event.
 struct durable_event {
-    durable_event_kind kind = durable_event_kind::stopped; ///< What happened.
-    position at = 0;      ///< Of the command, or up to before which the snapshot goes.
-    error_code cause{};   ///< What the caller got, if there is one.
-    std::string detail{}; ///< For people: what was thrown, or the name of the state's type.
-    std::exception_ptr exception{}; ///< What `apply` threw.
+    durable_event_kind kind = durable_event_kind::stopped; ///< The kind of incident.
+    position at = 0;      ///< The command's position, or the first position after the snapshot.
+    error_code cause{};   ///< The error that the caller received, if there is a caller.
+    std::string detail{}; ///< For people: the exception's message, or the name of the state's type.
+    std::exception_ptr exception{}; ///< The exception that `apply` threw.
 };
 
 /// On one line, for people.

@@ -21,28 +21,34 @@
 
 namespace perdure {
 
-/** A state that this process keeps: what basic_durable and basic_replicated have in common.
+/** A state that this process keeps: the common base of basic_durable and basic_replicated.
  *
  *  @par Thread safety  As that of the derived class.
  */
 template <class State, class Command, class World, class Codec>
 class basic_kept_state : public basic_commands<State, Command, World, Codec, detail::state_engine> {
 public:
-    /** Completes with `f(state, args...)`, which runs on the loop when the state is current. This form is right with every compiler.
+    /** Completes with `f(state, args...)`, which runs on the loop when the state is current. This
+     *  form is right with every compiler.
      *
      *      int const left = co_await shop.async_query(&stock::left, item);
      *      co_await shop.async_query([](stock const& s, std::string const& name) { return s.left(name); }, item);
      *
-     *  A durable state is current when it has the commands that were given before. A replicated one is when it has all that any member has
-     *  acknowledged; a majority confirms that, but see replica_options::read_lease. state() does not wait.
+     *  A durable state is current when it has applied all earlier commands. A replicated state is
+     *  current when it has applied every command that any member has acknowledged (a linearizable
+     *  read). A majority confirms that, but see replica_options::read_lease. state() does not wait.
      *
-     *  @param f     a function, a const member function or a lambda. Its result is default-constructible and copyable.
+     *  @param f     a function, a const member function or a lambda. Its result is
+     *               default-constructible and copyable.
      *  @param args  are copied
      *  @returns     a deferred operation
-     *  @par Completion signature        void(error_code, R): what `f` returns
-     *  @par Errors                      closed: not open. unavailable: no majority confirmed it in time. query_threw: `f` threw; if a
-     *                                   boost::system::system_error, its code. apply_threw: the state may be half changed; see state_machine.
-     *  @par Per-operation cancellation  terminal, partial, total: the wait ends; `f` may still be called.
+     *  @par Completion signature        void(error_code, R): R is the result of `f`
+     *  @par Errors                      closed: not open. unavailable: no majority confirmed it in
+     *                                   time. query_threw: `f` threw; if a
+     *                                   boost::system::system_error, its code. apply_threw: the
+     *                                   state may be half changed; see state_machine.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends; `f` may still be
+     *                                   called.
      */
     template <class F, class... Args>
         requires detail::query_with<F, State, Args...>
@@ -68,9 +74,11 @@ public:
                              std::forward<Token>(token));
     }
 
-    /** Waits for what is under way, and closes the log, so that the next opening is quick. It takes no more commands.
+    /** Waits for the operations in flight, and closes the log, so that the next opening is quick.
+     *  It takes no more commands.
      *
-     *  The leader of a group hands over first. So the group continues without a pause, and counts this member as one that is down.
+     *  The leader of a group hands over first. So the group continues without a pause, and counts
+     *  this member as one that is down.
      *
      *  @par Completion signature        void(error_code)
      *  @par Per-operation cancellation  none.
@@ -81,29 +89,31 @@ public:
         return wait_for(&detail::state_engine::close, std::forward<Token>(token));
     }
 
-    /// The state after the last command that was applied here. A group's member may lag, but is never wrong. Changes between, never during, handlers.
+    /// The state after the last command that was applied here. A group's member may lag, but is
+    /// never wrong. The state changes between handlers, never during one.
     State const& state() const noexcept { return value_of(*this->engine()); }
 
-    /// Commands that were given here and have not been applied yet.
+    /// The number of commands in flight: submitted here and not applied yet.
     std::size_t under_way() const noexcept { return this->engine()->under_way(); }
 
-    /// The error of the last snapshot that was taken in the background; none if it went well. The log is kept meanwhile.
+    /// The error of the last background snapshot; none if it succeeded. The log is kept while
+    /// snapshots fail.
     error_code snapshot_error() const noexcept { return this->engine()->snapshot_error(); }
 
-    /// Clients of async_execute_once that are remembered.
+    /// The number of remembered clients of async_execute_once.
     std::size_t clients() const noexcept { return this->engine()->clients(); }
 
-    /// What its log did since it was opened.
+    /// The log's counters since it was opened.
     wal_counters counters() const { return this->engine()->log_counters(); }
 
 protected:
-    /// It abandons the engine when it is destroyed.
+    /// Owns the engine, and abandons it on destruction.
     explicit basic_kept_state(std::shared_ptr<detail::state_engine> e)
         : basic_kept_state::basic_commands(std::move(e))
     {
     }
 
-    /// Has a handler wait for an operation of the engine.
+    /// Starts an operation of the engine with a completion token.
     template <class... Results, class Token>
     auto wait_for(void (detail::state_engine::*operation)(detail::arriving<Results...>&),
                   Token&& token)

@@ -4,7 +4,8 @@
 #ifndef PERDURE_DURABLE_PARTS_HPP
 #define PERDURE_DURABLE_PARTS_HPP
 
-// For a basic_durable with a log or a store of one's own, in a program that defines PERDURE_SEPARATE_COMPILATION.
+// Include this for a basic_durable with a custom log or store, in a program that defines
+// PERDURE_SEPARATE_COMPILATION.
 
 #include <perdure/durable/detail/durable_parts.hpp>
 

@@ -24,11 +24,12 @@
 
 namespace perdure {
 
-/** Settings that all see, locks, and who is in office, whoever keeps them: a basic_coordination, or a basic_etcd.
+/** Shared settings, locks and leader election: the common interface of basic_coordination and
+ *  basic_etcd.
  *
  *      asio::awaitable<void> lead(perdure::any_coordination& group); // takes either
  *
- *  @par Thread safety  as what it is.
+ *  @par Thread safety  As that of the derived class.
  */
 class any_coordination {
     using service = detail::coordination_service;
@@ -55,9 +56,9 @@ public:
         return async_watch(prefix, 0, std::forward<Token>(token));
     }
 
-    /** Sets a key's value, whatever it was.
+    /** Sets a key's value unconditionally.
      *
-     *  @param with                a lease with which the value vanishes.
+     *  @param with                a lease. The value is erased when the lease ends.
      *  @par Completion signature  void(error_code, std::uint64_t): the value's revision.
      *  @par Errors                lease_expired: that lease is gone; nothing was changed.
      */
@@ -69,9 +70,10 @@ public:
                                       std::forward<Token>(token));
     }
 
-    /** The same if the key's value still has the revision `seen`; 0: if there is none yet.
+    /** Sets a key's value if it still has the revision `seen`. With 0, the key must not exist yet.
      *
-     *  @par Completion signature  void(error_code, std::uint64_t): the new revision; 0: it had another one, and nothing was changed.
+     *  @par Completion signature  void(error_code, std::uint64_t): the new revision; 0 if the
+     *                             revision differed, and nothing was changed.
      */
     template <asio::completion_token_for<void(error_code, std::uint64_t)> Token = asio::deferred_t>
     [[nodiscard]] auto
@@ -86,9 +88,10 @@ public:
         return change(std::move(c), std::forward<Token>(token));
     }
 
-    /** Takes a key's value away, if it still has the revision `seen`.
+    /** Erases a key's value if it still has the revision `seen`.
      *
-     *  @par Completion signature  void(error_code, std::uint64_t): the revision of that change; 0: there was no such value.
+     *  @par Completion signature  void(error_code, std::uint64_t): the revision of that change; 0:
+     *                             there was no such value.
      */
     template <asio::completion_token_for<void(error_code, std::uint64_t)> Token = asio::deferred_t>
     [[nodiscard]] auto async_erase(std::string_view key,
@@ -102,14 +105,16 @@ public:
         return change(std::move(c), std::forward<Token>(token));
     }
 
-    /** All values whose keys begin with `prefix`, once one of them has changed after the revision `after`; 0: as they are now.
+    /** All values whose keys begin with `prefix`, once one of them has changed after the revision
+     *  `after`; 0: as they are now.
      *
      *      for (perdure::coordinated_values now;;) {
      *          now = co_await shared.async_watch("settings/", now.revision);
      *          use(now.values);
      *      }
      *
-     *  No last state is missed; states in between may be. It may complete without a change, after a restart for example.
+     *  The latest state is never missed, but intermediate states may be. It may complete without a
+     *  change, after a restart for example.
      *
      *  @par Completion signature        void(error_code, coordinated_values)
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
@@ -129,9 +134,10 @@ public:
 
     // -- leases
 
-    /** A lease to which values can be bound: they vanish when this process does.
+    /** Acquires a lease to which values can be bound. They are erased when this process ends.
      *
-     *  @param time                for so long others wait for a holder that is silent; from 100 ms to a day.
+     *  @param time                the time to live: how long others wait for a silent holder; from
+     *                             100 ms to a day.
      *  @par Completion signature  void(error_code, coordination_lease)
      */
     template <
@@ -141,12 +147,14 @@ public:
         return take(std::nullopt, {}, time, std::forward<Token>(token));
     }
 
-    /** Waits until no other process has this lock, and holds it. In the order in which they asked.
+    /** Waits until no other process has this lock, and holds it. Waiters get the lock in the order
+     *  of their requests.
      *
      *  @param time                      as async_lease
      *  @par Completion signature        void(error_code, coordination_lease)
      *  @par Errors                      invalid_argument: the name is empty.
-     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and the place in the queue.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and the place in
+     *                                   the queue is given up.
      */
     template <
         asio::completion_token_for<void(error_code, coordination_lease)> Token = asio::deferred_t>
@@ -156,7 +164,8 @@ public:
         return take(name, {}, time, std::forward<Token>(token));
     }
 
-    /// The same, where others can see who holds it: `who` is what async_elected tells them, an address for example.
+    /// Leader election: as async_lock, but others can see the holder. async_elected reports `who`
+    /// to them, an address for example.
     template <
         asio::completion_token_for<void(error_code, coordination_lease)> Token = asio::deferred_t>
     [[nodiscard]] auto async_elect(std::string_view office, std::string_view who,
@@ -165,7 +174,9 @@ public:
         return take(office, who, time, std::forward<Token>(token));
     }
 
-    /// Who is in office: its value is `who`, its lease the epoch. Revision 0: nobody. Completes with (error_code, coordinated_value).
+    /// The elected leader of `office`. The result's value is the leader's `who`, and its lease is
+    /// the epoch. Its revision is 0 if there is no leader. Completes with (error_code,
+    /// coordinated_value).
     template <class Token = asio::deferred_t>
     [[nodiscard]] auto async_elected(std::string_view office, Token&& token = {})
     {
@@ -177,11 +188,11 @@ public:
             std::forward<Token>(token));
     }
 
-    /// Of leases, unless another one is given.
+    /// The default time to live of leases.
     static constexpr std::chrono::nanoseconds default_time = std::chrono::seconds(10);
 
 protected:
-    /// Of what is made by a derived class.
+    /// Takes the service that a derived class has made.
     explicit any_coordination(std::shared_ptr<service> s) : service_(std::move(s)) {}
     any_coordination(any_coordination&&) = default;
     any_coordination& operator=(any_coordination&&) = default;

@@ -11,14 +11,16 @@
 
 namespace perdure {
 
-/// Names a member of a group that agrees: chosen by its operator, never 0, and never given to another machine.
+/// Identifies a member of a consensus group. The operator chooses it. It is never 0, and is never
+/// given to another machine.
 using member_id = std::uint32_t;
 
-/// The number of an attempt to decide. Of two, the higher one wins; since it holds who made it, no two members make the same.
-/// The default is lower than every attempt.
+/// A Paxos ballot: the number of an attempt to decide. The higher of two ballots wins. A ballot
+/// contains its member's id, so no two members make the same one. The default is lower than every
+/// attempt.
 struct ballot {
     std::uint64_t round = 0; ///< Counts from 1; 0 is no attempt.
-    member_id member = 0;    ///< Who made it.
+    member_id member = 0;    ///< The member that made it.
 
     friend auto operator<=>(ballot const&, ballot const&) = default;
 
@@ -31,7 +33,7 @@ struct ballot {
         return {member < of ? std::max<std::uint64_t>(round, 1) : round + 1, of};
     }
 
-    /// What is stored and sent of it, in this order: see detail/fields.hpp.
+    /// Lists the stored and sent fields in order; see detail/fields.hpp.
     static void fields(auto& io, auto& b) { io(b.round, b.member); }
 
     template <class Archive>

@@ -29,23 +29,29 @@
 
 namespace perdure {
 
-/** Executes commands and queries on a replicated state, from a process that is not a member. It has no disk and no copy of the state.
+/** Executes commands and queries on a replicated state, from a process that is not a member. It has
+ *  no disk and no copy of the state.
  *
  *      perdure::replicated_client<shop, change> stock(io, {.members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}}});
  *      co_await stock.async_execute("lamp", 3);
  *      int const left = co_await stock.async_query(&shop::left, "lamp");
  *
- *  It connects to the members' own ports with its first call. If a member fails or is slow, it asks another one, and the command still takes
- *  effect once. For that, State::exactly_once must be true. See basic_commands for the functions that execute commands.
+ *  It connects to the members' own ports with its first call. If a member fails or is slow, it asks
+ *  another one, and the command still takes effect once. For that, State::exactly_once must be
+ *  true. See basic_commands for the functions that execute commands.
  *
- *  @par Commands       that are under way together take effect in any order. They had no effect with unavailable: no member with a majority
- *                      answered in time; overloaded; too_large; unsupported_version: a member's program is older, or has no such state;
- *                      cannot_decode, wrong_type: its commands are of another type. timed_out: it may have taken effect, or may still;
- *                      async_execute_once settles it. result_forgotten: it took effect, and its result is not known.
+ *  @par Commands       that are in flight together take effect in any order. They had no effect
+ *                      with unavailable: no member with a majority answered in time; overloaded;
+ *                      too_large; unsupported_version: a member's program is older, or has no such
+ *                      state; cannot_decode, wrong_type: its commands are of another type.
+ *                      timed_out: it may have taken effect, or may still; async_execute_once
+ *                      settles it. result_forgotten: it took effect, and its result is not known.
  *  @par Memory         the calls that wait, and a connection to each member.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with several threads give it a strand.
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
+ *                      several threads give it a strand.
  *
- *  Destroying it ends its connections, and its operations with `operation_aborted`. Object and loop may be destroyed in any order.
+ *  Destroying it ends its connections, and its operations with `operation_aborted`. Object and loop
+ *  may be destroyed in any order.
  */
 template <class State, class Command, class World, class Codec>
 class basic_replicated_client
@@ -55,7 +61,7 @@ class basic_replicated_client
                   "true;`, in the members too");
 
 public:
-    /// Touches nothing. @throws std::invalid_argument naming field, value and rule.
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
     basic_replicated_client(Source&& source, replicated_client_options options)
         : basic_replicated_client::basic_commands(detail::make_client_engine(
@@ -64,14 +70,18 @@ public:
     {
     }
 
-    /** Has a member call the query with these arguments, when its state has all commands that were acknowledged before now.
+    /** Calls the query with these arguments on a member whose state has all commands that were
+     *  acknowledged before now (a linearizable read).
      *
      *  @param query  a const member function that State::queries lists: see has_queries
      *  @returns      a deferred operation
-     *  @throws std::invalid_argument if it is not listed. What encoding the arguments throws.
-     *  @par Completion signature        void(error_code, R): what the query returns
-     *  @par Errors                      unavailable: no member with a majority answered in time. unsupported_version: the member's program
-     *                                   does not list it. query_threw. too_large. cannot_decode: it has other types there.
+     *  @throws std::invalid_argument if it is not listed. Exceptions from encoding the arguments
+     *  propagate.
+     *  @par Completion signature        void(error_code, R): R is the query's result
+     *  @par Errors                      unavailable: no member with a majority answered in time.
+     *                                   unsupported_version: the member's program does not list it.
+     *                                   query_threw. too_large. cannot_decode: it has other types
+     *                                   there.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <class Query, class... Args>
@@ -95,7 +105,7 @@ public:
         }
     }
 
-    /// Of each member that it knows: whether it is connected, since when, and why not.
+    /// For each known member: whether it is connected, for how long, and if not, why.
     std::vector<peer_link_status> status() const { return this->engine()->status(); }
 
 private:

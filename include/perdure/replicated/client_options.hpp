@@ -16,22 +16,26 @@
 
 namespace perdure {
 
-/// Which state of which group a replicated_client uses.
+/// The group and the state that a replicated_client uses.
 struct replicated_client_options {
     /// Some members of the group, as in replicated_options::members. The client learns of the others from them.
     std::vector<member_address> members{};
     std::string group{}; ///< As replicated_options::group.
     /// The state's name, if it was constructed from another state of the group. Empty: the first one.
     std::string state{};
-    /// For so long a command or a query tries to get an answer. From 1 ms to a day.
+    /// The timeout of a command or a query. From 1 ms to a day.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
-    /// If a member has not answered for so long, the client also asks another one. From 1 ms to a day.
+    /// If a member has not answered within this time, the client also asks another one. From 1 ms
+    /// to a day.
     std::chrono::nanoseconds ask_another_after = std::chrono::milliseconds(500);
-    /// So many commands and queries are sent concurrently, from 1 to 4096; others wait. Members count each as a client: see session_options::clients.
+    /// The most commands and queries in flight, from 1 to 4096; others wait. Members count each as
+    /// a client: see session_options::clients.
     std::uint32_t under_way_max = 64;
-    /// How it talks, such as `security`. `self`, `cluster`, `peers` and `guest` are filled in.
+    /// Options of the connections, such as `security`. `self`, `cluster`, `peers` and `guest` are
+    /// filled in.
     peer_link_options network{};
-    /// By which members tell its connection from others. It must differ from the ids of members and of other clients. 0: drawn from the upper two billion.
+    /// The id by which members tell this client's connection from others. It must differ from the
+    /// ids of members and of other clients. 0 draws a random id from the upper two billion.
     member_id id = 0;
     /// Set it if the members share their connections. Clients of different groups may have the same one, and then use one connection to each process.
     std::shared_ptr<shared_connections> connections{};

@@ -16,10 +16,11 @@
 
 namespace perdure {
 
-/** The commands that were given to one member, until they are applied.
+/** Holds the commands that were submitted to one member, until they are applied.
  *
- *  They get numbers when they leave for the first time. After a change of leader all that are not applied are sent again, in order;
- *  a command is applied only behind the one with the number before it, so each has one effect.
+ *  A command gets its number when it is first sent. After a change of leader, all commands that are
+ *  not applied are sent again, in order. A command is applied only after its predecessor, so each
+ *  takes effect once.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -33,7 +34,8 @@ public:
         return tickets_;
     }
 
-    /// Takes a command back. @returns false if it has left: its outcome is unknown, and it may still take effect.
+    /// Withdraws a command. @returns false if it was already sent: its outcome is unknown, and it
+    /// may still take effect.
     bool withdraw(std::uint64_t ticket)
     {
         auto const at =
@@ -47,12 +49,12 @@ public:
         return true;
     }
 
-    /// Everything that is not applied is to be sent again.
+    /// Marks all commands that are not applied to be sent again.
     void rewind() { sent_ = 0; }
 
     /** Appends entries to be sent next, of about `size` bytes.
      *
-     *  @param most, most_bytes  how many commands may be under way; one always may.
+     *  @param most, most_bytes  how many commands may be in flight; one always may.
      */
     void take(std::size_t size, std::size_t most, std::size_t most_bytes, std::uint64_t disk,
               std::uint32_t boot, std::vector<log_entry>& to)
@@ -87,16 +89,16 @@ public:
         ++applied_;
         return ticket;
     }
-    /// The number of the last one that was.
+    /// The number of the last applied command.
     std::uint64_t last_applied() const { return applied_; }
 
-    /// Of commands that are not applied.
+    /// The size of the commands that are not applied.
     std::size_t bytes() const { return bytes_; }
-    /// How many have left and are not applied.
+    /// The number of commands in flight: sent and not applied.
     std::size_t under_way() const { return numbered_; }
     bool empty() const { return waiting_.empty(); }
 
-    /// Takes the first command back. Precondition: none is under way. @returns its ticket.
+    /// Withdraws the first command. Precondition: none is in flight. @returns its ticket.
     std::uint64_t drop()
     {
         assert(numbered_ == 0);

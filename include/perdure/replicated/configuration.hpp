@@ -21,31 +21,32 @@
 
 namespace perdure {
 
-/// What a member counts for.
+/// A member's role in the group.
 enum class member_role : std::uint8_t {
-    voter = 1,    ///< Its disk counts, and it may lead.
-    joining = 2,  ///< It has no vote until it has caught up; then it becomes a voter by itself.
-    observer = 3, ///< It has all that is chosen, and never a vote.
+    voter = 1,    ///< It counts for quorums, and may lead.
+    joining = 2,  ///< It has no vote until it has caught up. Then it becomes a voter automatically.
+    observer = 3, ///< It receives all chosen entries, and never votes.
 };
 
-/// A member as the group knows it. With another disk it is another one: what the old one promised is not on the new one.
+/// A member as the group knows it. With a new disk it counts as a different member, because the new
+/// disk lacks the old one's promises.
 struct configured_member {
-    /// Who.
+    /// The member's id.
     member_id id = 0;
-    std::uint64_t disk = 0; ///< 0: that of the first who comes.
+    std::uint64_t disk = 0; ///< Its disk's id. 0: the first disk that appears with this id.
     /// Whether it has a vote.
     member_role role = member_role::voter;
     std::string address{}; ///< For the driver; at most 255 bytes.
 
-    /// What is stored of it, in this order: see detail/fields.hpp.
+    /// Lists the stored fields in order; see detail/fields.hpp.
     static void fields(auto& io, auto& m) { io(m.id, m.disk, m.role); }
     friend bool operator==(configured_member const&, configured_member const&) = default;
 };
 
-/// Who agrees, from one entry of the log on until the next configuration.
+/// The members of a group, from one entry of the log until the next configuration.
 struct configuration {
-    std::uint64_t group = 0;                  ///< Names the group, from its beginning on.
-    log_index index = 0;                      ///< Of its own entry; 0: there is none yet.
+    std::uint64_t group = 0;                  ///< Identifies the group, from its founding on.
+    log_index index = 0;                      ///< The index of its own entry; 0: there is none yet.
     quorum_sizes sizes{};                     ///< 0 stands for majorities.
     std::vector<configured_member> members{}; ///< In ascending order of ids.
 
@@ -79,10 +80,12 @@ struct configuration {
     friend bool operator==(configuration const&, configuration const&) = default;
 };
 
-/** Whether one may follow the other: then every set of promises of either meets every set of acceptances of the other, so that
- *  who knows only one of them finds what was chosen under both.
+/** Whether `after` may follow `before`: every promise quorum of either intersects every acceptance
+ *  quorum of the other. A member that knows only one of them then still finds all entries that were
+ *  chosen under both.
  *
- *  With majorities that is so for one voter more or less. One with a new disk is another voter.
+ *  With majorities, this holds if one voter is added or removed. A voter with a new disk is a
+ *  different voter.
  */
 inline bool may_follow(configuration const& before, configuration const& after)
 try {
@@ -93,7 +96,7 @@ try {
             return false;
     return a.sizes().promises + b.sizes().acceptances > all.size() &&
            b.sizes().promises + a.sizes().acceptances > all.size();
-} catch (std::invalid_argument const&) { // Nobody is left, or the sizes do not fit.
+} catch (std::invalid_argument const&) { // No voter is left, or the sizes do not fit.
     return false;
 }
 
@@ -117,7 +120,7 @@ inline std::vector<std::byte> encode(configuration const& c)
     return bytes;
 }
 
-/// @param ec  success, or malformed: it is not one under which a group can work.
+/// Reads a configuration. @param ec success, or malformed: no group could work under it.
 inline configuration decode_configuration(std::span<std::byte const> bytes, error_code& ec)
 {
     byte_reader in(bytes);

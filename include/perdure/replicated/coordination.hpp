@@ -17,25 +17,27 @@
 
 namespace perdure {
 
-/** What services use a group of machines for beside their own state: settings that all see, locks, and who is in office.
+/** Coordination on a group of machines: shared settings, locks and leader election.
  *
  *      perdure::coordination shared(io, {.directory = "shared", .self = 1,
  *          .members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}}});
  *      co_await shared.async_open();
  *      auto const lock = co_await shared.async_lock("nightly report");   // one process of all has it
- *      co_await store.async_write(report, lock.epoch());                 // which refuses who had it before
+ *      co_await store.async_write(report, lock.epoch());                 // which refuses earlier holders
  *
- *  It is a `replicated` state: opening, closing, members, status and failures are those of basic_replicated. Any member may be asked,
- *  and the functions of any_coordination complete as async_execute and async_query there, unless they say more.
+ *  It is a `replicated` state: opening, closing, members, status and failures are those of
+ *  basic_replicated. Any member may be asked, and the functions of any_coordination complete as
+ *  async_execute and async_query there, unless they say more.
  *
- *  @par Memory         keys and values, which are texts of any bytes, of at most replica_options::command_bytes_max together.
+ *  @par Memory         keys and values, which are texts of any bytes, of at most
+ *                      replica_options::command_bytes_max together.
  *  @par Thread safety  as basic_replicated.
  */
 template <class World>
 class basic_coordination : public basic_replicated<coordination_state, coordination_command, World>,
                            public any_coordination {
 public:
-    /// Touches nothing. @throws std::invalid_argument naming field, value and rule.
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
     basic_coordination(Source&& source, replicated_options options)
         : basic_coordination(detail::make_coordination_engine(

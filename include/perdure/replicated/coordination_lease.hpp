@@ -24,14 +24,14 @@ namespace perdure {
 
 namespace detail {
 
-/// Who renews leases.
+/// Renews leases.
 struct lease_keeper {
     virtual ~lease_keeper() = default;
     virtual time_point now() const = 0;
     virtual void end(std::uint64_t lease) = 0;
 };
 
-/// A lease of this process, which is renewed for as long as somebody keeps it.
+/// A lease of this process. It is renewed as long as a coordination_lease refers to it.
 struct kept_lease {
     explicit kept_lease(asio::any_io_executor const& e) : home(e), lost(e) {}
     kept_lease(kept_lease const&) = delete;
@@ -53,39 +53,44 @@ struct kept_lease {
     std::uint64_t id = 0;
     std::string queue{};
     std::chrono::nanoseconds ttl{};
-    time_point until{}; ///< Others may have what it stands for from then on.
-    time_point asked{}; ///< When its last renewal was asked for.
+    time_point until{}; ///< From this time on, others may hold its lock or office.
+    time_point asked{}; ///< When its last renewal was requested.
     asio::any_io_executor home;
     waiter_queue<void(error_code)> lost;
 };
 
 } // namespace detail
 
-/** A promise of a coordination that lasts while this process lives and reaches the others: a lock, an office, or a lease for values.
+/** A lease from a coordination: a lock, a won election, or a lease for values. It lasts while this
+ *  process lives and reaches the others.
  *
- *  It is renewed in the background. It ends when the last copy of this object is gone or the coordination is closed, which others see at once; when its process dies, is
- *  frozen or cut off, others have what it stands for after its time.
+ *  It is renewed in the background. It ends when the last copy of this object is gone or the
+ *  coordination is closed, which others see at once. If its process dies, freezes or is cut off,
+ *  others can take over after its time to live.
  *
- *  @par Thread safety  That of the coordination that gave it; it may outlive that.
+ *  @par Thread safety  That of the coordination that granted it. It may outlive that coordination.
  */
 class coordination_lease {
 public:
-    /// Holds nothing.
+    /// An empty lease, which holds nothing.
     coordination_lease() = default;
-    /// What a coordination gives.
+    /// Used by a coordination to grant a lease.
     explicit coordination_lease(std::shared_ptr<detail::kept_lease> l) : lease_(std::move(l)) {}
 
-    /// Whether it is certain by this machine's clock that nobody else has it. It may end right after.
+    /// Whether this process certainly still holds it, by this machine's clock. It may end right
+    /// afterwards.
     bool held() const { return lease_ && lease_->held(); }
 
-    /** Larger than that of every earlier holder; 0: it holds nothing.
+    /** The fencing token, which is larger than that of every earlier holder. 0 if the lease is
+     *  empty.
      *
-     *  Give it to what the lease protects, with each request, and have that refuse smaller ones than it has seen: a holder that was
-     *  frozen does not know that it holds nothing any more.
+     *  Send it with each request to the resource that the lease protects. The resource must refuse
+     *  epochs below the highest that it has seen, because a holder that was frozen does not know
+     *  that it has lost the lease.
      */
     std::uint64_t epoch() const noexcept { return lease_ ? lease_->id : 0; }
 
-    /** Completes when it is held no more, at once if that is so already.
+    /** Completes when the lease is no longer held; at once if it is already lost.
      *
      *  Precondition: a coordination gave it.
      *

@@ -22,71 +22,79 @@ namespace perdure {
 struct coordinated_value {
     std::string key{};   ///< Its name: any bytes.
     std::string value{}; ///< The text.
-    /// Grows with every change in the whole group. 0: there is no such value.
+    /// The revision of its last change. Revisions grow with every change in the whole group. 0:
+    /// there is no such value.
     std::uint64_t revision = 0;
-    std::uint64_t lease = 0; ///< It vanishes with this lease; 0: it stays.
+    std::uint64_t lease = 0; ///< The value is erased when this lease ends; 0: it stays.
 
-    /// As it is stored.
+    /// Saves or loads it.
     void serialize(auto& archive, unsigned) { archive& key& value& revision& lease; }
     friend bool operator==(coordinated_value const&, coordinated_value const&) = default;
 };
 
-/// All values under a prefix, and when that was so.
+/// All values under a prefix, as of one revision.
 struct coordinated_values {
-    std::uint64_t revision = 0;              ///< Of the last change in the whole group by then.
+    std::uint64_t revision = 0; ///< The revision of the last change in the whole group by then.
     std::vector<coordinated_value> values{}; ///< In the order of their keys.
 };
 
-/// What changes a coordination_state. One type for all, so that a service sends one kind of request.
+/// A command that changes a coordination_state. All operations share this type, so that a service
+/// sends one kind of request.
 struct coordination_command {
-    /// What it does.
+    /// The operation.
     enum class kind : std::uint8_t {
         write = 1, ///< Sets `key` to `value`, bound to `lease`, if it has the revision `seen`.
-        erase = 2, ///< Takes `key` away if it has the revision `seen`.
+        erase = 2, ///< Erases `key` if it has the revision `seen`.
         grant =
             3, ///< A new lease of `ttl` nanoseconds. With a `key`, puts it into that queue with `value`.
-        renew = 4,  ///< Counts one more renewal of each of `leases`.
-        end = 5,    ///< Ends `leases`, and takes away what is bound to them.
-        expire = 6, ///< The same for those that have been renewed no more than `leases` say.
+        renew = 4, ///< Counts one more renewal of each of `leases`.
+        end = 5,   ///< Ends `leases`, and erases the values that are bound to them.
+        /// As `end`, but only for leases that have no more renewals than `leases` lists.
+        expire = 6,
     };
     /// Stands for every revision.
     static constexpr std::uint64_t any = ~std::uint64_t(0);
 
-    kind what = kind::write;  ///< Which of the fields below count.
-    std::string key{};        ///< Of the value, or the queue's name.
+    kind what = kind::write;  ///< Decides which of the fields below are used.
+    std::string key{};        ///< The value's key, or the queue's name.
     std::string value{};      ///< The new text.
-    std::uint64_t seen = any; ///< The revision that the value has to have; 0: there is none.
-    std::uint64_t lease = 0;  ///< With which the value vanishes; 0: none.
-    std::uint64_t ttl = 0;    ///< Nanoseconds.
-    std::map<std::uint64_t, std::uint64_t> leases{}; ///< With their renewals.
+    std::uint64_t seen = any; ///< The revision that the value must have; 0: it must not exist.
+    std::uint64_t lease = 0;  ///< The lease that the value is bound to; 0: none.
+    std::uint64_t ttl = 0;    ///< The time to live, in nanoseconds.
+    /// Ids of leases, with their numbers of renewals.
+    std::map<std::uint64_t, std::uint64_t> leases{};
 
-    /// As it is logged.
+    /// Saves or loads it.
     void serialize(auto& archive, unsigned) { archive& what& key& value& seen& lease& ttl& leases; }
 };
 
-/// What became of a coordination_command.
+/// The result of a coordination_command.
 struct coordination_result {
-    /// The revision that it made, and the id of a new lease. 0: nothing was changed, since `seen` was not what there is.
+    /// The new revision, which is also the id of a new lease. 0: nothing was changed, because the
+    /// value's revision was not `seen`.
     std::uint64_t revision = 0;
-    std::set<std::uint64_t> ended{}; ///< Leases that it named and that there are not (any more).
+    /// Leases that the command named and that do not exist (any more).
+    std::set<std::uint64_t> ended{};
 };
 
 /** The state of a `coordination`: values under keys, and leases that some of them are bound to.
  *
- *  A plain state machine without clock, for `replicated` and `durable`: who has a clock renews leases and says which have expired.
+ *  A plain state machine for `replicated` and `durable`. It has no clock, so its driver renews
+ *  leases and reports which have expired.
  *
  *  @par Complexity     logarithmic in values and leases.
- *  @par Thread safety  Distinct objects: safe. One object: reading together is safe, changing is not.
+ *  @par Thread safety  Distinct objects: safe. One object: reading together is safe, changing is
+ *                      not.
  */
 class coordination_state {
 public:
-    /// How a lease stands.
+    /// The state of a lease.
     struct lease {
-        std::uint64_t ttl = 0;        ///< Nanoseconds.
-        std::uint64_t renewals = 0;   ///< Since it was granted.
-        std::set<std::string> keys{}; ///< What is bound to it.
+        std::uint64_t ttl = 0;        ///< The time to live, in nanoseconds.
+        std::uint64_t renewals = 0;   ///< The number of renewals since it was granted.
+        std::set<std::string> keys{}; ///< The keys that are bound to it.
 
-        /// As it is stored.
+        /// Saves or loads it.
         void serialize(auto& archive, unsigned) { archive& ttl& renewals& keys; }
     };
 
@@ -96,7 +104,7 @@ public:
         auto const at = values_.find(key);
         return at == values_.end() ? coordinated_value{key} : at->second;
     }
-    /// All whose keys begin with `prefix`, in the order of their keys.
+    /// All values whose keys begin with `prefix`, in the order of their keys.
     coordinated_values list(std::string const& prefix) const
     {
         coordinated_values found{revision_, {}};
@@ -105,16 +113,16 @@ public:
             found.values.push_back(at->second);
         return found;
     }
-    /// What the lease that heads a queue put there; revision 0 if the queue is empty. See queue_key.
+    /// The value of the first lease in a queue; revision 0 if the queue is empty. See queue_key.
     coordinated_value first_in(std::string const& queue) const
     {
         auto const at = queues_.find(queue);
         return at == queues_.end() ? coordinated_value()
                                    : get(queue_key(queue, *at->second.begin()));
     }
-    /// Those that there are, by id.
+    /// All existing leases, by id.
     std::map<std::uint64_t, lease> const& leases() const noexcept { return leases_; }
-    /// Of the last change; begins at 1.
+    /// The revision of the last change. It begins at 1.
     std::uint64_t revision() const noexcept { return revision_; }
 
     /** Calls f(key) for each change after a revision, oldest first.
@@ -133,7 +141,8 @@ public:
         return true;
     }
 
-    /// The key of a lease in a queue: leases stand there in the order in which they were granted.
+    /// The key of a lease in a queue. These keys sort in the order in which the leases were
+    /// granted.
     static std::string queue_key(std::string const& queue, std::uint64_t lease)
     {
         std::string key = queue + '/';
@@ -142,7 +151,7 @@ public:
         return key;
     }
 
-    /// The queue in which this may be the key of a lease; empty if it is none.
+    /// The queue's name, if `key` has the form of a queue_key; else empty.
     static std::string_view queue_of(std::string_view key)
     {
         auto const digits = key.size() - (std::min)(key.size(), std::size_t(16));
@@ -190,7 +199,7 @@ public:
         return result;
     }
 
-    /// As it is stored.
+    /// Saves or loads it.
     void serialize(auto& archive, unsigned)
     {
         archive& revision_& values_& leases_;
@@ -246,7 +255,8 @@ private:
         }
     }
 
-    // Places in queues are values among all others, whose keys may begin alike. Empty: this is none.
+    // The queue in which this value holds a place; else empty. Ordinary values may have similar
+    // keys.
     static std::string waits_in(coordinated_value const& v)
     {
         std::string queue(v.lease == 0 ? std::string_view() : queue_of(v.key));
@@ -279,7 +289,8 @@ private:
     std::uint64_t revision_ = 1;
     std::map<std::string, coordinated_value> values_;
     std::map<std::uint64_t, lease> leases_;
-    std::map<std::string, std::set<std::uint64_t>> queues_;     ///< By values_, so not stored.
+    /// Derived from values_, so not stored.
+    std::map<std::string, std::set<std::uint64_t>> queues_;
     std::deque<std::pair<std::uint64_t, std::string>> changes_; ///< The last ones; not stored.
     std::uint64_t forgotten_ = 0; ///< Changes up to this revision are not among them.
 };

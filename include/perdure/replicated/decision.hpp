@@ -25,20 +25,23 @@ namespace perdure {
  *      acceptor::handle   -> answer     an acceptance, once it is on disk
  *      learner::handle    -> decided()  once enough have accepted
  *
- *  Give every answer to both proposer and learner: each takes what concerns it. Answers may go to as
- *  many learners as want to know.
+ *  Give every answer to both proposer and learner: each ignores answers that do not concern it.
+ *  Answers may go to as many learners as want to know.
  *
- *  @par Model          Members crash and come back with their disks; messages are lost, repeated, delayed
- *                      and reordered. No two decide differently. Something is decided once a proposer is left
- *                      alone for two round trips to a quorum. Members that lie, or lost their disk, are not tolerated.
- *  @par Determinism    Pure: no clock, no chance, no input or output. Equal inputs give equal outputs.
+ *  @par Model          Members crash and come back with their disks; messages are lost, repeated,
+ *                      delayed and reordered. No two decide differently. Something is decided once
+ *                      a proposer is left alone for two round trips to a quorum. Members that lie,
+ *                      or lost their disk, are not tolerated.
+ *  @par Determinism    Pure: no clock, no randomness, no input or output. Equal inputs give equal
+ *                      outputs.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
- *  @par Source         Lamport, "Paxos Made Simple", 2001. An answer tells the acceptor's whole state, so
- *                      that promise, acceptance and refusal are one message.
+ *  @par Source         Lamport, "Paxos Made Simple", 2001. An answer tells the acceptor's whole
+ *                      state, so that promise, acceptance and refusal are one message.
  */
 template <class Value>
 struct decision {
-    /// What an acceptor must not forget. A plain value: keep it with perdure::save, say.
+    /// The state that an acceptor must not forget. It is a plain value, so perdure::save can store
+    /// it.
     struct state {
         ballot promised; ///< It takes part in no lower attempt.
         ballot accepted; ///< The attempt whose value it accepted last; none if it never did.
@@ -67,7 +70,7 @@ struct decision {
     /// Asks to accept a value.
     struct proposal {
         ballot at;     ///< The attempt.
-        Value value{}; ///< What the attempt is to decide.
+        Value value{}; ///< The proposed value.
 
         friend bool operator==(proposal const&, proposal const&) = default;
         template <class Archive>
@@ -91,18 +94,19 @@ struct decision {
         }
     };
 
-    /// The memory of a group: every member has one, and keeps its state on disk.
+    /// The Paxos acceptor. Every member has one, and keeps its state on disk.
     class acceptor {
     public:
-        /// Of a member that never took part.
+        /// For a member that never took part.
         acceptor() = default;
-        /// Of a member that comes back, with the state that it kept.
+        /// For a member that restarts, with the state that it kept.
         explicit acceptor(state kept) : state_(std::move(kept)) {}
 
-        /// Write it to disk whenever an answer does not open without.
+        /// The state to persist. Write it to disk whenever an answer waits for that write; see
+        /// after_write.
         state const& kept() const { return state_; }
 
-        /// The answer says what became of it.
+        /// Handles a prepare or a proposal. The answer reports the outcome.
         after_write<answer> handle(prepare const& p)
         {
             if (p.at > state_.promised) {
@@ -113,7 +117,7 @@ struct decision {
         }
         after_write<answer> handle(proposal const& p)
         {
-            // Who accepts has promised, too: else a lower attempt could still succeed afterwards.
+            // An acceptance is also a promise. Otherwise a lower attempt could still succeed later.
             if (p.at && p.at >= state_.promised && p.at != state_.accepted) {
                 state_ = {p.at, p.at, p.value};
                 ++changes_;
@@ -129,7 +133,7 @@ struct decision {
     /// Gets a value decided: its own, or the one that may have been decided before.
     class proposer {
     public:
-        /// @throws std::invalid_argument if `self` is 0. Who proposes need not be a member.
+        /// @throws std::invalid_argument if `self` is 0. A proposer need not be a member.
         proposer(member_id self, quorum_system group, Value value)
             : self_(self), group_(std::move(group)), proposal_{{}, std::move(value)}
         {
@@ -137,11 +141,13 @@ struct decision {
                 throw std::invalid_argument("perdure::decision: the proposer is 0; ids begin at 1");
         }
 
-        /** Begins an attempt: the first, or another one when there was no decision for a while or the last was
-         *  overtaken(). Wait a random time before, which grows from attempt to attempt: two who always begin at once never finish.
+        /** Begins an attempt: the first, or another one when there was no decision for a while or
+         *  the last was overtaken(). First wait a random time that grows with each attempt, because
+         *  two proposers that always begin together never finish.
          *
-         *  `own` is what makes sure that no attempt has the number of an earlier one, also after a restart: the
-         *  acceptor of this member, or, for who is none, one that is kept for the purpose.
+         *  `own` ensures that no attempt reuses the number of an earlier one, even after a restart.
+         *  Pass this member's acceptor. A proposer that is not a member keeps an acceptor for this
+         *  purpose.
          */
         after_write<prepare> begin(acceptor& own)
         {
@@ -153,8 +159,8 @@ struct decision {
             return {p, own.handle(p).change()};
         }
 
-        /// @returns what to send to every member now, if this answer completes the promises; else null.
-        /// It may be sent again, until the next begin().
+        /// @returns the proposal to send to every member now, if this answer completes the
+        /// promises; else null. It may be sent again, until the next begin().
         proposal const* handle(member_id from, answer const& a)
         {
             if (!group_.members().contains(from))
@@ -163,7 +169,7 @@ struct decision {
             if (!preparing_ || a.to != proposal_.at || a.promised != a.to ||
                 !promised_.insert(from))
                 return nullptr;
-            // A value that was decided in a lower attempt is the latest that some of any quorum accepted.
+            // If a lower attempt decided a value, it is the latest accepted value in any quorum.
             if (a.accepted > adopted_) {
                 adopted_ = a.accepted;
                 proposal_.value = a.value;
@@ -174,10 +180,11 @@ struct decision {
             return &proposal_;
         }
 
-        /// Whether somebody has promised a higher attempt, so that this one may fail.
+        /// Whether a member has promised a higher attempt, so that this one may fail.
         bool overtaken() const { return met_ > proposal_.at; }
 
-        /// Tells an archive all that one proposer differs in from another of its group, as simulation::explore asks for.
+        /// Archives every field in which proposers of one group can differ, as simulation::explore
+        /// requires.
         template <class Archive>
         void serialize(Archive& ar, unsigned /*version*/)
         {
@@ -194,7 +201,7 @@ struct decision {
         bool preparing_ = false;
     };
 
-    /// Finds out what was decided.
+    /// The Paxos learner: finds out which value was decided.
     class learner {
     public:
         /// Learns what this group decides.
@@ -225,8 +232,9 @@ struct decision {
         /// attempt that it heard of, so where attempts overlap, another one may be needed until it knows.
         Value const* decided() const { return decided_ ? &value_ : nullptr; }
 
-        /// Whether answers were seen that cannot be of one decision: a member has forgotten its promises, since its
-        /// disk was lost or set back, or two have one id. What decided() told stays.
+        /// Whether the answers contradict each other. Then a member has forgotten its promises
+        /// because its disk was lost or set back, or two members have the same id. The result of
+        /// decided() does not change.
         bool contradicted() const { return contradicted_; }
 
     private:

@@ -14,20 +14,23 @@
 
 namespace perdure {
 
-/** When a member may try to lead.
+/** The election timer: decides when a member may campaign.
  *
- *  What keeps it from that is not a leader that it hears, but a leader that anybody knows to be in touch with a quorum. So members
- *  pass on when that was last certain, of the highest leader they know. A leader that is cut off from the quorum, from
- *  either side, is forgotten by all an election timeout later; one that only some can reach is left in peace. When enough members say
- *  that they cannot reach it, nobody waits for that time.
+ *  A member holds back while any member knows of a leader that is in touch with a quorum. Hearing
+ *  the leader is not the test. So members pass on the highest leader that they know, and when it
+ *  was last certainly in touch with a quorum. If a leader is cut off from the quorum in either
+ *  direction, all members forget it an election timeout later. A leader that only some members can
+ *  reach stays. If enough members report that they cannot reach it, the election starts without
+ *  that wait.
  *
- *  @par Source         The idea that being connected to a quorum decides, and not being heard, is that of Ng, Haridi and Carbone,
- *                      "Omni-Paxos: Breaking the barriers of partial connectivity", EuroSys 2023.
+ *  @par Source         The idea that being connected to a quorum decides, and not being heard, is
+ *                      that of Ng, Haridi and Carbone, "Omni-Paxos: Breaking the barriers of
+ *                      partial connectivity", EuroSys 2023.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class election {
 public:
-    /// `random` decides who of several waits longer.
+    /// `random` seeds the jitter, which decides which candidate waits longer.
     election(std::chrono::nanoseconds timeout, std::uint64_t random)
         : timeout_(timeout), random_(random | 1)
     {
@@ -47,9 +50,10 @@ public:
         seen_ = when;
     }
 
-    /** So many cannot reach the leader that it is not in touch with a quorum.
+    /** Reports that the leader has lost its quorum, because too many members cannot reach it.
      *
-     *  @param turn  How many others try first. Each has some time for that, so that no two disturb each other.
+     *  @param turn  How many others try first. Each has some time for that, so that no two disturb
+     *               each other.
      */
     void missed(time_point now, std::size_t turn)
     {
@@ -58,16 +62,16 @@ public:
         turn_ = turn;
     }
 
-    /// It may be in touch with one after all.
+    /// Withdraws missed(): the leader may be in touch with a quorum after all.
     void not_missed() { missed_ = (time_point::min)(); }
 
     /// The ballot of the last leader that is known; the default if there was none.
     ballot leader() const { return leader_; }
     /// When that leader was certainly in touch with a quorum.
     time_point last_seen() const { return seen_; }
-    /// Whether there is a leader, as far as anybody knows.
+    /// Whether there is a leader, as far as any member knows.
     bool led(time_point now) const { return leader_ && missed_ <= seen_ && now < seen_ + timeout_; }
-    /// From then on this member may try.
+    /// The time from which this member may campaign.
     time_point due() const
     {
         auto const silent = seen_ + timeout_ + wait_;
@@ -76,14 +80,15 @@ public:
         return (std::min)(silent, missed_ + timeout_ / 8 * static_cast<std::int64_t>(turn_));
     }
 
-    /// Nobody but the leader with ballot `to` may get a promise until then, so that it may answer reads alone. The default: of whom it
-    /// is is not known any more.
+    /// Grants a read lease. Until `until`, only the leader with ballot `to` may get a promise, so
+    /// that it can answer reads alone. A default ballot means that the holder is no longer known.
     void lease(ballot to, time_point until)
     {
         leased_to_ = to;
         leased_until_ = until;
     }
-    /// From when on a promise to `who` breaks no lease. `agreed`: the ballot whose leader gave its lease up for that, or the default.
+    /// The time from which a promise to `who` breaks no lease. `agreed` is the ballot whose leader
+    /// gave up its lease for that member, or the default.
     time_point free_at(member_id who, ballot agreed) const
     {
         return who == leased_to_.member || (agreed && agreed == leased_to_) ? (time_point::min)()
@@ -92,7 +97,7 @@ public:
 
     // -- for programs written for 0.2
 
-    /// Of the leader, whatever its ballot.
+    /// Grants the lease to a leader, whatever its ballot.
     void lease(member_id to, time_point until) { lease(ballot{1, to}, until); }
     /// Whether free_at() has come.
     bool free_for(member_id who, time_point now) const { return now >= free_at(who, {}); }

@@ -22,7 +22,7 @@ namespace perdure {
 /// The number of an entry of a replicated log, from 1: the same on every member.
 using log_index = std::uint64_t;
 
-/// Bytes that nobody changes, shared by all who hold them.
+/// Immutable bytes with shared ownership.
 /// @par Thread safety  As std::shared_ptr's.
 class shared_bytes {
 public:
@@ -55,7 +55,7 @@ public:
         return made;
     }
 
-    /// The bytes; valid while anybody holds them.
+    /// The bytes; valid while any copy holds them.
     std::span<std::byte const> view() const noexcept { return {data_.get(), size_}; }
     std::size_t size() const noexcept { return size_; }
 
@@ -64,37 +64,38 @@ private:
     std::size_t size_ = 0;
 };
 
-/// What an entry is.
+/// The kind of a log_entry.
 enum class entry_kind : std::uint8_t {
-    lost = 0, ///< The disk does not say any more what it was. Neither stored nor sent.
+    lost = 0, ///< The disk has lost this entry. This kind is neither stored nor sent.
     command = 1,
-    configuration = 2, ///< Who the members are from the next entry on.
+    configuration = 2, ///< The group's members from the next entry on.
 };
 
-/// Who gave a command, and as which of its commands, so that one that is sent twice has one effect.
+/// The origin and sequence number of a command, so that a command that is sent twice takes effect
+/// once.
 struct command_source {
-    std::uint64_t disk = 0;   ///< The member's, see configured_member.
-    std::uint64_t number = 0; ///< From 1 with each start of the member's process.
-    std::uint32_t boot = 0;   ///< Which start, from 1.
+    std::uint64_t disk = 0;   ///< The disk of the submitting member; see configured_member.
+    std::uint64_t number = 0; ///< Counts from 1 after each start of the member's process.
+    std::uint32_t boot = 0;   ///< Counts the starts of that process, from 1.
 
     friend bool operator==(command_source const&, command_source const&) = default;
 };
 
 /** One entry of a replicated log.
  *
- *  Two entries with the same index and ballot are the same, and so is all that lies before them:
- *  a ballot belongs to one leader, and it proposes one entry for an index.
+ *  Two entries with the same index and ballot are equal, and so are all entries before them. A
+ *  ballot belongs to one leader, which proposes one entry for each index.
  */
 struct log_entry {
-    ballot proposed{}; ///< At which it was proposed first.
-    /// What it is.
+    ballot proposed{}; ///< The ballot at which it was first proposed.
+    /// A command or a configuration.
     entry_kind kind = entry_kind::command;
-    /// Of a command: who gave it.
+    /// The origin, if it is a command.
     command_source from{};
     /// The command, or the encoded configuration.
     shared_bytes bytes{};
 
-    /// What is stored and sent of it, in this order: see detail/fields.hpp.
+    /// Lists the stored and sent fields in order; see detail/fields.hpp.
     static void fields(auto& io, auto& e)
     {
         io(e.kind, e.proposed, e.from.disk, e.from.boot, e.from.number);
@@ -103,7 +104,7 @@ struct log_entry {
 
 namespace detail {
 
-// What an entry takes in messages and records, beside its bytes.
+// The size of an entry in messages and records, without its bytes.
 inline constexpr std::size_t entry_overhead = 2 + 33 + 4;
 
 /* Messages and records are a struct and its entries:

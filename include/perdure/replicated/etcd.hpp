@@ -32,18 +32,21 @@
 
 namespace perdure {
 
-/// Where an etcd is, and how long to wait for it.
+/// The addresses of an etcd, and the timeouts for it.
 struct etcd_options {
-    /// Where its members take clients: an address or a name, with the port, or an URL. All of them, so that any may fail.
+    /// The client addresses of its members: each an address or a name with a port, or a URL. List
+    /// all of them, so that any may fail.
     std::vector<std::string> members{"127.0.0.1:2379"};
-    std::string user{};     ///< Empty: it wants none.
-    std::string password{}; ///< The user's. Without `security` it is sent as it is, as all else.
+    std::string user{}; ///< The user's name. Empty: etcd needs no authentication.
+    /// The user's password. Without `security` it is sent as plain text, like everything else.
+    std::string password{};
     /// For members that take https: `perdure::tls({.authorities = "etcd-ca.pem"})`, with a certificate and its key if they want one; see tls.hpp.
     std::shared_ptr<stream_security const> security{};
-    /// A member that says nothing for so long is left for the next one; after a round of all, they get twice the time. The longest duration is
-    /// no limit but `patience`.
+    /// If a member is silent for this long, the client tries the next one. After a round of all
+    /// members, the time doubles. With the longest duration, only `patience` limits the wait.
     std::chrono::nanoseconds silence_max = std::chrono::milliseconds(500);
-    /// For a call, whoever answers: up to a day, or the longest duration, which is no limit.
+    /// The timeout of a call, across all members. At most a day, or the longest duration for no
+    /// limit.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 };
 
@@ -52,25 +55,29 @@ struct etcd_options {
  *      perdure::etcd group(io, {.members = {"10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"}});
  *      auto const lease = co_await group.async_lock("counter/primary");
  *
- *  Locks and offices are those of etcd's own clients: `etcdctl lock counter/primary` waits in the same queue. Of a value that is bound to a
- *  lease, coordinated_value::lease is etcd's number of that, which is the epoch of a lease without a lock alone.
+ *  Locks and offices are those of etcd's own clients: `etcdctl lock counter/primary` waits in the
+ *  same queue. For a value that is bound to a lease, coordinated_value::lease is etcd's id of that
+ *  lease. It equals the epoch only for a lease without a lock.
  *
- *  @par Errors         unavailable: no member answered, or none that has a majority; nothing was changed. timed_out: it may have been
- *                      changed. closed. Of the system: permission_denied, invalid_argument. too_large, no_space: etcd's own limits.
- *                      acknowledged_data_lost: the etcd got an older copy of its files back, so its revisions are behind those that this
- *                      process has seen; a change may have been made. It ends when they have come to that again.
- *                      OpenSSL's: no member trusts this side, or is trusted.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with several threads give it a strand.
+ *  @par Errors         unavailable: no member answered, or none that has a majority; nothing was
+ *                      changed. timed_out: it may have been changed. closed. Of the system:
+ *                      permission_denied, invalid_argument. too_large, no_space: etcd's own limits.
+ *                      acknowledged_data_lost: the etcd got an older copy of its files back, so its
+ *                      revisions are behind those that this process has seen; a change may have
+ *                      been made. It ends when they have come to that again. OpenSSL's: no member
+ *                      trusts this side, or is trusted.
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
+ *                      several threads give it a strand.
  *
- *  Destroying it is what a crash is to the others: its operations end with `operation_aborted`, and its leases when their time is over. Object
- *  and loop may be destroyed in any order.
+ *  To the others, destroying it looks like a crash. Its operations end with `operation_aborted`,
+ *  and its leases end after their time to live. Object and loop may be destroyed in any order.
  */
 template <class World>
 class basic_etcd : public any_coordination {
 public:
     using executor_type = typename detail::executor_of_world<World>::type;
 
-    /// Touches nothing. @throws std::invalid_argument naming field, value and rule.
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
     basic_etcd(Source&& source, etcd_options const& options)
         : basic_etcd(std::make_shared<detail::etcd_engine>(
@@ -83,7 +90,8 @@ public:
         return detail::unerased<executor_type>(engine_->executor());
     }
 
-    /** Gives back all leases, which others see at once, and ends what waits with errc::closed.
+    /** Releases all leases, which others see at once, and ends waiting operations with
+     *  errc::closed.
      *
      *  @par Completion signature  void(error_code)
      */
@@ -115,7 +123,7 @@ private:
             throw std::invalid_argument("etcd_options::members has '" + std::string(m) + "'" + why);
         };
         auto const no_limit = (std::chrono::nanoseconds::max)();
-        // Nobody waits for a century, and it can be added to the time.
+        // A century is as good as no limit, and adding it to a time point does not overflow.
         auto const patience =
             (std::min<std::chrono::nanoseconds>)(o.patience, std::chrono::hours(24 * 365 * 100));
         detail::etcd_gateway::settings s{

@@ -16,25 +16,27 @@
 
 namespace perdure {
 
-/** What a member does with the log of others: it promises, accepts, and learns what it lacks.
+/** The follower's role: it promises, accepts entries, and catches up.
  *
- *  It answers once a step, with how its log is then, and not message by message.
+ *  It answers once a step, with the state of its log at that time, instead of answering each
+ *  message.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class following {
 public:
-    /// `size`: of a message, about.
+    /// `size` is the approximate size of a message.
     explicit following(std::size_t size) : size_(size) {}
 
-    /// A promise was asked for, and given to the log.
+    /// Notes that the log has given the promise that `prepare` asked for.
     void promised(message const& prepare)
     {
         owes_promise_ = asked_ = true;
         asker_ = {prepare.accepted, prepare.length};
     }
 
-    /// Entries of the highest ballot's leader came. Precondition: the log promised it no higher one.
+    /// Handles entries from the leader of the highest ballot. Precondition: the log has promised no
+    /// higher ballot.
     void accept(message const& m, replicated_log& log)
     {
         if (log.accepted() == m.attempt) {
@@ -51,7 +53,7 @@ public:
         }
     }
 
-    /// Answers what came since the last call, once for all of it.
+    /// Answers all messages since the last call together.
     void reply(replicated_log const& log, outbox& out)
     {
         auto const leader = log.promised().member;
@@ -71,7 +73,8 @@ public:
 
     // -- catching up
 
-    /// Sends chosen entries from `first` on, or says from which snapshot they follow.
+    /// Helps a member catch up. Sends chosen entries from `first` on, or names the snapshot that
+    /// they follow.
     void teach(member_id to, log_index first, replicated_log const& log, outbox& out) const
     {
         auto m = out.make(message_kind::learned, log);
@@ -84,7 +87,7 @@ public:
             out.send(to, std::move(m));
     }
 
-    /// Asks for what follows the entry `have`.
+    /// Requests the entries after `have`.
     void ask(member_id to, log_index have, replicated_log const& log, outbox& out) const
     {
         auto m = out.make(message_kind::learn, log);
@@ -92,7 +95,8 @@ public:
         out.send(to, std::move(m));
     }
 
-    /// Nothing came since the last pulse. Asks for what others have, each in turn.
+    /// Handles a heartbeat interval without progress. Asks the members that are ahead, each in
+    /// turn.
     void stuck(log_index have, pulse const& others, replicated_log const& log, outbox& out)
     {
         owes_promise_ |= log.accepted() < log.promised();
@@ -104,7 +108,7 @@ public:
         }
     }
 
-    /// @returns false if own entries contradicted what was learned.
+    /// Handles a catch-up response. @returns false if local entries contradicted it.
     bool learned(message const& m, log_index have, replicated_log& log, outbox& out)
     {
         if (m.snapshot > have && fetching_ == 0) {
@@ -129,8 +133,8 @@ private:
     std::size_t size_;
     bool owes_promise_ = false;
     bool owes_accepted_ = false;
-    bool asked_ =
-        false; // for the promise, by one whose log was accepted at this ballot and is so long
+    // for the promise; asker_ has the accepted ballot and log length of the candidate
+    bool asked_ = false;
     std::pair<ballot, log_index> asker_{};
     log_index fetching_ = 0;
     std::size_t teacher_ = 0;

@@ -19,7 +19,8 @@
 
 namespace perdure {
 
-/** Makes an open durable state the first member of a group, with all its commands and the results that it remembers.
+/** Makes an open durable state the first member of a group, with all its commands and the results
+ *  that it remembers.
  *
  *      perdure::replicated_options first{.directory = "group", .self = 1, .members = {{1, "10.0.0.1:7001"}}};
  *      co_await perdure::async_found_group(io, counter, first);
@@ -27,17 +28,22 @@ namespace perdure {
  *      co_await shared.async_open();
  *      co_await shared.async_add_member({2, "10.0.0.2:7001"});
  *
- *  It writes a new directory, and leaves that of the durable state as it is. From then on the durable state refuses commands with
- *  errc::read_only, until it is opened anew: commands that it took then would be missing in the group.
+ *  It writes a new directory, and leaves that of the durable state as it is. From then on the
+ *  durable state refuses commands with errc::read_only, until it is reopened, because commands that
+ *  it took then would be missing in the group.
  *
  *  @param source   as that of the state.
- *  @param options  as of the basic_replicated that goes on from here. `members` has this member alone.
+ *  @param options  those of the basic_replicated that continues from here. `members` has this
+ *                  member alone.
  *  @throws std::invalid_argument naming field, value and rule.
  *  @par Completion signature        void(error_code)
- *  @par Errors                      file_exists: the directory has the log of a group already. What opening a log and saving a
- *                                   snapshot report. The durable state then goes on, and another attempt may follow.
- *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and it goes on.
- *  @par Executor                    the handler's associated executor, else that of the state; never inline.
+ *  @par Errors                      file_exists: the directory has the log of a group already. The
+ *                                   errors of opening a log and saving a snapshot report. The
+ *                                   durable state then continues, and another attempt may follow.
+ *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and the founding
+ *                                   continues.
+ *  @par Executor                    the handler's associated executor, else that of the state;
+ *                                   never inline.
  */
 template <class Source, class State, class Command, class World, class Codec,
           asio::completion_token_for<void(error_code)> Token = asio::deferred_t>

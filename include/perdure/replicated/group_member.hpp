@@ -22,8 +22,9 @@
 
 namespace perdure {
 
-/** What an operator asks of a group, on any of its members. Every class that runs on a group has these functions: `replicated`,
- *  `coordination`, `replicated_workflows`, `replicated_transactional` and `replicated_transactions`.
+/** An operator's functions for a group, which work on any of its members. Every class that runs on
+ *  a group has these functions: `replicated`, `coordination`, `replicated_workflows`,
+ *  `replicated_transactional` and `replicated_transactions`.
  *
  *  @par Thread safety  As that of the derived class.
  */
@@ -43,16 +44,18 @@ class group_member {
     }
 
 public:
-    /** Adds a member, or gives it another address or role. Completes when the group has it (a voter: when it has caught up), and the voters
-     *  that answer know that. If they do not know it within `patience`, it is enough that the change is final.
+    /** Adds a member, or gives it another address or role. Completes when the group has it (a
+     *  voter: when it has caught up), and the voters that answer know that. If they do not know it
+     *  within `patience`, it is enough that the change is final.
      *
-     *  Start the new member with itself and the others in its options. To replace a machine that is gone, start a new one with the
-     *  old id and an empty directory: the group adds it by itself.
+     *  Start the new member with itself and the others in its options. To replace a machine that is
+     *  gone, start a new one with the old id and an empty directory: the group adds it by itself.
      *
      *  @par Completion signature        void(error_code)
-     *  @par Errors                      timed_out: it is not so yet; asking again is safe. asio::error::invalid_argument: it cannot
-     *                                   be, and nothing was changed. closed.
-     *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
+     *  @par Errors                      timed_out: the change is not complete yet; asking again is
+     *                                   safe. asio::error::invalid_argument: it cannot be, and
+     *                                   nothing was changed. closed.
+     *  @par Per-operation cancellation  none. `patience` limits the wait.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_add_member(member_id who, std::string address,
@@ -87,7 +90,8 @@ public:
         return wish({detail::member_wish::kind::remove, who, member_role::voter, {}},
                     std::forward<Token>(token));
     }
-    /// Has a voter lead, for example before the leader's machine is taken down. As async_add_member.
+    /// Transfers leadership to a voter, for example before the leader's machine is taken down. As
+    /// async_add_member.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_hand_over(member_id to, Token&& token = {})
     {
@@ -95,19 +99,20 @@ public:
                     std::forward<Token>(token));
     }
 
-    /// Who leads, who lags, and why nobody leads.
+    /// The leader, each member's lag, and the reason if there is no leader.
     replicated_status status() const { return group_->status(); }
 
-    /// Where other members connect, as their options name it: of use with a port that the system chose.
+    /// The address at which other members connect, as their options name it. It is useful if the
+    /// system chose the port.
     std::string address() const { return group_->address(); }
 
 protected:
-    /// Of this group.
+    /// Takes the group's engine.
     explicit group_member(std::shared_ptr<detail::replicated_group> group)
         : group_(std::move(group))
     {
     }
-    /// What runs the group.
+    /// The group's engine.
     std::shared_ptr<detail::replicated_group> const& group() const noexcept { return group_; }
 
 private:

@@ -25,54 +25,55 @@
 
 namespace perdure {
 
-/// What a leader knows of a member that it brings its log to.
+/// A leader's record of one follower's progress.
 struct follower_progress {
-    /// Who.
+    /// The follower's id.
     member_id id = 0;
-    /// With which disk; see configured_member.
+    /// Its disk; see configured_member.
     std::uint64_t disk = 0;
     /// Its answers count for quorums.
     bool votes = false;
     bool answered = false; ///< It promised this ballot.
-    bool promised = false; ///< And told all that it had accepted.
-    bool waits = false;    ///< For the log that the ballot began with.
-    bool synced = false;   ///< It was sent that.
-    log_index chosen = 0;  ///< What it knew to be chosen when it promised.
-    log_index through = 0; ///< Its disk has the log up to here, at this ballot.
-    log_index next = 1;    ///< To be sent next.
-    log_index told = 0;    ///< What it was told to be chosen.
-    log_index rewound = 0; ///< From where entries were sent again; not twice for one answer.
-    unsigned quiet = 0;    ///< Pulses without progress.
-    std::vector<log_index>
-        under_way{}; ///< The last entry of each message that is not acknowledged.
+    bool promised = false; ///< Its promise also reported all entries that it had accepted.
+    bool waits = false;    ///< It waits for the log that the ballot began with.
+    bool synced = false;   ///< That log was sent to it.
+    log_index chosen = 0;  ///< Its commit index when it promised.
+    log_index through = 0; ///< The match index: its disk has the log up to here, at this ballot.
+    log_index next = 1;    ///< The next entry to send.
+    log_index told = 0;    ///< The commit index that was last sent to it.
+    /// The index from which entries were last resent. It prevents resending twice for one answer.
+    log_index rewound = 0;
+    unsigned quiet = 0;                 ///< Heartbeats without progress.
+    std::vector<log_index> under_way{}; ///< The last entry of each message in flight.
 };
 
 /** The ballot that a member tries to lead, or leads with.
  *
- *  Phase 1 finds the log to go on from: of a quorum's, the one that was accepted at the highest ballot, and of those the longest.
- *  Every entry that any ballot before may have chosen is in it. Phase 2 brings it to all, and an entry is chosen when a quorum has it on
- *  disk *at this ballot*; how many had it before does not count.
+ *  Phase 1 finds the log to continue from. Among a quorum's logs it picks those that were accepted
+ *  at the highest ballot, and of those the longest. That log has every entry that an earlier ballot
+ *  may have chosen. Phase 2 replicates it to all members. An entry is chosen when a quorum has it
+ *  on disk *at this ballot*. Copies from earlier ballots do not count.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class leadership {
 public:
-    /// How far a member is with leading.
+    /// A member's phase: follower, candidate or leader.
     enum class phase : std::uint8_t {
         none,      ///< It follows.
         preparing, ///< It asks for promises.
         leading,   ///< It has a quorum's promises.
     };
 
-    /// How far this member is with leading.
+    /// This member's phase.
     phase now_in() const { return phase_; }
-    /// Phase 2: it brings its log to the others.
+    /// Phase 2: it replicates its log to the others.
     bool leading() const { return phase_ == phase::leading; }
     /// Phase 1: it waits for promises.
     bool preparing() const { return phase_ == phase::preparing; }
     /// The ballot that it leads, or wants to lead, with.
     ballot attempt() const { return attempt_; }
-    /// Of all other members, as far as they answered.
+    /// The progress of all other members, as far as they answered.
     std::vector<follower_progress> const& followers() const { return followers_; }
     /// Null if there is no such member with this disk.
     follower_progress const* find(member_id id, std::uint64_t disk) const
@@ -82,9 +83,9 @@ public:
                          [&](follower_progress const& f) { return f.id == id && f.disk == disk; });
         return at == followers_.end() ? nullptr : &*at;
     }
-    /// All that earlier ballots may have chosen lies up to here.
+    /// The last index that an earlier ballot may have chosen.
     log_index inherited() const { return inherited_; }
-    /// And is chosen.
+    /// Whether this member leads, and all entries up to inherited() are chosen.
     bool settled(replicated_log const& log) const
     {
         return leading() && log.chosen() >= inherited_;
@@ -111,7 +112,7 @@ public:
         prepare(log, members, self, agreed ? log.accepted() : ballot{});
     }
 
-    /// Whom to bring the log to; what is known of them stays.
+    /// Sets the followers. Members that were followers before keep their progress.
     void follow(configuration const& members, member_id self)
     {
         std::vector<follower_progress> next;
@@ -126,7 +127,7 @@ public:
         followers_ = std::move(next);
     }
 
-    /// Asks those that have not answered yet.
+    /// Sends a prepare to the members that have not answered yet.
     void ask_for_promises(replicated_log const& log, outbox& out) const
     {
         for (auto const& f : followers_) {
@@ -139,13 +140,13 @@ public:
         }
     }
 
-    /// A promise came, perhaps for another ballot.
+    /// Handles a promise, which may be for another ballot.
     void promised(message&& m)
     {
         auto* const f = progress(m.from, m.disk);
         if (!f || phase_ == phase::none || m.attempt != attempt_ ||
             (leading() && f->synced && !m.flag))
-            return; // The last is a late one.
+            return; // The last condition detects a late promise.
         f->answered = f->waits = true;
         f->synced = false;
         f->chosen = m.chosen;
@@ -154,7 +155,7 @@ public:
             return;
         known_chosen_ = (std::max)(known_chosen_, m.chosen);
         std::pair const log(m.accepted, m.length);
-        // Who has more must say what.
+        // A promise with a better log counts only if it includes the entries.
         if (m.flag || (log > best_ && m.first + m.entries.size() != m.length + 1))
             return;
         f->promised = true;
@@ -165,12 +166,14 @@ public:
         best_entries_ = std::move(m.entries);
     }
 
-    /// Up to where a member that promised knows the log to be chosen: who leads must have that first.
+    /// The highest commit index among the promises. A candidate must apply the log up to there
+    /// before it leads.
     log_index known_chosen() const { return known_chosen_; }
 
     /** Ends phase 1, if enough voters promised; this member counts.
      *
-     *  @returns false if the log that was found does not follow what is chosen here: a later ballot has chosen more since.
+     *  @returns false if the log that was found contradicts the entries that are chosen here,
+     *  because a later ballot has chosen more since.
      */
     bool lead(quorum_system const& quorum, member_id self, replicated_log& log)
     {
@@ -199,14 +202,15 @@ public:
 
     // -- phase 2
 
-    /// Commands for the log, from any member.
+    /// Queues commands from any member for the log.
     void take(std::vector<log_entry> commands)
     {
         waiting_.insert(waiting_.end(), std::make_move_iterator(commands.begin()),
                         std::make_move_iterator(commands.end()));
     }
 
-    /// Sends to all what they lack. `size`: of a message, about; `most`: to one follower, not acknowledged.
+    /// Sends each follower the entries that it lacks. `size` is the approximate size of a message.
+    /// `most` limits the messages in flight to one follower.
     void bring_log(replicated_log& log, following const& teacher, outbox& out, std::size_t size,
                    std::size_t most)
     {
@@ -242,7 +246,8 @@ public:
         }
     }
 
-    /// A follower's disk has the log up to the message's length, or lacks what follows it.
+    /// Handles an acknowledgement. The follower's disk has the log up to the message's length. A
+    /// repeated length means that it lacks the next entries.
     void accepted(message const& m, replicated_log const& log)
     {
         auto* const f = progress(m.from, m.disk);
@@ -259,7 +264,8 @@ public:
         }
     }
 
-    /// Up to where enough disks have the log. `own`: up to where this one has it; 0 if it does not vote.
+    /// The highest index that enough disks have. `own` is the last index on this member's disk, or
+    /// 0 if it does not vote.
     log_index choosable(std::size_t enough, log_index own) const
     {
         std::vector<log_index> through{own};
@@ -273,7 +279,8 @@ public:
         return *at;
     }
 
-    /// With each pulse: whatever was lost on the way is sent again, after one election timeout, two, four, and then every eight.
+    /// Call it with each heartbeat. Resends lost messages after one election timeout, two, four,
+    /// and then every eight.
     void look_after(replicated_log const& log)
     {
         for (auto& f : followers_) {
@@ -285,7 +292,7 @@ public:
         }
     }
 
-    // -- who leads next, and who may be sure that nobody else does
+    // -- leadership transfer and read leases
 
     /// Whether this member acknowledged something lately, or has everything.
     bool keeps_up(member_id id, std::uint64_t disk) const
@@ -293,7 +300,8 @@ public:
         auto const* const f = find(id, disk);
         return f && f->quiet < patience;
     }
-    /// Hands over to this voter once it has everything. Once it was sent what there is now, commands wait. 0: to nobody after all.
+    /// Transfers leadership to this voter once it has the whole log. New commands wait from the
+    /// moment that the present log was sent to it. 0 cancels the transfer.
     void hand_over(member_id to, replicated_log const& log)
     {
         heir_ = to;
@@ -305,21 +313,21 @@ public:
         heir_ = to;
         heir_from_ = 0;
     }
-    /// To whom this member is to hand over; 0: to nobody.
+    /// The target of the leadership transfer; 0: none.
     member_id heir() const { return heir_; }
     /// Whether another member was asked to lead, which ends every lease of this one.
     bool handed_over() const { return handed_over_; }
 
-    /// Asked others for a lease.
+    /// Notes that this member has asked the others for a read lease.
     void lease(time_point now) { leased_since_ = (std::min)(leased_since_, now); }
-    /// Whether enough had granted it at `then`.
+    /// Whether this leader had asked for a lease by `then`, and has not handed over.
     bool leased(time_point then) const
     {
         return leading() && !handed_over_ && then >= leased_since_;
     }
 
 private:
-    static constexpr unsigned patience = 4; // pulses, which make an election timeout
+    static constexpr unsigned patience = 4; // heartbeats, which make an election timeout
 
     follower_progress* progress(member_id id, std::uint64_t disk)
     {
@@ -340,7 +348,8 @@ private:
         f.under_way.clear();
     }
 
-    // The log that this ballot began with, or, if much is missing before it, some of that.
+    // Sends the log that this ballot began with. If the follower lacks many chosen entries, sends
+    // some of those instead.
     static void begin(follower_progress& f, replicated_log const& log, following const& teacher,
                       outbox& out, std::size_t size)
     {
@@ -365,7 +374,8 @@ private:
     ballot agreed_{};
     std::vector<follower_progress> followers_;
     log_index known_chosen_ = 0;
-    // The best log of the promises, and what it has behind its chosen part. best_first_ is 0 if it is this member's own.
+    // The best log among the promises, and its entries after the chosen part. best_first_ is 0 if
+    // that log is this member's own.
     std::pair<ballot, log_index> best_{};
     log_index best_first_ = 0;
     std::vector<log_entry> best_entries_;

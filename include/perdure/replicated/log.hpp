@@ -20,42 +20,45 @@
 
 namespace perdure {
 
-/** What one member holds of the replicated log, in memory and on its disk.
+/** One member's copy of the replicated log, in memory and on its disk.
  *
- *  Beside the entries it is three facts: the highest ballot that was promised, the ballot at which the log was accepted as a whole,
- *  and up to where it is chosen. What is chosen never changes; what lies behind may be replaced by a later ballot.
+ *  Besides the entries it holds three facts: the highest promised ballot, the ballot at which the
+ *  log was accepted as a whole, and the commit index, chosen(). Chosen entries never change. A
+ *  later ballot may replace the entries after them.
  *
- *  The disk has a log of records, each a difference: take_records() gives what changed since it was called last, replay()
- *  takes it back. Records are the last word: a later one overrides those before it. After a snapshot the log begins anew, and the
- *  entries that follow the snapshot are written again: at once, or in parts.
+ *  The disk has a log of records, each of which is a difference. take_records() returns the changes
+ *  since its last call, and replay() reads them back. A later record overrides earlier ones. After
+ *  a snapshot the log begins anew, and the entries that follow the snapshot are written again: at
+ *  once, or in parts.
  *
- *  @par Failures       Entries that the disk lost are known to have been there, and are never taken for absent: replay_gap().
+ *  @par Failures       Entries that the disk lost are known to have been there, and are never taken
+ *                      for absent: replay_gap().
  *  @par Complexity     amortised O(1) an entry; memory for what is held.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class replicated_log {
 public:
-    /// Names the disk; a new one is drawn when nothing, or nothing reliable, is on it. 0: not begun.
+    /// The disk's id. A new one is drawn if the disk is empty or unreliable. 0 before begin().
     std::uint64_t disk() const { return disk_; }
-    /// How often a process began with this disk.
+    /// The number of times that a process has started with this disk.
     std::uint32_t boot() const { return boot_; }
 
     ballot promised() const
     {
         return promised_;
-    } ///< No lower ballot gets anything from this member.
+    } ///< The highest promised ballot. This member refuses all lower ones.
     ballot accepted() const
     {
         return accepted_;
-    } ///< The log holds all that this ballot's leader began with.
-    log_index chosen() const { return chosen_; } ///< Up to here the log is final.
+    } ///< The accepted ballot. The log holds all entries that its leader began with.
+    log_index chosen() const { return chosen_; } ///< The commit index: up to here the log is final.
     log_index base() const { return base_; }     ///< Entries up to here are not held any more.
     /// The index of the last entry; 0: there is none.
     log_index length() const { return base_ + entries_.size(); }
     log_index snapshot() const
     {
         return snapshot_;
-    } ///< The disk's log goes on from a snapshot at this index.
+    } ///< The index of the snapshot from which the disk's log continues.
 
     /// Precondition: base() < i <= length().
     log_entry const& operator[](log_index i) const
@@ -63,10 +66,11 @@ public:
         assert(i > base_ && i <= length());
         return entries_[static_cast<std::size_t>(i - base_ - 1)];
     }
-    /// At which an entry was proposed. Precondition: base() <= i <= length().
+    /// The ballot at which an entry was proposed. Precondition: base() <= i <= length().
     ballot proposed(log_index i) const { return i == base_ ? base_ballot_ : (*this)[i].proposed; }
 
-    /// Entries from `first` to `last`, none behind one that is lost, and no more once they have `size` bytes.
+    /// The entries from `first` to `last`. They end before a lost entry, or once they have `size`
+    /// bytes.
     std::vector<log_entry> entries(log_index first, log_index last,
                                    std::size_t size = ~std::size_t(0)) const
     {
@@ -84,12 +88,13 @@ public:
         return length() > chosen_ && entries_.back().kind == entry_kind::configuration;
     }
 
-    /// Nothing is lost behind what is chosen: a promise then tells all that this member accepted.
+    /// Whether no entry after chosen() is lost. Only then can a promise report all entries that
+    /// this member accepted.
     bool tells_all() const { return lost_ <= chosen_; }
-    /// Nothing at all is lost.
+    /// Whether no entry is lost.
     bool whole() const { return lost_ == 0; }
 
-    /// Something is to be written.
+    /// Whether there are changes to write.
     bool changed() const { return changed_; }
 
     // -- as a member of Paxos
@@ -102,17 +107,17 @@ public:
         changed_ = true;
     }
 
-    /// The leader's own entry behind all others.
+    /// Appends an entry that this member proposes as leader.
     void append(log_entry e)
     {
         push(std::move(e));
         changed_ = true;
     }
 
-    /** Replaces what is not chosen by what ballot `b` begins with, and accepts it as a whole.
+    /** Replaces the entries that are not chosen with those that ballot `b` begins with, and accepts
+     *  the log as a whole.
      *
-     *  What is the same stays, also on the disk.
-     *  Preconditions: b >= promised(), first <= chosen() + 1.
+     *  Equal entries stay, on the disk too. Preconditions: b >= promised(), first <= chosen() + 1.
      */
     void adopt(ballot b, log_index first, std::span<log_entry const> entries)
     {
@@ -131,7 +136,8 @@ public:
         changed_ = true;
     }
 
-    /// More entries of the accepted ballot's leader. @returns false, without effect, if some before them are missing.
+    /// Adds entries from the accepted ballot's leader. @returns false, without effect, if earlier
+    /// entries are missing.
     bool extend(log_index first, std::span<log_entry const> entries)
     {
         if (first > length() + 1)
@@ -140,18 +146,21 @@ public:
         return true;
     }
 
-    /// Everything up to `i` is chosen, as far as it is here. Precondition: what is here is what was chosen.
+    /// Marks the entries up to `i` as chosen, as far as this log has them. Precondition: they are
+    /// the entries that were chosen.
     void choose(log_index i) { chosen_ = (std::max)(chosen_, (std::min)(i, length())); }
 
-    /// The disk is to know what is chosen by now, even if nothing else changes.
+    /// Makes the next records store the commit index, even if nothing else changes.
     void keep_chosen() { changed_ = true; }
 
-    /** Takes chosen entries over from whoever has them. Own ones that contradict them were never chosen, and go with all behind
-     *  them. The promise stays: a ballot that was refused before is refused after.
+    /** Catches up with chosen entries from any member. Local entries that contradict them were
+     *  never chosen, and are dropped with all later ones. The promise stays, so a ballot that was
+     *  refused is still refused.
      *
-     *  Entries that do not follow what is known to be chosen have no effect: they say nothing about those between.
+     *  The call has no effect if there is a gap between chosen() and `first`, because the entries
+     *  say nothing about the gap.
      *
-     *  @returns false if own ones had to go.
+     *  @returns false if local entries were dropped.
      */
     bool learn(log_index first, std::span<log_entry const> entries)
     {
@@ -164,11 +173,14 @@ public:
 
     // -- snapshots
 
-    /** The state as of entry `i`, proposed at `b`, is safe in a snapshot, from which the disk's log goes on.
+    /** Continues the disk's log from a safe snapshot of the state as of entry `i`, which was
+     *  proposed at `b`.
      *
-     *  With a snapshot of another member, or one found when the process began, `i` may be anywhere. What follows in the log is kept
-     *  unless it is known to follow another entry; so are losses there, which the snapshot does not make up for. An `i` before
-     *  base() says that a later snapshot is gone: what lies between is lost, to be fetched from others.
+     *  With a snapshot of another member, or one found when the process began, `i` may be anywhere.
+     *  Later entries are kept, unless they are known to follow a different entry. Lost entries
+     *  among them stay lost, because the snapshot does not cover them. An `i` before base() means
+     *  that a later snapshot is gone. The entries in between are then lost, and must be fetched
+     *  from other members.
      */
     void go_on_from(log_index i, ballot b)
     {
@@ -185,7 +197,7 @@ public:
             lost_ = 0;
             base_ = i;
             base_ballot_ = b;
-        } else { // What is lost up to there need not come back.
+        } else { // Lost entries up to `i` are no longer needed.
             auto covered = i;
             while (covered > base_ && (*this)[covered].kind != entry_kind::lost)
                 --covered;
@@ -196,7 +208,7 @@ public:
         }
         chosen_ = (std::max)(chosen_, i);
         if (i != snapshot_ || b != snapshot_ballot_) {
-            // Parts that never end would never free the disk.
+            // A rewrite in parts that never finishes would never free the disk.
             at_once_ = at_once_ || i <= snapshot_ || rewritten_ < rewrite_until_;
             snapshot_ = i;
             snapshot_ballot_ = b;
@@ -204,7 +216,8 @@ public:
         }
     }
 
-    /// Gives up entries that the snapshot has, the oldest first, until at most so many bytes of commands are held.
+    /// Drops entries that the snapshot covers, the oldest first, until at most `bytes` of commands
+    /// are held.
     void release(std::size_t bytes)
     {
         while (bytes_ > bytes && base_ < snapshot_)
@@ -213,13 +226,15 @@ public:
 
     // -- the disk
 
-    /** Appends records to `to` that say what changed since the last call, none much longer than `size`.
+    /** Appends records to `to` that describe the changes since the last call, none much longer than
+     *  `size`.
      *
-     *  They have to be written together or not at all.
+     *  They must be written together or not at all.
      *
-     *  @param part  0, or so many bytes of entries that are on the disk already are written again by one call: see rewrites()
-     *  @returns     whether the records before the last ones that began anew are not needed, once these are on the disk. Without `part`,
-     *               these are the ones that begin anew.
+     *  @param part  how many bytes of stored entries one call writes again; 0 for all. See
+     *               rewrites().
+     *  @returns     whether the log may be trimmed before its last new beginning, once these
+     *               records are on the disk. Without `part`, these records are that beginning.
      */
     bool take_records(std::size_t size, std::vector<std::vector<std::byte>>& to,
                       std::size_t part = 0)
@@ -256,14 +271,14 @@ public:
         return !rewrites() && std::exchange(trims_, false);
     }
 
-    /// The next records begin anew.
+    /// Whether the next records begin the log anew.
     bool begins_anew() const { return anew_; }
-    /// It has begun anew, and some entries are only in the records before.
+    /// Whether the log has begun anew, and some entries are still only in earlier records.
     bool rewrites() const { return !anew_ && rewritten_ < rewrite_until_; }
-    /// The next records have another part of them.
+    /// Makes the next records rewrite another part of those entries.
     void rewrite_more() { part_is_due_ = changed_ = true; }
 
-    /** Takes a record back that take_records() gave, in their order.
+    /** Reads back a record from take_records(). Pass the records in their order.
      *
      *  @param ec  unsupported_version, malformed: the log is as before.
      */
@@ -272,7 +287,7 @@ public:
         auto const r = decode_log_record(record, ec);
         if (!ec && r.length > (r.anew ? r.snapshot : length()) + r.entries.size() + unseen_max)
             ec = errc::malformed;
-        if (ec || (!r.anew && disk_ == 0)) // What it adds to was trimmed.
+        if (ec || (!r.anew && disk_ == 0)) // The beginning that it adds to was trimmed.
             return;
         if (r.anew)
             replay_beginning(r);
@@ -305,7 +320,8 @@ public:
 
     /** Records between the last one and the next cannot be read.
      *
-     *  What was chosen before stays. Of the rest the next record tells how much there was, and others have to say what.
+     *  Chosen entries stay, and the others count as lost. The next record gives their number, and
+     *  other members must supply their contents.
      */
     void replay_gap()
     {
@@ -316,8 +332,9 @@ public:
 
     /** After the last record: a process begins with this disk.
      *
-     *  Where records were lost at the end it is not known what was promised. Such a disk, like an empty one, gets the new name
-     *  `name`: it keeps what is chosen, and has no vote until the group takes the new disk in. Precondition: it is not 0.
+     *  If records were lost at the end, the promises are unknown. Such a disk gets the new id
+     *  `name`, as an empty one does. It keeps its chosen entries, and has no vote until the group
+     *  admits the new disk. Precondition: `name` is not 0.
      */
     void begin(std::uint64_t name)
     {
@@ -339,7 +356,8 @@ public:
         changed_ = true;
     }
 
-    /// The disk is an older copy of itself: processes have begun with it so often. Precondition: begin() was called.
+    /// Reports that the disk is an older copy of itself, and that processes have already started
+    /// with it `boot` times. Precondition: begin() was called.
     void begin_behind(std::uint32_t boot)
     {
         boot_ = (std::max)(boot_, boot + 1);
@@ -347,7 +365,8 @@ public:
     }
 
 private:
-    // One record, from r.first on, which then is the next entry that is not lost.
+    // Adds one record that begins at r.first. Then advances r.first to the next entry that is not
+    // lost.
     void add_record(log_record& r, log_index last, std::size_t size,
                     std::vector<std::vector<std::byte>>& to) const
     {
@@ -359,7 +378,8 @@ private:
         r.anew = false;
     }
 
-    // Whether the entries between the snapshot and this one are more than a part, and not more than a reader takes on trust.
+    // Whether the entries between the snapshot and `end` exceed one part, and are few enough that
+    // replay() accepts a record without them.
     bool in_parts(log_index end, std::size_t part) const
     {
         std::size_t bytes = 0;
@@ -405,7 +425,7 @@ private:
         lost_ = (std::max)(lost_, i);
     }
 
-    // The oldest entry, which a snapshot has.
+    // Drops the oldest entry, which a snapshot covers.
     void give_up_first()
     {
         base_ballot_ = entries_.front().proposed;
@@ -415,7 +435,7 @@ private:
             lost_ = 0;
     }
 
-    // Drops everything behind `last`.
+    // Drops all entries after `last`.
     void cut(log_index last)
     {
         for (; length() > last; entries_.pop_back())
@@ -435,7 +455,8 @@ private:
             lost_ = 0;
     }
 
-    // Puts entries where they belong, and leaves alone what is there already. False if one that was there had to go.
+    // Stores entries at their indexes, and keeps equal ones. Returns false if a local entry was
+    // dropped.
     bool place(log_index first, std::span<log_entry const> entries)
     {
         bool agreed = true;
@@ -451,7 +472,8 @@ private:
                     unsaved_ = (std::min)(unsaved_, i);
                     changed_ = true;
                     find_lost();
-                    // What follows an entry was proposed with it or later.
+                    // Ballots never decrease along the log, so a successor with a lower one is
+                    // stale.
                     if (i < length() && i >= chosen_ && (*this)[i + 1].kind != entry_kind::lost &&
                         (*this)[i + 1].proposed < e.proposed)
                         cut(i);
@@ -468,7 +490,7 @@ private:
         return agreed;
     }
 
-    // Of so many entries at most may a record give only the number.
+    // The most entries that a record may count without containing them.
     static constexpr log_index unseen_max = 1U << 24;
 
     std::uint64_t disk_ = 0;
@@ -494,7 +516,7 @@ private:
     bool part_is_due_ = false;
     bool trims_ =
         false;         // the last beginning was made here, and has not freed the records before it
-    bool gap_ = false; // records were lost behind the last one
+    bool gap_ = false; // records were lost after the last one
 };
 
 } // namespace perdure

@@ -21,32 +21,34 @@ namespace perdure {
 
 /// How far a member's commands have been applied; part of every snapshot.
 struct applied_commands {
-    /// Whose commands: see configured_member.
+    /// The disk of the submitting member; see configured_member.
     std::uint64_t disk = 0;
-    /// Of which start of its process.
+    /// The start of its process that submitted them.
     std::uint32_t boot = 0;
-    /// The last one that was applied.
+    /// The number of the last applied command.
     std::uint64_t number = 0;
 
-    /// What is stored of it, in this order: see detail/fields.hpp.
+    /// Lists the stored fields in order; see detail/fields.hpp.
     static void fields(auto& io, auto& a) { io(a.disk, a.boot, a.number); }
     friend bool operator==(applied_commands const&, applied_commands const&) = default;
 };
 
-/** Where in the log a state is: stored with its snapshot, and given back to who begins with it. */
+/** A state's position in the log. It is stored with each snapshot, and passed to the replica that
+ *  starts from that snapshot.
+ */
 struct log_point {
     /// The last entry that the state holds; 0: none.
     log_index index = 0;
     ballot proposed{}; ///< The ballot of that entry.
-    /// Who the members are behind that entry.
+    /// The configuration after that entry.
     configuration members{};
     /// One for each disk that gave commands.
     std::vector<applied_commands> applied{};
 
     /** The next entry is a command. @returns whether it takes effect.
      *
-     *  Only a member's commands do, and each only behind the one with the number before it: so none has two effects, and none that
-     *  was lost on the way is passed over.
+     *  Only a member's commands take effect, and each only after its predecessor. So no command
+     *  takes effect twice, and none that was lost in transit is skipped.
      */
     bool take(command_source const& from)
     {

@@ -15,11 +15,12 @@
 
 namespace perdure {
 
-/// How a member's log is after a change, and the entries that changed. The last one counts.
+/// The state of a member's log after a change, and the entries that changed. A later record
+/// overrides earlier ones.
 struct log_record {
     /// The name of the disk that it is written to.
     std::uint64_t disk = 0;
-    /// How often a process has begun with it.
+    /// The number of times that a process has started with that disk.
     std::uint32_t boot = 0;
     /// The highest ballot that was promised.
     ballot promised{};
@@ -30,16 +31,16 @@ struct log_record {
     /// The index of its last entry.
     log_index length = 0;
     log_index first = 1; ///< Index of the first of `entries`.
-    /// The log begins anew behind `snapshot`, whose entry was proposed at `snapshot_ballot`.
+    /// The log begins anew after `snapshot`, whose entry was proposed at `snapshot_ballot`.
     bool anew = false;
     /// Only with `anew`: the index up to which the snapshot goes.
     log_index snapshot = 0;
     /// The ballot of the entry there.
     ballot snapshot_ballot{};
-    /// Those that changed, without a gap.
+    /// The entries that changed, without a gap.
     std::vector<log_entry> entries{};
 
-    /// What is stored, in this order: see detail/fields.hpp.
+    /// Lists the stored fields in order; see detail/fields.hpp.
     static void fields(auto& io, auto& r)
     {
         io(r.disk, r.boot, r.promised, r.accepted, r.chosen, r.length, r.first, r.anew, r.snapshot,

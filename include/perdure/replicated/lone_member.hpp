@@ -19,20 +19,22 @@
 
 namespace perdure {
 
-/** The disk of a member whose group has lost its majority for good, and how it goes on alone.
+/** Disaster recovery: turns the disk of a member whose group has lost its majority for good into a
+ *  group of one.
  *
  *      lone_member m;
  *      m.restore(point); m.replay(record, ec)...;   // its newest snapshot's, and its log
  *      auto const records = m.go_on_alone(random);  // to be appended to the log, together
  *
- *  Everything that this disk has counts from then on. What others had acknowledged, and this one never got, is lost. The others must
- *  not come back with their disks: they would be another group.
+ *  Every entry on this disk counts from then on. Commands that others acknowledged and this member
+ *  never received are lost. The others must not come back with their disks, because they would form
+ *  a second group.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class lone_member {
 public:
-    /// A snapshot holds everything up to there.
+    /// Sets the point up to which a snapshot holds the state.
     void restore(log_point p) { point_ = std::move(p); }
     /// A record of the log, in order. @param ec  see replicated_log::replay
     void replay(std::span<std::byte const> record, error_code& ec) { log_.replay(record, ec); }
@@ -41,7 +43,7 @@ public:
 
     /// This disk's part of the group's log.
     replicated_log const& log() const noexcept { return log_; }
-    /// Who the members are, as far as this disk knows.
+    /// The latest configuration that this disk knows.
     configuration members() const
     {
         auto known = point_.members;
@@ -51,7 +53,7 @@ public:
                     known = std::move(c);
         return known;
     }
-    /// Which of them has this disk; null: none, so that it cannot go on.
+    /// The member that has this disk. Null if there is none; then this disk cannot continue alone.
     configured_member const* self(configuration const& members) const
     {
         for (auto const& m : members.members)
@@ -59,7 +61,7 @@ public:
                 return &m;
         return nullptr;
     }
-    /// The last entry that will count. Behind it, this disk has lost some.
+    /// The last entry that will count. Any entry directly after it is lost on this disk.
     log_index kept() const
     {
         auto last = (std::max)(log_.base(), point_.index);
@@ -68,10 +70,11 @@ public:
         return last;
     }
 
-    /// Whether the log goes on from the snapshot. Else too much is lost to go on alone.
+    /// Whether the log continues from the snapshot. If not, too much is lost to continue alone.
     bool has_state() const { return log_.base() <= point_.index; }
 
-    /** What makes this member a group of its own. Precondition: has_state(), and self(members()) is not null.
+    /** The records that make this member a group of one. Precondition: has_state(), and
+     *  self(members()) is not null.
      *
      *  @param random  names the group; a new number each time.
      */
@@ -81,7 +84,8 @@ public:
         auto const before = members();
         auto me = *self(before);
         auto const ballot = log_.promised().next(me.id);
-        // Who joins later reads who the members were before, and would take that group for its own.
+        // A member that joins later replays the earlier configurations, and would adopt their old
+        // group id.
         auto entries = log_.entries(point_.index + 1, (std::min)(kept(), log_.length()));
         for (auto& e : entries)
             if (error_code ec; e.kind == entry_kind::configuration)

@@ -17,15 +17,18 @@
 #include <string>
 #include <utility>
 
-// Which members a group should have next. That they may follow those of today, and are chosen, is for others to see to.
+// Computes a group's next configuration. The caller checks that it may follow the present one, and
+// gets it chosen.
 
 namespace perdure {
 
-/** The first members begin a group when all of them are here and none has ever belonged to one; the one with the lowest id says so.
+/** Bootstraps a group. All first members must be up, and none may ever have belonged to a group.
+ *  The member with the lowest id does it.
  *
  *  @param first  ids, addresses and sizes.
- *  @param since  who has not answered since then is not here.
- *  @returns      the first configuration; without an index if it is not the time, or not this member's turn.
+ *  @param since  a member that has not answered since this time counts as down.
+ *  @returns      the first configuration; without an index if it is not the time, or not this
+ *                member's turn.
  */
 inline configuration founded(configuration first, member_id self, std::uint64_t disk,
                              pulse const& others, time_point since)
@@ -47,7 +50,8 @@ inline configuration founded(configuration first, member_id self, std::uint64_t 
     return first;
 }
 
-/// With another member, who gets its vote when it has caught up; or with another address or role of one that is there.
+/// Adds a member, which gets its vote when it has caught up. For an existing member, changes its
+/// address or role.
 inline configuration with_member(configuration c, member_id id, std::string address,
                                  member_role role)
 {
@@ -67,17 +71,18 @@ inline configuration with_member(configuration c, member_id id, std::string addr
     return c;
 }
 
-/// The same members but one.
+/// Removes a member.
 inline configuration without_member(configuration c, member_id id)
 {
     std::erase_if(c.members, [id](configured_member const& m) { return m.id == id; });
     return c;
 }
 
-/** One step to where all members have the disk that they have, and a vote if they are to have one.
+/** The next step towards a configuration that lists every member's present disk, and gives joining
+ *  members their votes.
  *
- *  A member that comes with another disk takes the place of the one with the old, if that has not been heard for four times
- *  `timeout`, and joins anew. One that has caught up gets its vote.
+ *  A member with a new disk replaces its old entry and joins anew, once the old disk has been
+ *  silent for four times `timeout`. A member that has caught up gets its vote.
  *
  *  @returns the same members if there is nothing to do.
  */

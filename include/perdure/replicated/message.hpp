@@ -13,54 +13,67 @@
 
 namespace perdure {
 
-/// What members of a replicated log say to one another; docs/replicated.md tells when.
+/// The kinds of messages between the members of a replicated log. docs/replicated.md explains when
+/// each is sent.
 enum class message_kind : std::uint8_t {
-    ask =
-        1, ///< Are you there, and how far are you? The pulse of the group, and what confirms reads.
-    answer,   ///< To an ask.
-    prepare,  ///< Phase 1: promise me this ballot, and tell what you have accepted.
-    promise,  ///< To a prepare. Without one: give me what your ballot began with, I lack it.
-    sync,     ///< Phase 2, once for each follower: what is not chosen of your log becomes this.
-    accept,   ///< Phase 2: more entries, and how much is chosen.
-    accepted, ///< The log is on my disk up to here, at this ballot.
-    learn,    ///< Send me chosen entries.
-    learned,  ///< To a learn: entries, or the index of a snapshot to be fetched instead.
+    /// A heartbeat, which asks for the receiver's progress. Heartbeats also confirm reads.
+    ask = 1,
+    answer,  ///< The response to a heartbeat.
+    prepare, ///< Phase 1: asks for a promise to this ballot, and for the accepted entries.
+    /// The response to a prepare. Without a prepare, it requests the log that the ballot began
+    /// with.
+    promise,
+    sync,     ///< Phase 2, once for each follower: replaces the entries that are not chosen.
+    accept,   ///< Phase 2: more entries, and the commit index.
+    accepted, ///< The sender's disk has the log up to `length`, at this ballot.
+    learn,    ///< A catch-up request for chosen entries.
+    learned,  ///< The catch-up response: entries, or the index of a snapshot to fetch instead.
     submit,   ///< Commands for the leader.
     hand_over ///< The leader asks a member to lead.
 };
 
-/// One message. A kind uses the fields that its line names; the others are as they are here.
+/// One message. Each field's comment names the kinds that use it. Other kinds leave it at its
+/// default.
 struct message {
-    /// What it says.
+    /// The kind, which decides which fields are used.
     message_kind kind = message_kind::ask;
 
-    // All: who speaks.
+    // All kinds identify the sender.
     /// The sender's id.
     member_id from = 0;
-    std::uint64_t disk = 0;  ///< The sender's, see configured_member.
-    std::uint64_t group = 0; ///< 0: the sender belongs to none yet.
+    std::uint64_t disk = 0;  ///< The sender's disk; see configured_member.
+    std::uint64_t group = 0; ///< The sender's group; 0: none yet.
 
-    ballot
-        attempt{}; ///< Whose ballot this is about. ask, answer: the highest that the sender promised.
-    /// prepare, promise: at which the sender accepted its log. ask, answer: of the leader that the sender cannot reach, if so.
+    /// The ballot that the message is about. ask, answer: the highest that the sender promised.
+    ballot attempt{};
+    /// prepare, promise: the ballot at which the sender accepted its log. ask, answer: the ballot
+    /// of the leader that the sender cannot reach, if any.
     ballot accepted{};
-    log_index length = 0;    ///< ask, answer, prepare, promise, accepted: of the sender's log.
-    log_index chosen = 0;    ///< All but submit: up to where the sender knows the log to be final.
-    log_index first = 0;     ///< promise, sync, accept, learned: of `entries`. learn: wanted.
-    std::uint64_t round = 0; ///< ask, answer: number of the question, always fresh.
-    std::int64_t asked = 0;  ///< ask, answer: when, in nanoseconds of the asking clock.
-    std::int64_t lease = 0;  ///< ask: for so many nanoseconds from now promise to nobody but me.
-    /// answer: the last leader that the sender knows of. prepare: the one that handed over to the sender, so its lease does not matter.
+    /// ask, answer, prepare, promise, accepted: the length of the sender's log.
+    log_index length = 0;
+    log_index chosen = 0; ///< All but submit: the sender's commit index.
+    /// promise, sync, accept, learned: the index of the first of `entries`. learn: the first index
+    /// wanted.
+    log_index first = 0;
+    std::uint64_t round = 0; ///< ask, answer: the heartbeat's round, which is never reused.
+    /// ask, answer: when the heartbeat was sent, in nanoseconds of its sender's clock.
+    std::int64_t asked = 0;
+    /// ask: for this many nanoseconds, the receiver must promise only to the sender.
+    std::int64_t lease = 0;
+    /// answer: the last leader that the sender knows of. prepare: the leader that handed over to
+    /// the sender, whose lease therefore does not matter.
     ballot leader{};
-    std::int64_t silence =
-        0; ///< answer: nanoseconds since that leader was certainly in touch with a quorum.
-    log_index snapshot = 0; ///< learned: what is wanted is only in the snapshot at this index.
-    /// answer: I lead, and all that earlier ballots may have chosen is chosen. promise: this is not all that I accepted, so do not count it.
+    /// answer: nanoseconds since that leader was certainly in touch with a quorum.
+    std::int64_t silence = 0;
+    /// learned: the requested entries are only in the snapshot at this index.
+    log_index snapshot = 0;
+    /// answer: the sender leads, and has chosen every entry that earlier ballots may have chosen.
+    /// promise: it lacks some accepted entries, so it must not be counted.
     bool flag = false;
-    bool leased = false;              ///< answer: I lead, and nobody else can for now.
-    std::vector<log_entry> entries{}; ///< promise, sync, accept, learned, submit.
+    bool leased = false;              ///< answer: the sender leads, and holds a read lease.
+    std::vector<log_entry> entries{}; ///< The entries of promise, sync, accept, learned and submit.
 
-    /// What is sent, in this order: see detail/fields.hpp.
+    /// Lists the sent fields in order; see detail/fields.hpp.
     static void fields(auto& io, auto& m)
     {
         io(m.kind, m.flag, m.leased, m.from, m.disk, m.group, m.attempt, m.accepted, m.length,

@@ -7,19 +7,20 @@
 #include <cstdint>
 #include <utility>
 
-// "Persist, then send", as a matter of types. A core numbers the changes that it must not forget, from 1. A message that
-// tells of one comes out of the core locked, and opens with the word of storage that the change is on disk.
+// "Persist, then send", enforced by types. A core numbers the changes that it must not forget,
+// from 1. A message that reports such a change leaves the core locked. It opens only with proof
+// that the change is on disk.
 
 namespace perdure {
 
-/// The word of storage: a core's changes up to this number survive a loss of power.
+/// Proof from storage that a core's changes up to this number survive a loss of power.
 /// @par Thread safety  Distinct objects: safe. Shared objects: safe to read.
 class on_disk {
 public:
     /// Nothing was written yet.
     constexpr on_disk() = default;
-    /// For the code that writes, after its sync has succeeded, and for nobody else. The number is that of
-    /// after_write::change() when the write began, of the same core object.
+    /// Only the code that writes may call this, after its sync has succeeded. Pass the
+    /// after_write::change() that the same core object gave when the write began.
     explicit constexpr on_disk(std::uint64_t change) : change_(change) {}
 
     /// Whether this change is on disk.
@@ -34,13 +35,13 @@ private:
 template <class Message>
 class after_write {
 public:
-    /// For cores: the message tells of changes up to this number; 0 for none.
+    /// For cores: the message reports changes up to this number; 0 for none.
     after_write(Message message, std::uint64_t change)
         : message_(std::move(message)), change_(change)
     {
     }
 
-    /// The last change that the message tells of; 0 if it may leave at once.
+    /// The last change that the message reports; 0 if it may leave at once.
     std::uint64_t change() const { return change_; }
 
     /// The message, to be sent or moved from; null while its change is not on disk.

@@ -24,15 +24,16 @@
 
 namespace perdure {
 
-/// Which member of which group a replicated state is, and where it keeps its part.
+/// Options of a replicated state: its group, its own member, and its storage.
 struct replicated_options {
     /// Holds two directories, `log` and `snapshots`: each member has its own. One object at a time has it open.
     std::string directory{};
-    member_id self = 0; ///< Which of the members this is.
-    /** With whom the group begins, this member included: the same on all of them.
+    member_id self = 0; ///< This member's id, which must be in `members`.
+    /** The founding members, including this one. The list is the same on all of them.
      *
-     *  Once there is a group, its log says who the members are, and these are whom to ask for it. A member that does not answer at its
-     *  address in the log is looked for at the one here.
+     *  Once the group exists, its log names the members, and this list only says where to ask for
+     *  the log. A member that does not answer at its address in the log is looked for at the one
+     *  here.
      */
     std::vector<member_address> members{};
     /// Names the group, so that members of two groups that are given each other's addresses do not mix.
@@ -41,28 +42,33 @@ struct replicated_options {
     /// on all addresses of the machine.
     std::string listen{};
 
-    /// For so long a command or a query tries to reach a majority, at least.
+    /// The timeout: a command or a query tries at least this long to reach a majority.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 
-    replica_options consensus{}; ///< How members agree; `self` and `members` are filled in.
-    /** How they talk; `self`, `listen`, `cluster`, `peers` and `welcomes_strangers` are filled in.
+    /// Options of the consensus protocol; `self` and `members` are filled in.
+    replica_options consensus{};
+    /** Options of the connections; `self`, `listen`, `cluster`, `peers` and `welcomes_strangers`
+     *  are filled in.
      *
-     *  A command that is too long for one message of `message_bytes_max` is refused with errc::too_large. Messages between members hold
-     *  several commands, so that they may be longer.
+     *  A command that is too long for one message of `message_bytes_max` is refused with
+     *  errc::too_large. Messages between members hold several commands, so they may be longer.
      */
     peer_link_options network{};
-    /// How this member keeps its part. Not used: directory, lost_ranges, skip_commands, on_progress.
+    /// Options of this member's log and snapshots. Not used: directory, lost_ranges, skip_commands,
+    /// on_progress.
     durable_options storage{};
-    /// A member whose results differ from those of a majority stops, and takes no part until it is opened anew. Else it only says so: see
-    /// member_status::differs. Results are compared if they are numbers, enumerations or texts.
+    /// If true, a member whose results differ from those of a majority stops, and takes no part
+    /// until it is reopened. If false, it only reports the difference: see member_status::differs.
+    /// Results are compared if they are numbers, enumerations or texts.
     bool stops_when_different = false;
-    /// Groups with the same one use one port, and one connection to each other process. Empty: this group has its own.
+    /// Groups that share this object use one port, and one connection to each other process. Empty:
+    /// this group has its own.
     std::shared_ptr<shared_connections> connections{};
 };
 
 namespace detail {
 
-/// What the options say of a member; null if they do not name it.
+/// A member's entry in the options; null if they do not list it.
 inline member_address const* listed(replicated_options const& o, member_id id)
 {
     auto const at = std::find_if(o.members.begin(), o.members.end(),
@@ -70,7 +76,7 @@ inline member_address const* listed(replicated_options const& o, member_id id)
     return at == o.members.end() ? nullptr : &*at;
 }
 
-/// Where to listen for what others call `address`.
+/// The address to listen on, so that others reach this member at `address`.
 inline std::string listen_address(std::string const& address)
 {
     auto const port = address.rfind(':');
@@ -80,16 +86,18 @@ inline std::string listen_address(std::string const& address)
     return numeric ? address : "0.0.0.0" + address.substr(port);
 }
 
-/// What a message of the replicas has around its only command; see group_message.hpp.
+/// The overhead of a replica message with a single command; see group_message.hpp.
 inline constexpr std::size_t bytes_around_command = 171;
 /// A snapshot goes to another member in parts of this size.
 inline constexpr std::size_t snapshot_part_bytes = std::size_t{256} << 10;
 
-/** Has no command be accepted that cannot be sent, stored or wait: it would hold up all that come after it, for ever.
+/** Adjusts the limits, so that every accepted command can be sent, stored and queued. Otherwise it
+ *  would block all later ones for ever.
  *
- *  What several members have proposed and nobody has chosen goes in one message when the leader changes, so that one must be allowed.
- *  A member that lists only itself sends nothing yet, and accepts longer commands. So what a member receives must not depend on its list:
- *  it may join such a founder.
+ *  When the leader changes, one message carries the uncommitted proposals of several members, so
+ *  such a message must be allowed. A member that lists only itself sends nothing yet, and accepts
+ *  longer commands. Any member may join such a founder, so a member's limit for receiving must not
+ *  depend on its list.
  */
 inline void compare_limits(replicated_options& o)
 {
@@ -106,7 +114,8 @@ inline void compare_limits(replicated_options& o)
         peer_format::message_bytes_limit);
     o.network.message_bytes_max =
         static_cast<std::uint32_t>((std::max)({message, proposers * of_each, catching_up}));
-    // The longest one finds room behind others, or it would be lost for as long as anything waits.
+    // The longest message must fit after others. Otherwise it would be dropped as long as anything
+    // waits.
     o.network.waiting_bytes_max +=
         (std::min)(o.network.message_bytes_max,
                    (std::numeric_limits<std::uint32_t>::max)() - o.network.waiting_bytes_max);
@@ -115,7 +124,7 @@ inline void compare_limits(replicated_options& o)
             (std::min)(c.command_bytes_max, message - (std::min)(message, bytes_around_command));
 }
 
-/// Fills in what follows from the rest. @throws std::invalid_argument that names field, value and rule.
+/// Fills in the derived options. @throws std::invalid_argument that names field, value and rule.
 inline replicated_options checked(replicated_options o)
 {
     option_check const require{"replicated_options::"};
@@ -143,7 +152,7 @@ inline replicated_options checked(replicated_options o)
         !o.listen.empty() || own->address.empty() ? o.listen : listen_address(own->address);
     o.network.cluster = o.group;
     o.network.peers = o.members;
-    o.network.welcomes_strangers = true; // Who the members are is for the log to say.
+    o.network.welcomes_strangers = true; // The log decides who is a member.
     validate(o.network);
     compare_limits(o);
     return o;

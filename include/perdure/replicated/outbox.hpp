@@ -18,7 +18,8 @@
 
 namespace perdure {
 
-/** What a member says, and when: nothing that tells of its log leaves before the log is on disk so.
+/** Collects a member's outgoing messages and records. A message that reports a change of the log
+ *  waits until that change is on disk.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -27,12 +28,12 @@ public:
     /// For the member with this id.
     explicit outbox(member_id self) : self_(self) {}
 
-    /// Whose messages these are.
+    /// The sender of these messages.
     member_id self() const { return self_; }
     /// Messages name this group from now on.
     void join(std::uint64_t group) { group_ = group; }
 
-    /// A message that says who speaks, and how its log is.
+    /// Makes a message with the sender's identity and the state of its log.
     message make(message_kind kind, replicated_log const& log) const
     {
         message m;
@@ -46,29 +47,30 @@ public:
         return m;
     }
 
-    /// Sends what tells of no change, or of none that is not on disk.
+    /// Sends a message at once. It must report no change that is not on disk.
     void send(member_id to, message m) { next_.messages.push_back({to, std::move(m)}); }
-    /// Once everything is on disk that is in the log now.
+    /// Sends a message once the log's present contents are on disk.
     void send_stored(member_id to, message m, replicated_log const& log)
     {
         held_.emplace_back(outgoing_message{to, std::move(m)}, change_ + (log.changed() ? 1 : 0));
     }
 
-    /// Says nothing, and wants to hear nothing, until everything is on disk that is in the log by the end of this step.
+    /// Keeps the member from sending and receiving until the log, as of the end of this step, is on
+    /// disk.
     void be_silent() { silent_until_ = change_ + 1; }
-    /// Whether nothing may be said yet: this start of the process is not on disk.
+    /// Whether the member must stay silent, because this start of the process is not on disk yet.
     bool silent() const { return !written_.covers(silent_until_); }
 
-    /// Storage has written.
+    /// Reports that changes have reached the disk.
     void stored(on_disk written)
     {
         written_ = written;
         for (; !saves_.empty() && written.covers(saves_.front().change); saves_.pop_front())
             last_ = saves_.front();
     }
-    /// The highest ballot that the disk knows to be promised.
+    /// The highest promised ballot that is on disk.
     ballot stored_promise() const { return last_.promised; }
-    /// Up to where the disk knows the log to be final.
+    /// The commit index that is on disk.
     log_index stored_chosen() const { return last_.chosen; }
     /// How much of the log that was accepted at this ballot is on disk.
     log_index stored_length(ballot accepted) const
@@ -76,10 +78,11 @@ public:
         return last_.accepted == accepted ? last_.length : 0;
     }
 
-    /// What is to be done, for others to add to.
+    /// The effects of this step, to which callers may add.
     replica_effects& next() { return next_; }
 
-    /// Ends a step. `size`: of a record, about. `part`: see replicated_log::take_records.
+    /// Ends a step. `size` is the approximate size of a record. For `part`, see
+    /// replicated_log::take_records.
     replica_effects finish(replicated_log& log, std::size_t size, std::size_t part = 0)
     {
         if (log.rewrites() && written_.covers(last_part_) && !silent()) {
@@ -117,7 +120,7 @@ private:
     std::uint64_t last_part_ = 0; // the change that wrote entries again
     on_disk written_{};
     std::deque<save> saves_; // not on disk yet
-    save last_;              // that is
+    save last_;              // the last one that is on disk
     std::deque<after_write<outgoing_message>> held_;
     replica_effects next_;
 };

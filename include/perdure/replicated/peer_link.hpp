@@ -33,7 +33,7 @@ namespace perdure {
 /// @par Thread safety  As that of the message.
 class message_view {
 public:
-    /// A view: the message lives as long as it.
+    /// Makes a view. The message must outlive it.
     template <class T>
         requires(std::convertible_to<T const&, std::span<std::byte const>> || record_like<T>)
     message_view(T const& message)
@@ -43,7 +43,8 @@ public:
         else
             bytes_ = message;
     }
-    /// All of the array, or the text in it? Give a std::string_view or a span.
+    /// Deleted, because it could mean the whole array or the text in it. Pass a string_view or a
+    /// span.
     template <std::size_t N>
     message_view(char (&)[N]) = delete;
 
@@ -61,28 +62,33 @@ private:
  *      co_await peers.async_send(2, "hello", asio::use_awaitable);
  *      auto const [from, bytes] = co_await peers.async_receive(asio::use_awaitable);
  *
- *  It connects by itself, and again when a connection breaks. A message arrives once, whole and unchanged, behind those that
- *  were sent to that peer on that channel before; or the connection breaks, and then those that were sent and not answered may
- *  have arrived or not. Nothing is sent a second time: what must arrive is answered, and sent again by who misses the answer.
+ *  The link connects automatically, and reconnects when a connection breaks. A message arrives
+ *  once, whole and unchanged, after the earlier messages to that peer on that channel. If the
+ *  connection breaks, messages that were sent and not answered may or may not have arrived. The
+ *  link never resends. If a message must arrive, let the receiver answer it, and send it again if
+ *  the answer is missing.
  *
- *  A channel has a number from 0 to 7. Channels take turns, so that a snapshot on one does not hold up a vote on another.
+ *  A channel has a number from 0 to 7. Channels take turns, so that a snapshot on one does not hold
+ *  up a vote on another.
  *
- *  Who connects has to know the name of the cluster and the id of a member. That keeps mistakes out, not attackers.
+ *  A caller must know the name of the cluster and the id of a member. That keeps mistakes out, not
+ *  attackers.
  *
  *  Protocol: docs/formats/peer_link.md.
  *
- *  @par Memory         For each peer that sends or receives 160 KiB, and what the options let wait.
- *  @par Destroying     ends the connections; what waits to be written is lost, see async_close(). The link and the loop may go in
- *                      any order.
- *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe; use it from its executor, which on a loop with several
- *                      threads has to be a strand.
+ *  @par Memory         160 KiB for each peer that sends or receives, plus the queues that the
+ *                      options allow.
+ *  @par Destroying     ends the connections; queued messages are lost, see async_close(). The link
+ *                      and the loop may go in any order.
+ *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe; use it from its executor,
+ *                      which on a loop with several threads must be a strand.
  */
 template <class World>
 class basic_peer_link {
     using mailbox = detail::peer_mailbox;
 
 public:
-    /// What it takes time, entropy and streams from.
+    /// The source of time, entropy and streams.
     using world_type = World;
     using executor_type = typename detail::executor_of_world<World>::type;
 
@@ -105,7 +111,8 @@ public:
 
     // -- opening and closing
 
-    /** Listens, and begins to connect. It works from now on, whether somebody waits for messages or not.
+    /** Listens, and begins to connect. The link works from now on, even if no caller waits for
+     *  messages.
      *
      *  @par Errors  the system's, if it cannot listen there; it may be tried again. already_open.
      */
@@ -122,11 +129,12 @@ public:
     /// Where it listens, as a peer's options name it: "127.0.0.1:40123" for a port that the system chose. Empty if it does not.
     std::string address() const { return engine().address(); }
 
-    /** Takes no more, writes what waits, and completes when every peer that is connected has read it, or has stood still for
-     *  silence_max. What comes meanwhile is lost.
+    /** Refuses new messages and writes the queued ones. Completes when every connected peer has
+     *  read them, or has made no progress for silence_max. Messages that arrive meanwhile are lost.
      *
      *  @par Completion signature        void(error_code)
-     *  @par Errors                      closed: it was closed before; asio::error::operation_aborted.
+     *  @par Errors                      closed: it was closed before;
+     *                                   asio::error::operation_aborted.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
@@ -144,16 +152,20 @@ public:
 
     /** Sends a message when there is a connection and room.
      *
-     *  The message is copied before this returns (with a deferred operation: when it is started). It completes when the
-     *  message is on its way: it arrives unless the connection breaks. Without a connection, or while waiting_bytes_max wait
-     *  there, it waits, and those that came first are sent first.
+     *  The message is copied before this returns (with a deferred operation: when it is started).
+     *  It completes when the message is on its way: it arrives unless the connection breaks.
+     *  Without a connection, or while waiting_bytes_max wait there, it waits, and messages are sent
+     *  in the order of the calls.
      *
      *  @param channel  0 to 7, else asio::error::invalid_argument; 0 if none is given
      *  @par Completion signature        void(error_code)
-     *  @par Errors                      too_large, for this side or the peer; unknown_member: it is no peer, or not any more;
-     *                                   closed; asio::error::operation_aborted. It was not sent.
-     *  @par Per-operation cancellation  terminal, partial, total: while it waits; then it was not sent.
-     *  @par Executor                    the handler's associated executor, else get_executor(); never inline.
+     *  @par Errors                      too_large, for this side or the peer; unknown_member: it is
+     *                                   no peer, or not any more; closed;
+     *                                   asio::error::operation_aborted. It was not sent.
+     *  @par Per-operation cancellation  terminal, partial, total: while it waits; then it was not
+     *                                   sent.
+     *  @par Executor                    the handler's associated executor, else get_executor();
+     *                                   never inline.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_send(member_id to, message_view message, std::uint8_t channel,
@@ -173,11 +185,13 @@ public:
         return async_send(to, message, 0, std::forward<Token>(token));
     }
 
-    /** Sends a message now or not at all, for protocols that would rather lose it than wait, and for many at a time: what is sent
-     *  while the network is busy goes with one write.
+    /** Sends a message now or not at all. Use it in protocols that prefer a loss to a wait, and to
+     *  send many messages at a time. Messages that are sent while the network is busy share one
+     *  write.
      *
-     *  @returns  no error if it is on its way, as with async_send. Else why it was dropped: asio::error::not_connected;
-     *            overloaded: there is no room, or others wait for it; too_large; unknown_member; closed.
+     *  @returns  no error if it is on its way, as with async_send. Else why it was dropped:
+     *            asio::error::not_connected; overloaded: there is no room, or others wait for it;
+     *            too_large; unknown_member; closed.
      */
     error_code try_send(member_id to, message_view message, std::uint8_t channel = 0)
     {
@@ -187,9 +201,12 @@ public:
     /** Waits for the next message, of whatever peer and channel.
      *
      *  @par Completion signature        void(error_code, peer_message)
-     *  @par Errors                      closed, when all that came before was fetched; asio::error::operation_aborted.
-     *  @par Per-operation cancellation  terminal, partial, total: no message is lost, the next call gets it.
-     *  @par Executor                    the handler's associated executor, else get_executor(); never inline.
+     *  @par Errors                      closed, after all earlier messages were fetched;
+     *                                   asio::error::operation_aborted.
+     *  @par Per-operation cancellation  terminal, partial, total: no message is lost, the next call
+     *                                   gets it.
+     *  @par Executor                    the handler's associated executor, else get_executor();
+     *                                   never inline.
      */
     template <asio::completion_token_for<void(error_code, peer_message)> Token = asio::deferred_t>
     [[nodiscard]] auto async_receive(Token&& token = {})
@@ -202,8 +219,9 @@ public:
             token);
     }
 
-    /// Fetches a message that has come. False, and nothing changed, if there is none. Who expects many calls it behind
-    /// async_receive() until it is false, and spares the loop a turn for each.
+    /// Fetches a message that has arrived. Returns false, without effect, if there is none. If you
+    /// expect many messages, call it after async_receive() until it returns false. That saves a
+    /// turn of the loop for each.
     [[nodiscard]] bool try_receive(peer_message& to) { return mailbox_->try_receive(to); }
 
     // -- peers
@@ -227,7 +245,8 @@ public:
             add_peer(p);
     }
 
-    /// Of every peer, in the order of their ids: whether it is connected, since when, and why not.
+    /// For every peer, in the order of their ids: whether it is connected, for how long, and if
+    /// not, why.
     std::vector<peer_link_status> status() const { return engine().status(); }
 
 private:

@@ -16,13 +16,14 @@
 
 namespace perdure {
 
-/// What a peer_link tells of its connections.
+/// The kind of a peer_link_event.
 enum class peer_link_event_kind : std::uint8_t {
     connected,    ///< Messages pass from now on.
-    disconnected, ///< The connection broke; what was on its way may be lost.
-    unreachable,  ///< No connection comes about. Told again only for another cause.
-    refused, ///< Somebody connected who is no peer. Told again for the same one after a minute.
-    deaf,    ///< Connections cannot be accepted. It goes on trying.
+    disconnected, ///< The connection broke. Messages in flight may be lost.
+    unreachable,  ///< Connecting fails. It is reported again only if the cause changes.
+    /// A caller that is not a peer was refused. The same caller is reported again after a minute.
+    refused,
+    deaf, ///< Connections cannot be accepted. The link keeps trying.
 };
 
 constexpr std::string_view to_string(peer_link_event_kind k) noexcept
@@ -42,26 +43,27 @@ constexpr std::string_view to_string(peer_link_event_kind k) noexcept
     return "unknown";
 }
 
-/// Something that the owner of a peer_link may want to know at once.
+/// A change in the connections of a peer_link.
 struct peer_link_event {
-    peer_link_event_kind kind = peer_link_event_kind::connected; ///< What happened.
-    member_id peer = 0;                                          ///< With whom; 0 if nobody said.
-    std::string address{}; ///< Where: of the other side, as far as it is known.
-    error_code cause{};    ///< Why, unless it is good news.
-    std::string
-        detail{}; ///< For people: what the other side said of itself, if that is what is wrong.
+    peer_link_event_kind kind = peer_link_event_kind::connected; ///< The kind of change.
+    member_id peer = 0;    ///< The peer; 0 if it did not identify itself.
+    std::string address{}; ///< The other side's address, if it is known.
+    error_code cause{};    ///< The reason, if the event is a failure.
+    /// For people: the identity that the other side claimed, if that is the problem.
+    std::string detail{};
     friend bool operator==(peer_link_event const&, peer_link_event const&) = default;
 };
 
-/// Of one peer, as peer_link::status() says it.
+/// The connection to one peer, as peer_link::status() reports it.
 struct peer_link_status {
-    member_id peer = 0; ///< Who.
-    std::string
-        address{}; ///< Where it is connected, else where it is looked for; empty if it has to call.
+    member_id peer = 0; ///< The peer's id.
+    /// The connection's address, else the address that is dialled. Empty if the peer must connect
+    /// to this side.
+    std::string address{};
     bool connected = false;             ///< Whether messages pass.
-    std::chrono::nanoseconds lasted{0}; ///< For how long that has been so.
+    std::chrono::nanoseconds lasted{0}; ///< How long it has been connected, or disconnected.
     error_code cause{};                 ///< Why it is not connected, as far as that is known.
-    std::size_t waiting_bytes = 0;      ///< Sent and not yet taken by the network.
+    std::size_t waiting_bytes = 0; ///< Bytes that were sent and that the network has not taken yet.
     friend bool operator==(peer_link_status const&, peer_link_status const&) = default;
 };
 

@@ -22,9 +22,9 @@ namespace perdure {
 
 /// A member of a group, and where it is reached.
 struct member_address {
-    member_id id = 0; ///< Who.
-    /// "10.0.0.2:7001", "[fe80::2]:7001" or "orders-2.example:7001"; a name is looked up anew for every connection. Empty: it
-    /// is not called, and has to call.
+    member_id id = 0; ///< The member's id.
+    /// "10.0.0.2:7001", "[fe80::2]:7001" or "orders-2.example:7001". A name is resolved again for
+    /// every connection. Empty: the member is not dialled, and must connect to this side.
     std::string address{};
     friend bool operator==(member_address const&, member_address const&) = default;
 };
@@ -33,46 +33,53 @@ namespace detail {
 struct streams_inside;
 }
 
-/// What connections go through on both sides, such as tls().
+/// A security layer for both ends of connections, such as tls().
 /// @par Thread safety  safe.
 class stream_security {
 public:
     virtual ~stream_security() = default;
-    /// Streams over those of a World.
+    /// Wraps the streams of a World in this security layer.
     virtual std::shared_ptr<detail::streams_inside const>
         over(std::shared_ptr<detail::streams_inside const>) const = 0;
 };
 
-/// Who talks to whom, and within which limits.
+/// The peers and limits of a peer_link.
 struct peer_link_options {
-    member_id self = 0; ///< Who this is.
-    /// Where others connect: an address of this machine with a port, such as "0.0.0.0:7001"; port 0 lets the system choose.
-    /// Empty: nowhere, it calls all others.
+    member_id self = 0; ///< This member's id.
+    /// The address at which others connect: an address of this machine with a port, such as
+    /// "0.0.0.0:7001". Port 0 lets the system choose. Empty: the link does not listen, and dials
+    /// all others.
     std::string listen{};
-    /// Names the group: who belongs to another one is refused. At most 255 bytes.
+    /// The group's name. Members of other groups are refused. At most 255 bytes.
     std::string cluster{};
-    /// All others. `self` may be among them and is passed over, so that all members can have the same list.
+    /// All other members. An entry for `self` is ignored, so that all members can have the same
+    /// list.
     std::vector<member_address> peers{};
-    /// Who is not among the peers and calls is one from then on, until remove_peer. Otherwise it is refused.
+    /// If true, an unknown caller becomes a peer, until remove_peer. If false, it is refused.
     bool welcomes_strangers = false;
-    /// Encrypts connections, and lets in only who may speak: see tls.hpp. On all members, or on none. Empty: neither.
+    /// Encrypts and authenticates connections: see tls.hpp. Set it on all members or on none.
+    /// Empty: plain connections.
     std::shared_ptr<stream_security const> security{};
 
     /// Longer messages are neither sent nor received. At most 1 GiB.
     std::uint32_t message_bytes_max = 64U * 1024 * 1024;
-    /// What may wait for the network, for each peer and channel; a longer message waits alone. At least 4 KiB.
+    /// The size of the send queue for each peer and channel. A longer message waits alone. At least
+    /// 4 KiB.
     std::uint32_t waiting_bytes_max = 4U * 1024 * 1024;
-    /// What may have been received and not fetched; then nothing is read, and the senders' messages wait with them.
+    /// The most bytes that may be received and not fetched. Beyond that the link stops reading, and
+    /// messages wait at their senders.
     std::uint32_t unread_bytes_max = 16U * 1024 * 1024;
-    /// A peer that is silent for so long is disconnected, as is one that takes longer to answer a connection. A peer says
-    /// something four times in that time if it is alive. At least 20 ms.
+    /// A peer that is silent for this long is disconnected, as is one that takes longer to answer a
+    /// connection. A live peer sends four heartbeats in that time. At least 20 ms.
     std::chrono::milliseconds silence_max{2000};
-    /// The longest pause between two attempts to connect. The first pauses are some milliseconds, each is drawn, and they double.
-    /// After a connection that lasted for a tenth of this, the first attempt follows at once.
+    /// The longest pause between two attempts to connect. Pauses start at a few milliseconds, are
+    /// random, and double. After a connection that lasted for a tenth of this time, the first
+    /// attempt follows at once.
     std::chrono::milliseconds retry_max{1000};
-    /// Told what happens to connections, on the link's executor. Costs nothing if empty.
+    /// Called on the link's executor for each peer_link_event. Costs nothing if empty.
     std::function<void(peer_link_event const&)> on_event{};
-    /// Peers that welcome strangers forget this one when its connection has ended. For clients, which come and go.
+    /// If true, peers that welcome strangers forget this one when its connection ends. It is meant
+    /// for clients, which come and go.
     bool guest = false;
 };
 

@@ -19,51 +19,52 @@
 
 namespace perdure {
 
-/// What another member said of itself last, in answer to a question of ours.
+/// Another member's latest heartbeat response.
 struct member_report {
-    /// Who said it.
+    /// The member's id.
     member_id id = 0;
-    /// With which disk; see configured_member.
+    /// Its disk; see configured_member.
     std::uint64_t disk = 0;
-    /// To which group it belongs; 0: to none.
+    /// Its group; 0: none.
     std::uint64_t group = 0;
-    std::uint64_t round = 0; ///< The newest of our questions that it answered; 0: none.
-    /// When that question was put. What is said here was true then or later.
+    std::uint64_t round = 0; ///< The newest heartbeat round that it answered; 0: none.
+    /// When that heartbeat was sent. This report was true at that time or later.
     time_point asked = (time_point::min)();
-    /// The same, of the last answer that came from the disk that the configuration names.
+    /// As `asked`, for the last response from the disk that the configuration names.
     time_point known = (time_point::min)();
     /// The highest ballot that it promised.
     ballot promised{};
-    /// Of its log.
+    /// The length of its log.
     log_index length = 0;
-    /// Up to where it knows the log to be final.
+    /// Its commit index.
     log_index chosen = 0;
-    /// It led, and knew all that earlier ballots may have chosen.
+    /// It led, and had chosen every entry that earlier ballots may have chosen.
     bool leads = false;
-    /// It led, and nobody else could for then.
+    /// It led, and held a read lease.
     bool leased = false;
 
-    /// Whether connections to it come about, as far as is known.
+    /// Whether connections to it succeed, as far as is known.
     bool reachable = true;
     /// The leader that it cannot reach; the default: it can.
     ballot misses{};
 };
 
-/** Questions to all members, in rounds, and what they answered.
+/** Heartbeats to all members, in rounds, and their responses.
  *
- *  Everything that a member believes of others rests on them: that it is in touch with a quorum, that its ballot is still
- *  the highest, that what it reads is not outdated. An answer speaks for the time when its question was put, and not for when it
- *  came. Rounds are numbered from a random number on, so that no answer to an earlier start is taken for one of ours, even if the disk
- *  was lost since.
+ *  A member relies on them to know that it is in touch with a quorum, that its ballot is still the
+ *  highest, and that its reads are not stale. A response counts for the time when its heartbeat was
+ *  sent, not for the time when it arrived. Round numbers start at a random value. So a response to
+ *  an earlier start of the process is never mistaken for a current one, even if the disk was lost
+ *  since.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class pulse {
 public:
-    /// Begins anew, with a process that drew this number.
+    /// Starts the round numbers from a random number that this process drew.
     void begin(std::uint64_t random) { round_ = first_ = random >> 1; }
 
-    /// Asks these from now on; what is known of them stays.
+    /// Sets the members that get heartbeats. Members that were watched before keep their reports.
     void watch(std::vector<member_id> const& others)
     {
         std::vector<member_report> next;
@@ -74,12 +75,13 @@ public:
         reports_ = std::move(next);
     }
 
-    /// Begins a round. @returns its number, for the questions.
+    /// Begins a round. @returns its number, for the heartbeats.
     std::uint64_t next_round() { return ++round_; }
     /// The last round that began.
     std::uint64_t round() const { return round_; }
 
-    /// An answer came. @returns the report that it changed; null if it was to no question of ours, or an old one.
+    /// Handles a response. @returns the updated report; null if the response is stale, or answers
+    /// no heartbeat of this process.
     member_report* hear(message const& m, configuration const& members)
     {
         auto* const r = report(m.from);
@@ -101,13 +103,13 @@ public:
         return r;
     }
 
-    /// Whether connections to this member come about.
+    /// Records whether connections to this member succeed.
     void reachable(member_id id, bool yes)
     {
         if (auto* const r = report(id))
             r->reachable = yes;
     }
-    /// This member says which leader it cannot reach; the default: none.
+    /// Records which leader this member cannot reach; a default ballot means none.
     void misses(member_id id, ballot leader)
     {
         if (auto* const r = report(id))
@@ -116,7 +118,7 @@ public:
 
     /// One for each other member, whether it answered or not.
     std::vector<member_report> const& reports() const { return reports_; }
-    /// Null if nobody asks this member.
+    /// Null if this member is not watched.
     member_report const* find(member_id id) const
     {
         auto const at = std::find_if(reports_.begin(), reports_.end(),
@@ -142,7 +144,7 @@ public:
         return times[enough - 1];
     }
 
-    /// Whether it speaks for a voter, and not for one that has lost its disk.
+    /// Whether the report comes from a voter that still has its configured disk.
     static bool counts(member_report const& r, configuration const& members)
     {
         auto const* const m = members.find(r.id, r.disk);

@@ -48,27 +48,28 @@ private:
 
 /// How many members must answer. 0 stands for a majority.
 struct quorum_sizes {
-    std::size_t promises = 0;    ///< before a ballot may propose (phase 1 of Paxos)
-    std::size_t acceptances = 0; ///< before a value is decided (phase 2)
+    std::size_t promises = 0; ///< Promises needed before a ballot may propose (phase 1 of Paxos).
+    std::size_t acceptances = 0; ///< Acceptances needed before a value is decided (phase 2).
 
     friend bool operator==(quorum_sizes const&, quorum_sizes const&) = default;
 };
 
-/** Which answers of a group are enough.
+/** Decides which sets of members are quorums.
  *
  *      quorum_system three({1, 2, 3});                                            // any two
  *      quorum_system five({1, 2, 3, 4, 5}, {.promises = 4, .acceptances = 2});    // quick to decide
  *
- *  Whoever proposes must have heard of every value that may have been decided, so every set of enough
- *  promises meets every set of enough acceptances. Two sets of acceptances need not meet.
+ *  A proposer must learn of every value that may have been decided. So every promise quorum
+ *  intersects every acceptance quorum. Two acceptance quorums need not intersect.
  *
- *  @par Source         Howard, Malkhi, Spiegelman, "Flexible Paxos: Quorum intersection revisited", 2016
+ *  @par Source         Howard, Malkhi, Spiegelman, "Flexible Paxos: Quorum intersection revisited",
+ *                      2016
  *  @par Thread safety  Distinct objects: safe. Shared objects: safe to read.
  */
 class quorum_system {
 public:
-    /// @throws std::invalid_argument if nobody is named, somebody twice or as 0, or if the sizes are such
-    /// that promises and acceptances need not meet; it names them.
+    /// @throws std::invalid_argument if `members` is empty, has an id twice or has 0, or if promise
+    /// and acceptance quorums of these sizes need not intersect. The message names the values.
     explicit quorum_system(std::vector<member_id> const& members, quorum_sizes sizes = {})
     {
         for (auto const m : members) {
@@ -92,12 +93,13 @@ public:
 
     /// The whole group.
     member_set const& members() const { return members_; }
-    /// As they are, with majorities filled in.
+    /// The sizes in effect, with majorities filled in.
     quorum_sizes sizes() const { return sizes_; }
 
-    /// Whether these answers allow a ballot to propose. Strangers do not count. O(n log n).
+    /// Whether these answers allow a ballot to propose. Non-members do not count. O(n log n).
     bool enough_promises(member_set const& from) const { return count(from) >= sizes_.promises; }
-    /// Whether a value that these accepted, all in one ballot, is decided. Strangers do not count.
+    /// Whether a value that these accepted, all in one ballot, is decided. Non-members do not
+    /// count.
     bool enough_acceptances(member_set const& from) const
     {
         return count(from) >= sizes_.acceptances;

@@ -17,24 +17,27 @@
 
 namespace perdure {
 
-/// What a member says of itself where it counts its own answer.
+/// This member's own report, for quorums that include it.
 struct own_report {
     /// Its answer counts for quorums.
     bool votes = false;
     /// The highest ballot that it promised.
     ballot promised{};
-    /// Of its log.
+    /// The length of its log.
     log_index length = 0;
-    /// Up to where it knows the log to be final.
+    /// Its commit index.
     log_index chosen = 0;
-    bool leads = false;  ///< And what earlier ballots may have chosen is chosen.
-    bool leased = false; ///< And nobody else can lead for now.
+    /// It leads, and has chosen every entry that earlier ballots may have chosen.
+    bool leads = false;
+    bool leased = false; ///< It also holds a read lease.
 };
 
-/** How far a state must be to hold everything that was acknowledged before a round of questions began.
+/** The read index: how far a state must be to hold every command that was acknowledged before a
+ *  heartbeat round began.
  *
- *  Up to what the leader has chosen, if nobody of a quorum had promised a higher ballot by then. Without a leader: up to the end of the
- *  longest log of a quorum, since what is chosen is on a member of each.
+ *  It is the leader's commit index, if a quorum had promised no higher ballot by then. Without a
+ *  leader, it is the end of the longest log in a quorum, because every quorum has a member with
+ *  each chosen entry.
  *
  *  @returns the index; the maximum if too few have answered.
  */
@@ -68,16 +71,15 @@ inline log_index read_index(std::uint64_t round, own_report const& own, pulse co
     return answers >= enough.promises ? length : unknown;
 }
 
-/// A round of questions, and what waits for it.
+/// A heartbeat round, and the reads that wait for it.
 struct read_round {
     /// Its number.
     std::uint64_t round = 0;
     /// When it began.
     time_point asked{};
     std::uint64_t ticket = 0; ///< The last read that came before it.
-    log_index index =
-        (std::numeric_limits<
-            log_index>::max)(); ///< How far the state must be; the maximum: not known yet.
+    /// The read index; the maximum while it is unknown.
+    log_index index = (std::numeric_limits<log_index>::max)();
 };
 
 /** Reads that wait until the state of this member is known to be recent enough.
@@ -95,13 +97,13 @@ public:
     void begin(std::uint64_t round, time_point now)
     {
         asked_ = tickets_;
-        // A round serves what waited for those before it, so the newest may take the place of another.
+        // A round also serves the reads of earlier rounds, so the newest may replace another.
         if (rounds_.size() == rounds_max)
             rounds_.pop_back();
         rounds_.push_back({.round = round, .asked = now, .ticket = tickets_});
     }
 
-    /// Answers came or entries were applied: looks which rounds are done.
+    /// Checks which rounds are done. Call it after responses arrived or entries were applied.
     void look(log_index applied, own_report const& own, pulse const& others,
               configuration const& members, quorum_sizes enough)
     {
@@ -117,7 +119,7 @@ public:
         }
     }
 
-    /// The members changed: quorums of others than these have to answer.
+    /// Restarts the waiting reads after a change of members, because other quorums must answer now.
     void restart()
     {
         rounds_.clear();

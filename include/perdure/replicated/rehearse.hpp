@@ -37,14 +37,15 @@
 
 namespace perdure {
 
-/// What rehearse() did.
+/// The result of rehearse().
 struct rehearsal_report {
     position first = 0;         ///< The first command that was applied; 0: there was none.
-    position last = 0;          ///< The last one.
-    std::uint64_t commands = 0; ///< How many there were.
-    /// This program cannot read or apply that command, and so would not open the directory; 0: it applied all.
+    position last = 0;          ///< The last command that was applied.
+    std::uint64_t commands = 0; ///< The number of applied commands.
+    /// The first command that this program cannot read or apply, so that it would not open the
+    /// directory; 0: it applied all.
     position refused = 0;
-    std::string detail{}; ///< For people: why.
+    std::string detail{}; ///< For people: why that command was refused.
 };
 
 /// On one line, for people.
@@ -60,10 +61,11 @@ inline std::ostream& operator<<(std::ostream& out, rehearsal_report const& r)
 
 namespace detail {
 
-/* Applies commands to a state, and writes a line about each: its position, and a sum over what it came to.
+/* Applies commands to a state, and writes a line about each: its position, and a checksum of its
+ *  result.
  *
- * The states are encoded now and then, and a line with the word "state" has a sum over the bytes. A state may add lines: see
- * any_state::rehearsed.
+ *  The states are encoded now and then, and a line with the word "state" has a sum over the bytes.
+ *  A state may add lines: see any_state::rehearsed.
  */
 class rehearsal {
 public:
@@ -196,7 +198,8 @@ private:
     rehearsal_report report_;
 };
 
-/// The oldest snapshot that can be read, and with which this log goes on. `first`: the first command that the log has. `why` there is none.
+/// The oldest readable snapshot from which this log continues. `first` is the log's first command.
+/// If there is no such snapshot, `why` may hold the reason.
 inline std::optional<durable_image> oldest_image(durable_codec const& codec,
                                                  durable_options const& options, position first,
                                                  position& next, error_code& why)
@@ -220,7 +223,8 @@ inline std::optional<durable_image> oldest_image(durable_codec const& codec,
     return std::nullopt;
 }
 
-/// Passes the records of a log, and where some are lost; `f` returns whether it wants more.
+/// Calls `f` for each record of a log, and `gap` where records are lost. `f` returns whether it
+/// wants more.
 template <class Log, class F, class Gap>
 void read_all(Log& log, F f, Gap gap, error_code& ec)
 {
@@ -312,25 +316,31 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
 
 } // namespace detail
 
-/** Applies what a service has done to a copy of its data, to see whether a new program would do the same.
+/** Replays a service's commands on a copy of its data, to see whether a new program would do the
+ *  same.
  *
  *      std::ofstream digests("new.txt");
  *      std::cout << perdure::rehearse<shop, command>({.directory = "copy"}, digests, ec);
  *
- *  Run it in the old program and in the new one, each with a file of its own, and `perdure-inspect compare old.txt new.txt` names the first
- *  command that comes to something else. It begins with the oldest snapshot.
+ *  Run it in the old program and in the new one, each with its own file. Then
+ *  `perdure-inspect compare old.txt new.txt` names the first command whose result differs. The
+ *  replay begins with the oldest snapshot.
  *
- *  If several states share a group, this is about the one without a name. The function below takes all, and workflows.
+ *  If several states share a group, this is about the one without a name. The function below takes
+ *  all, and workflows.
  *
- *  Compared are results that are numbers, enumerations or texts, all results if the state is an exactly_once_state, and the encoded state
- *  now and then. If its type has changed, its bytes differ in any case.
+ *  The comparison covers results that are numbers, enumerations or texts, all results of an
+ *  exactly_once_state, and the encoded state at intervals. If the state's type has changed, its
+ *  bytes differ in any case.
  *
- *  @param how      as the program opens it; `directory` holds a copy of a durable or replicated state, which `perdure-inspect backup` makes.
- *                  Its log and snapshots stay as they are.
+ *  @param how      as the program opens it; `directory` holds a copy of a durable or replicated
+ *                  state, which `perdure-inspect backup` makes. Its log and snapshots stay as they
+ *                  are.
  *  @param digests  gets a line for each command
- *  @param state_every  after so many commands the state is encoded, too, and at the end; 0: only then. 1 takes long, and finds the first
- *                  command that makes a difference, whatever its result.
- *  @par Errors     no_such_file_or_directory, and what opening a log reports.
+ *  @param state_every  the state is also encoded after this many commands, and at the end; with 0,
+ *                      only at the end. 1 takes long, and finds the first command that makes a
+ *                      difference, whatever its result.
+ *  @par Errors     no_such_file_or_directory, and the errors of opening a log.
  *  @par Memory     the state; for a replicated one also the log.
  *  @par Blocks     until it is done.
  */
@@ -349,11 +359,12 @@ rehearsal_report rehearse(durable_options const& how, std::ostream& digests, err
  *      orders.add("order", 1, order);
  *      std::cout << perdure::rehearse(shop, digests, ec);
  *
- *  It also replays each workflow from its journal, before it ends or after the last command, and writes a line about it: what it returns,
- *  what it waits for, or why it is parked. No step runs, and nothing connects to anybody.
+ *  It also replays each workflow from its journal, before it ends or after the last command, and
+ *  writes a line about it: its result, the steps that it waits for, or why it is parked. No step
+ *  runs, and no connection is made.
  *
- *  @param any  a `replicated`, `coordination`, `workflows` or `replicated_workflows`, constructed as the program does it but with the copy
- *              as its directory, and not opened
+ *  @param any  a `replicated`, `coordination`, `workflows` or `replicated_workflows`, constructed
+ *              as the program does it but with the copy as its directory, and not opened
  *  @par Errors  as above; closed.
  */
 template <class Kept>

@@ -38,31 +38,37 @@
 
 namespace perdure {
 
-/// What became of a request to change the members.
+/// The outcome of a request to change the members.
 enum class change_outcome : std::uint8_t {
-    begun,       ///< It takes effect once it is chosen; effects say so by members_changed.
-    not_leading, ///< Only the leader can, once it knows all that was chosen before. No effect.
-    under_way,   ///< Another change is not chosen yet. No effect.
-    refused, ///< The members are so already, or quorums of before and after need not meet. No effect.
-    out_of_touch ///< Of those who would vote then, too few can be reached now. No effect.
+    /// The change takes effect once it is chosen. replica_effects::members_changed reports that.
+    begun,
+    /// Only a leader that has chosen all earlier ballots' entries can change members. No effect.
+    not_leading,
+    under_way, ///< Another change is not chosen yet. No effect.
+    /// The group already has this configuration, or the old and new quorums need not intersect. No
+    /// effect.
+    refused,
+    out_of_touch ///< Too few voters of the new configuration are reachable. No effect.
 };
 
 /** One member of a group that keeps the same log.
  *
- *  Sans-I/O: give it what happened, by any number of calls, then call step() and do what the effects say. What is given between two
- *  steps goes to disk and to others together.
+ *  Sans-I/O: report events with any number of calls, then call step() and carry out its effects.
+ *  All inputs between two steps go to disk and to other members as one batch.
  *
  *      replica r(options, random);
- *      r.restore(point); r.replay(record)...;    // what is on the disk, if anything
+ *      r.restore(point); r.replay(record)...;    // the disk's contents, if any
  *      r.start(now);
  *      r.execute(bytes, ec); r.read(); r.receive(message, now); r.stored(on_disk(change));
  *      auto const& todo = r.step(now);
  *
- *  A command is applied by every member, in one order, once, if its member lives and a quorum can be reached.
+ *  A command is applied by every member, in one order, once, if its member lives and a quorum can
+ *  be reached.
  *
- *  @par Model          members crash, stop and come back; disks lose what was not synced, entries, or everything; messages are lost,
- *                      delayed, duplicated and reordered, links are cut in one direction or both. Lying members are
- *                      not tolerated. Clocks matter only to read leases.
+ *  @par Model          members crash, stop and come back; disks lose what was not synced, entries,
+ *                      or everything; messages are lost, delayed, duplicated and reordered, links
+ *                      are cut in one direction or both. Lying members are not tolerated. Clocks
+ *                      matter only to read leases.
  *  @par Determinism    equal inputs give equal outputs.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -91,7 +97,7 @@ public:
     /// Records between those before and those after cannot be read.
     void replay_gap() { log_.replay_gap(); }
 
-    /// Ends what comes before: from now on the others hear of this member.
+    /// Ends recovery. From now on the other members hear of this one.
     void start(time_point now)
     {
         if (point_.index != 0 || log_.base() != 0)
@@ -99,18 +105,20 @@ public:
         log_.begin(random_ | 1);
         pulse_.begin(random_);
         election_.seen({}, now);
-        if (options_.read_lease.count() != 0) // Whatever was promised before the start.
+        // An earlier run of this process may have granted a lease.
+        if (options_.read_lease.count() != 0)
             election_.lease({}, now + obligation());
         next_pulse_ = started_ = now;
         enter(point_.members);
     }
 
-    // -- what happened
+    // -- inputs
 
-    /** A command is to be applied by all.
+    /** Submits a command for all members to apply.
      *
      *  @param ec  success; too_large or overloaded: it had no effect.
-     *  @returns   its ticket, with which it comes back in chosen_command or ended_command; 0 with an error.
+     *  @returns   its ticket, with which it comes back in chosen_command or ended_command; 0 with
+     *             an error.
      */
     std::uint64_t execute(std::span<std::byte const> bytes, error_code& ec)
     {
@@ -121,11 +129,13 @@ public:
             ec = errc::overloaded;
         return ec ? 0 : commands_.push(shared_bytes::copy(bytes));
     }
-    /// Nobody waits for a command any more. @returns true if it has no effect; else nobody knows yet.
+    /// Withdraws a command that no caller waits for any more. @returns true if it will have no
+    /// effect; else its outcome is still unknown.
     bool withdraw(std::uint64_t ticket) { return commands_.withdraw(ticket); }
 
-    /// Something is to be read from the state when it holds all that was acknowledged before now.
-    /// @returns its ticket, for replica_effects::reads. Whoever does not want to wait any longer forgets it.
+    /// Starts a linearizable read, which waits until the state holds every command that was
+    /// acknowledged before now.
+    /// @returns its ticket, for replica_effects::reads. To give up the read, forget the ticket.
     std::uint64_t read() { return reads_.push(); }
 
     /// A message came from another member.
@@ -134,7 +144,8 @@ public:
         auto const group = point_.members.group;
         if (out_.silent() || m.from == options_.self || (m.group && group && m.group != group))
             return;
-        // Who has no place in the group may ask, and learn; and so may one that others do not know of yet.
+        // Non-members may send heartbeats and catch up. So may a new member that others do not know
+        // yet.
         if (m.kind == message_kind::ask)
             return answer(m, now);
         if (m.kind == message_kind::answer)
@@ -146,7 +157,7 @@ public:
                 yield();
             return;
         }
-        // What the highest ballot's leader says needs no other proof.
+        // A message from the leader of the highest ballot needs no other proof.
         bool const leads = m.attempt >= log_.promised() && m.attempt.member == m.from;
         if (m.kind == message_kind::hand_over && leads) {
             handed_to_me_ = m.attempt;
@@ -173,9 +184,11 @@ public:
         }
     }
 
-    /** Whether a connection to another member comes about. If none does, most likely its process has ended.
+    /** Reports whether connections to another member succeed. If none does, its process has
+     *  probably ended.
      *
-     *  Optional: without it, a leader that died is replaced after an election timeout. A leader that only some cannot reach stays.
+     *  Optional: without it, a leader that died is replaced after an election timeout. A leader
+     *  that only some cannot reach stays.
      */
     void reachable(member_id id, bool yes, time_point now)
     {
@@ -183,7 +196,7 @@ public:
         pulse_.reachable(id, yes);
         if (out_.silent() || missed == missed_leader())
             return;
-        ask_all(now); // And tells them.
+        ask_all(now); // The heartbeat also reports the missed leader.
         count_missing(now);
     }
 
@@ -198,7 +211,7 @@ public:
         log_.go_on_from(p.index, p.proposed);
         log_.release(options_.bytes_kept);
     }
-    /// What was to be fetched is safe here, and can take the place of the state.
+    /// Reports that the fetched snapshot is safe on this member, and can replace the state.
     /// @returns false, without effect, if the state is newer by now.
     bool install(log_point p)
     {
@@ -217,10 +230,10 @@ public:
     /// The snapshot could not be fetched; another member will be asked.
     void fetch_failed() { following_.fetched(); }
 
-    // -- what an operator wants; only the leader can do it
+    // -- operator's requests, which only the leader can carry out
 
-    /// Takes a member in, who gets its vote when it has caught up; or changes its address or role. Refused, too, if it could not
-    /// get that vote with the group's quorums.
+    /// Adds a member, which gets its vote when it has caught up, or changes its address or role.
+    /// The request is also refused if the group's quorum sizes would not allow that vote.
     change_outcome add(member_id id, std::string address, time_point now,
                        member_role role = member_role::voter)
     {
@@ -238,13 +251,15 @@ public:
             return change_outcome::refused;
         return propose(std::move(next), now);
     }
-    /// Has no place for this member any more. A leader that is removed hands over.
+    /// Removes a member. A leader that is removed hands over.
     change_outcome remove(member_id id, time_point now)
     {
         return propose(without_member(point_.members, id), now);
     }
-    /// Another voter is to lead. If it cannot within an election timeout, this one goes on.
-    /// @returns false, without effect, if this member does not lead, or the other has no vote or did not answer or keep up lately.
+    /// Transfers leadership to another voter. If that does not succeed within an election timeout,
+    /// this member keeps leading.
+    /// @returns false, without effect, if this member does not lead, or the other has no vote or
+    /// did not answer or keep up lately.
     bool hand_over(member_id to, time_point now)
     {
         auto const* const r = pulse_.find(to);
@@ -258,7 +273,7 @@ public:
         return true;
     }
 
-    // -- what is to be done
+    // -- effects
 
     /// The effects of all that was given since the last step. They are valid until the next one.
     replica_effects const& step(time_point now)
@@ -267,7 +282,8 @@ public:
             if (now >= next_pulse_)
                 beat(now);
             if (!lead_.leading() && now >= due() && may_lead()) {
-                // Who was cut off meanwhile is in touch again before it knows who leads, so only answers from now on count.
+                // A member that was cut off is in touch again before it knows the leader. So only
+                // responses from now on count.
                 if (in_touch(point_.members, now, due()))
                     stand(now, {});
                 else if (asked_ < due())
@@ -281,7 +297,7 @@ public:
         }
         apply();
         if (!out_.silent()) {
-            // What came with it is applied by now.
+            // The entries that came with the transfer are applied by now.
             if (auto const by = std::exchange(handed_to_me_, {});
                 by && by == log_.promised() && may_lead() &&
                 now >= election_.free_at(options_.self, by))
@@ -309,29 +325,31 @@ public:
         return effects_;
     }
 
-    /// The `records` of the last step's effects, which are without them from now on: for who keeps them until they are on disk.
+    /// Moves `records` out of the last step's effects, for a driver that keeps them until they are
+    /// on disk.
     std::vector<std::vector<std::byte>> take_records()
     {
         return std::exchange(effects_.records, {});
     }
 
-    // -- what is known
+    // -- observers
 
     /// The point of the state that holds all commands that step() gave out: to be stored with a snapshot of it.
     log_point const& point() const { return point_; }
-    /// Who the members are, as far as entries have been given out to be applied.
+    /// The configuration as of the last entry that was given out to be applied.
     configuration const& members() const { return point_.members; }
-    /// This member would know them after a restart, too.
+    /// Whether this member would still know members() after a restart.
     bool has_stored_members() const { return out_.stored_chosen() >= point_.members.index; }
     /// This member's part of the log.
     replicated_log const& log() const { return log_; }
     /// Whether and how it leads.
     leadership const& lead() const { return lead_; }
-    /// What the others said of themselves last.
+    /// The latest heartbeat responses of the other members.
     pulse const& others() const { return pulse_; }
-    /// The state has everything that was chosen when this process began. So members() are no outdated ones.
+    /// Whether the state has every entry that was chosen when this process began. Then members() is
+    /// not outdated.
     bool has_caught_up() const { return caught_up_; }
-    /// Who leads, as far as anybody knows; 0: nobody.
+    /// The leader, as far as any member knows; 0: none.
     member_id leader(time_point now) const
     {
         return election_.led(now) ? election_.leader().member : 0;
@@ -356,7 +374,7 @@ private:
             static_cast<double>(options_.read_lease.count()) * (1 + options_.clock_drift)));
     }
 
-    // -- the pulse, and what hangs on it
+    // -- heartbeats, and the work that they trigger
 
     void ask_all(time_point now)
     {
@@ -413,7 +431,7 @@ private:
             count_missing(now);
     }
 
-    // The last time when a quorum certainly had promised nobody else.
+    // The last time when a quorum had certainly promised no higher ballot.
     time_point led_at(time_point now) const
     {
         return pulse_.answered(point_.members, quorum_->sizes().acceptances, lead_.attempt(),
@@ -423,7 +441,8 @@ private:
     {
         return r.asked >= now - options_.election_timeout;
     }
-    // Whether enough of these voters answered lately, for either phase, and questions put at `since` or later.
+    // Whether enough of these voters for both phases have recently answered heartbeats that were
+    // sent at `since` or later.
     bool in_touch(configuration const& members, time_point now,
                   time_point since = (time_point::min)()) const
     {
@@ -465,19 +484,21 @@ private:
             following_.stuck(point_.index, pulse_, log_, out_);
             learn_from_stranger(now);
         }
-        // Commands that get nowhere are sent again, after an election timeout, two, four, and then every eight.
+        // Commands that make no progress are sent again, after an election timeout, two, four, and
+        // then every eight.
         bool const quiet =
             std::exchange(applied_at_beat_, commands_.last_applied()) == commands_.last_applied();
         quiet_ = quiet && commands_.under_way() != 0 ? quiet_ + 1 : 0;
         if (quiet_ >= 4 && (std::has_single_bit(quiet_) || quiet_ % 32 == 0)) {
             commands_.rewind();
-            ++relay_; // The one before does not reach the leader either.
+            ++relay_; // The previous relay does not reach the leader either.
         }
         if (point_.members.index == 0 && log_.length() == 0)
             found(now);
     }
 
-    // The members that this one knows may all have been replaced. Then only those who ask it can tell it more.
+    // All members that this one knows may have been replaced. Then it can catch up only from
+    // unknown peers that send it heartbeats.
     void learn_from_stranger(time_point now)
     {
         auto const ahead = [&](member_report const& r) {
@@ -513,8 +534,8 @@ private:
         return r && !r->reachable ? leader : ballot();
     }
 
-    // A leader that a quorum cannot reach is replaced at once. Those who miss it try in the order of their ids: of ballots that are made
-    // together the highest member's wins.
+    // A leader that a quorum cannot reach is replaced at once. The members that miss it campaign in
+    // descending order of ids, because the highest member wins among concurrent ballots.
     void count_missing(time_point now)
     {
         auto const leader = election_.leader();
@@ -534,7 +555,7 @@ private:
             election_.not_missed();
     }
 
-    // From then on this member may stand, if nobody knows better.
+    // The time from which this member may campaign, unless it hears of a leader.
     time_point due() const
     {
         auto const free = election_.free_at(options_.self, {});
@@ -550,7 +571,7 @@ private:
                                                         : std::chrono::nanoseconds(0)));
     }
 
-    // `agreed`: the ballot whose leader handed over, or the default.
+    // Campaigns. `agreed` is the ballot whose leader handed over, or the default.
     void stand(time_point now, ballot agreed)
     {
         auto highest = (std::max)(log_.promised(), election_.leader());
@@ -564,7 +585,7 @@ private:
                 following_.teach(r.id, 1, log_, out_);
     }
 
-    // This ballot, and none lower.
+    // Promises to take part in no ballot below `b`.
     void promise(ballot b, time_point now)
     {
         if (b == log_.promised())
@@ -584,7 +605,7 @@ private:
             election_.seen(lead_.attempt(), led_at(now));
     }
 
-    // Leads no more, or does not try any longer.
+    // Steps down as leader or candidate.
     void yield()
     {
         lead_ = {};
@@ -614,14 +635,16 @@ private:
             auto next = decode_configuration(e.bytes.view(), ec);
             if (!ec)
                 enter(std::move(next));
-            log_.keep_chosen(); // After a restart, the members before may not be there to tell.
+            // After a restart, the previous members may be gone and unable to report the commit.
+            log_.keep_chosen();
         }
     }
 
-    /** Whether the state has caught up with what was chosen when this process began: no command leaves before.
+    /** Whether the state has every entry that was chosen when this process began. No command is
+     *  sent before that.
      *
-     *  It shows then whether the disk is an older copy of itself, such as a backup. Commands would get the numbers of earlier ones, and be taken for
-     *  those.
+     *  Catching up reveals whether the disk is an older copy of itself, such as a backup. New
+     *  commands would then reuse the numbers of earlier ones, and be mistaken for them.
      */
     bool caught_up(time_point now)
     {
@@ -693,8 +716,8 @@ private:
             lead_.take(std::move(m.entries));
         } else if (!m.entries.empty() && m.entries.front().from.disk == m.disk && to != 0 &&
                    to != options_.self && to != m.from) {
-            auto next =
-                out_.make(message_kind::submit, log_); // For one that cannot reach the leader.
+            // Relays for a member that cannot reach the leader.
+            auto next = out_.make(message_kind::submit, log_);
             next.entries = std::move(m.entries);
             out_.send(to, std::move(next));
         }
@@ -742,8 +765,9 @@ private:
         removed_ |= std::exchange(belongs_, belongs) && !belongs;
     }
 
-    // This member was removed. Commands that never left have no effect. Of others nobody knows: it may have been added again since, and
-    // they may be in the log behind that.
+    // Handles this member's removal. Commands that were never sent have no effect. The outcome of
+    // the others is unknown, because the member may have been added again, and they may follow that
+    // entry in the log.
     void leave()
     {
         while (commands_.under_way() == 0 && !commands_.empty())
@@ -766,16 +790,16 @@ private:
     bool belongs_ = false;
     bool removed_ = false; // in this step
     time_point started_{};
-    bool caught_up_ = false; // with what was chosen then
+    bool caught_up_ = false; // with the entries that were chosen at the start
     outbox out_;
 
     pulse pulse_;
     time_point next_pulse_{};
-    time_point asked_ = (time_point::min)(); // when the last questions were put
+    time_point asked_ = (time_point::min)(); // when the last heartbeats were sent
     log_index index_at_beat_ = 0;
-    member_id stranger_ = 0; // asked lately, knows more, and is none of members()
+    member_id stranger_ = 0; // a recent sender of heartbeats that is ahead, and not in members()
     std::uint64_t applied_at_beat_ = 0;
-    unsigned quiet_ = 0; // pulses since a command of this member was applied
+    unsigned quiet_ = 0; // heartbeats since a command of this member was applied
 
     election election_;
     leadership lead_;
@@ -784,8 +808,9 @@ private:
     following following_;
 
     command_queue commands_;
-    std::pair<ballot, member_id> served_by_{}; // for whom commands were, and who got them
-    std::size_t relay_ = 0;                    // through whom, when the leader does not answer
+    // the leader that commands were meant for, and the member that got them
+    std::pair<ballot, member_id> served_by_{};
+    std::size_t relay_ = 0; // selects the relay when the leader does not answer
     read_queue reads_;
     replica_effects effects_;
 };

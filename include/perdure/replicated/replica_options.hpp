@@ -16,43 +16,51 @@
 
 namespace perdure {
 
-/// How a member of a group works. Times and sizes may differ between members, but for read_lease and clock_drift.
+/// Options of a group's member. Times and sizes may differ between members, except read_lease and
+/// clock_drift.
 struct replica_options {
-    member_id self = 0; ///< Which member this is.
-    /** With whom the group begins, this member included: ids and addresses.
+    member_id self = 0; ///< This member's id.
+    /** The ids and addresses of the founding members, including this one.
      *
-     *  They found one when all of them are up and none has ever belonged to one. Once there is a group, the log says who the members
-     *  are, and these are only whom to ask for it. Give a member that is new, or has lost its disk, the members of today: one that lists only
+     *  They found a group when all of them are up and none has ever belonged to one. Once the group
+     *  exists, its log names the members, and this list only says where to ask for the log. Give a
+     *  member that is new, or has lost its disk, the present members, because one that lists only
      *  itself would found its own group.
      */
     std::vector<configured_member> members{};
-    quorum_sizes sizes{}; ///< Of a new group; 0 stands for majorities.
+    quorum_sizes sizes{}; ///< The quorum sizes of a new group; 0 stands for majorities.
 
-    /// A leader that nobody knows to have been in touch with a quorum for so long is replaced. At least ten times what
-    /// a message takes to and fro; from 1 ms to an hour. A leader whose process has ended is replaced sooner.
+    /// A leader is replaced if no member knows that it was in touch with a quorum within this time.
+    /// Use at least ten round trips, from 1 ms to an hour. A leader whose process has ended is
+    /// replaced sooner.
     std::chrono::nanoseconds election_timeout = std::chrono::milliseconds(300);
-    /** For so long after it was in touch with a quorum the leader answers reads alone. 0: it asks a quorum for every read.
+    /** For this long after it was in touch with a quorum, the leader answers reads alone. 0: it
+     *  asks a quorum for every read.
      *
-     *  Right as long as clocks keep to clock_drift. At most election_timeout / (1 + clock_drift). The same on all members.
+     *  This is correct as long as clocks stay within clock_drift. At most election_timeout / (1 +
+     *  clock_drift). The same on all members.
      */
     std::chrono::nanoseconds read_lease{0};
     /// By how much one member's steady clock may run faster than another's: 0.01 is one in a hundred. In [0, 1].
     double clock_drift = 0.01;
 
-    std::size_t commands_under_way = 4096; ///< Of this member, not applied yet; at least 1.
-    /// The same in bytes; one command may be larger.
+    /// The most commands that this member has in flight: sent and not applied yet. At least 1.
+    std::size_t commands_under_way = 4096;
+    /// The most bytes of commands in flight; a single command may be larger.
     std::size_t bytes_under_way = std::size_t{1} << 20;
-    std::size_t bytes_waiting_max = std::size_t{64}
-                                    << 20; ///< More commands are refused with errc::overloaded.
-    std::size_t command_bytes_max = std::size_t{4}
-                                    << 20; ///< Longer ones are refused with errc::too_large.
-    /// A message or record takes no more entries once it has so many bytes; at least 1.
+    /// The most bytes of commands that are not applied yet. More commands are refused with
+    /// errc::overloaded.
+    std::size_t bytes_waiting_max = std::size_t{64} << 20;
+    /// Longer commands are refused with errc::too_large.
+    std::size_t command_bytes_max = std::size_t{4} << 20;
+    /// A message or record takes no more entries once it has this many bytes; at least 1.
     std::size_t message_bytes = std::size_t{256} << 10;
-    unsigned messages_under_way = 32; ///< To each follower, not acknowledged; at least 1.
-    /// Commands that a snapshot has are kept in memory for members that lag, up to so many bytes.
+    unsigned messages_under_way = 32; ///< The most messages in flight to each follower; at least 1.
+    /// Commands that a snapshot covers are kept in memory for members that lag, up to this many
+    /// bytes.
     std::size_t bytes_kept = std::size_t{16} << 20;
-    /// After a snapshot, the entries that follow it are written to the log again, so many bytes at a time. 0: all at once; a
-    /// `replicated` state then takes 4 MiB.
+    /// After a snapshot, the entries that follow it are written to the log again, this many bytes
+    /// at a time. 0: all at once; a `replicated` state then takes 4 MiB.
     std::size_t rewrite_bytes = 0;
 };
 

@@ -28,10 +28,12 @@
 
 namespace perdure {
 
-/** A state that survives the loss of machines: each member of a group has a copy, and a command counts once a majority has it on disk.
+/** A state that survives the loss of machines: each member of a group has a copy, and a command
+ *  counts once a majority has it on disk.
  *
- *  State and Command are those of a `durable` state; see state_machine.hpp. `apply` has to come to the same on every machine: it
- *  depends on state and command alone, not on time, chance, addresses or the order of an unordered container.
+ *  State and Command are those of a `durable` state; see state_machine.hpp. `apply` must have the
+ *  same outcome on every machine: it depends on state and command alone, not on time, random
+ *  numbers, addresses or the order of an unordered container.
  *
  *      perdure::replicated<counter, long> total(io, {.directory = "counter", .self = 1,
  *          .members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}}});
@@ -39,29 +41,33 @@ namespace perdure {
  *      co_await total.async_execute(5);        // on the disks of a majority, then applied; from any member
  *      long const now = co_await total.async_query([](counter const& c) { return c.value; });
  *
- *  Members find out by themselves who leads, and send it their commands. Without a majority nothing is lost and nothing goes on:
- *  commands and queries wait, as long as `patience` says. See basic_commands, basic_kept_state and group_member for its functions.
+ *  Members elect a leader automatically, and send it their commands. Without a majority nothing is
+ *  lost, but there is no progress: commands and queries wait as long as `patience` says. See
+ *  basic_commands, basic_kept_state and group_member for its functions.
  *
- *  @par Commands       take effect once, whatever happens to messages and leaders, as long as this member lives. Their handlers run in
- *                      the order in which they were given. They had no effect with unavailable: no majority could be reached in
- *                      time, or this member was removed; too_large; overloaded; unsupported_version: a member has an older program.
- *                      timed_out: it left this member and may have taken effect, or may still; async_execute_once settles it, on any
- *                      member. result_forgotten: it took effect, and its result is not known here.
- *  @par Failures       as docs/replicated.md says: machines stop and come back, disks lose what they had, networks lose, delay,
- *                      repeat and reorder messages, and fall apart in any way. Members that lie are not tolerated, nor are
- *                      strangers who can reach the ports, unless peer_link_options::security keeps them out.
+ *  @par Commands       take effect once, whatever happens to messages and leaders, as long as this
+ *                      member lives. Their handlers run in the order in which they were given. They
+ *                      had no effect with unavailable: no majority could be reached in time, or
+ *                      this member was removed; too_large; overloaded; unsupported_version: a
+ *                      member has an older program. timed_out: it left this member and may have
+ *                      taken effect, or may still; async_execute_once settles it, on any member.
+ *                      result_forgotten: it took effect, and its result is not known here.
+ *  @par Failures       as docs/replicated.md says: machines stop and come back, disks lose what
+ *                      they had, networks lose, delay, repeat and reorder messages, and fall apart
+ *                      in any way. Members that lie are not tolerated, nor are strangers who can
+ *                      reach the ports, unless peer_link_options::security keeps them out.
  *  @par Memory         the state, and the log's end, as replica_options says.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with several threads give
- *                      it a strand.
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
+ *                      several threads give it a strand.
  *
- *  Destroying it is what a crash is to the group: its operations end with `operation_aborted`, and commands under way may take
- *  effect or not. Object and loop may be destroyed in any order.
+ *  To the group, destroying it looks like a crash. Its operations end with `operation_aborted`, and
+ *  commands in flight may or may not take effect. Object and loop may be destroyed in any order.
  */
 template <class State, class Command, class World, class Codec>
 class basic_replicated : public basic_kept_state<State, Command, World, Codec>,
                          public group_member {
 public:
-    /// Touches nothing. @throws std::invalid_argument naming field, value and rule.
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
     basic_replicated(Source&& source, replicated_options options)
         : basic_replicated(detail::make_replicated_engine(
@@ -93,30 +99,35 @@ public:
     {
     }
 
-    /// What other states that join its group need.
+    /// Gives the group to other states that join it.
     friend detail::replicated_engine group_of(basic_replicated const& r)
     {
         return {r.engine(), r.group()};
     }
 
-    /// What rehearse() needs.
+    /// Gives the engine to rehearse().
     friend detail::state_engine const* engine_of(basic_replicated const& r)
     {
         return r.engine().get();
     }
 
-    /** Brings this member's part back from its disk, and joins the others. Once, before anything else.
+    /** Recovers this member's part from its disk, and joins the others. Call it once, before
+     *  anything else.
      *
-     *  It does not wait for anybody. What the disk lost is fetched from the other members.
+     *  It does not wait for other members. Entries that the disk lost are fetched from the other
+     *  members.
      *
      *  @par Completion signature        void(error_code, replicated_report)
-     *  @par Errors                      as wal::async_open and snapshot_store::async_load_newest; cannot_decode,
-     *                                   unsupported_version: what is there is of another type or a newer program; wrong_member: it
-     *                                   is another member's directory; what the system
-     *                                   says if it cannot listen. already_open, closed: this is not the first time, and changed
-     *                                   nothing. The error's what() names the directory or the port, and the remedy.
+     *  @par Errors                      as wal::async_open and snapshot_store::async_load_newest;
+     *                                   cannot_decode, unsupported_version: the stored data is of
+     *                                   another type or a newer program; wrong_member: it is
+     *                                   another member's directory; the system's error if it cannot
+     *                                   listen. already_open, closed: this is not the first time,
+     *                                   and changed nothing. The error's what() names the directory
+     *                                   or the port, and the remedy.
      *  @par Per-operation cancellation  none.
-     *  @par Executor                    the handler's associated executor, else get_executor(); never inline.
+     *  @par Executor                    the handler's associated executor, else get_executor();
+     *                                   never inline.
      */
     template <
         asio::completion_token_for<void(error_code, replicated_report)> Token = asio::deferred_t>

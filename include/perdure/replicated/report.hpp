@@ -13,15 +13,16 @@
 
 namespace perdure {
 
-/// What opening a replicated state found on this member's own disk.
+/// The result of recovering a replicated state from this member's own disk.
 struct replicated_report {
-    recovery_report log{};       ///< What became of its part of the log.
-    snapshot_report snapshots{}; ///< What was met on the way to a good snapshot.
-    log_index loaded = 0;        ///< The entry up to which the snapshot went; 0: there was none.
-    log_index length = 0;        ///< Up to where the log goes.
-    /// Entries that the disk lost or the snapshot does not reach; they are fetched from other members.
+    recovery_report log{};       ///< The recovery of its part of the log.
+    snapshot_report snapshots{}; ///< The findings of the search for a good snapshot.
+    log_index loaded = 0;        ///< The last entry in the loaded snapshot; 0: there was none.
+    log_index length = 0;        ///< The last entry in the log.
+    /// Entries are missing, because the disk lost them or the snapshot does not reach them. They
+    /// are fetched from other members.
     bool incomplete = false;
-    std::string detail{}; ///< For people: what an error is about.
+    std::string detail{}; ///< For people: details of an error.
 };
 
 /// On one line, for people.

@@ -17,16 +17,16 @@
 
 namespace perdure {
 
-/// What the commands behind `after` and up to `up_to` came to, in short.
+/// A digest of the results of the commands after `after`, up to and including `up_to`.
 struct result_digest {
     log_index after = 0;   ///< The last entry before them.
     log_index up_to = 0;   ///< The last of them.
-    std::uint64_t sum = 0; ///< Equal where all results are.
+    std::uint64_t sum = 0; ///< Equal on members whose results are all equal.
     /// The state's own digest as of `after`; 0: its type has none, or it is not known.
     std::uint64_t state_after = 0;
     std::uint64_t state_up_to = 0; ///< The same as of `up_to`.
 
-    /// What is sent of it, in this order: see detail/fields.hpp.
+    /// Lists the sent fields in order; see detail/fields.hpp.
     static void fields(auto& io, auto& d)
     {
         io(d.after, d.up_to, d.sum, d.state_after, d.state_up_to);
@@ -34,22 +34,25 @@ struct result_digest {
     friend bool operator==(result_digest const&, result_digest const&) = default;
 };
 
-/** Finds out whether the members of a group come to the same results, and if not, from which command on.
+/** Detects members whose results diverge, and finds the command at which they do.
  *
- *  Members whose programs have different `apply` functions drift apart, and no log shows that. So each tells the others now and then what its
- *  commands came to. Where that differs, the range is halved until one command is left. It is the first one, unless a message about an
- *  earlier one was lost.
+ *  Members whose programs have different `apply` functions drift apart, and no log shows that. So
+ *  each member periodically sends the others a digest of its results. If digests differ, the range
+ *  is halved until one command is left. It is the first one, unless a message about an earlier one
+ *  was lost.
  *
- *  A digest is a sum over its commands, so members may begin at different places. Digests of the state count where two members had the same one
- *  before: programs may have different ones, or none.
+ *  A digest is a sum over its commands, so members may begin at different places. Digests of the
+ *  state count where two members had the same one before: programs may have different ones, or
+ *  none.
  *
  *  @par Memory         24 bytes for each of the last 65 536 commands.
- *  @par Determinism    Pure: no clock, no chance, no input or output.
+ *  @par Determinism    Pure: no clock, no randomness, no input or output.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class result_comparison {
 public:
-    /// The state is as of this entry: what lies before it is not known here. `state`: its digest, or 0
+    /// Begins with a state as of entry `at`; earlier results are unknown here. `state` is its
+    /// digest, or 0.
     void begin(log_index at, std::uint64_t state = 0)
     {
         sums_.assign(1, {at, 0, state});
@@ -64,18 +67,18 @@ public:
             sums_.pop_front();
     }
 
-    /// Whether there are commands that the others were not told of.
+    /// Whether there are commands that were not reported to the others yet.
     bool has_news() const { return sums_.back().at > told_; }
-    /// Whether so many that some may soon be forgotten.
+    /// Whether so many commands are unreported that some may soon be forgotten.
     bool has_much() const { return sums_.size() > kept / 2 && count_behind(told_) > kept / 4; }
-    /// For all other members: what came since the last call.
+    /// The digest of the commands since the last call, to send to all other members.
     result_digest news()
     {
         auto const after = (std::max)(std::exchange(told_, sums_.back().at), sums_.front().at);
         return *digest(after, told_);
     }
 
-    /// Nothing if not all of that was seen here, or not any more.
+    /// The digest of a range. Empty if this member has not seen all of it, or has forgotten some.
     std::optional<result_digest> digest(log_index after, log_index up_to) const
     {
         if (after < sums_.front().at || up_to > sums_.back().at || up_to <= after)
@@ -84,14 +87,14 @@ public:
         return result_digest{after, up_to, last.results - first.results, first.state, last.state};
     }
 
-    /// What is to be done with what another member said.
+    /// The outcome of comparing another member's digest.
     struct verdict {
-        std::optional<result_digest>
-            ask{}; ///< To be asked of that member: its digest of this range. The sum says nothing.
-        log_index differs =
-            0; ///< Its result of this command is another one than here; 0: nothing new is known.
+        /// Ask that member for its digest of this range. The sum has no meaning.
+        std::optional<result_digest> ask{};
+        /// The command whose result differs on that member; 0: nothing new is known.
+        log_index differs = 0;
     };
-    /// Another member said what its commands came to.
+    /// Compares another member's digest with the local one.
     verdict compare(member_id from, result_digest const& theirs)
     {
         auto const own = digest(theirs.after, theirs.up_to);
@@ -111,7 +114,7 @@ public:
         return differs ? halve(from, after, theirs.up_to) : halve(from, theirs.up_to, up_to);
     }
 
-    /// With whom this member does not agree, and from which command on.
+    /// The members that disagree with this one, each with the first command that differs.
     std::map<member_id, log_index> const& differing() const { return differing_; }
 
 private:
@@ -129,7 +132,7 @@ private:
         return x ^ x >> 31;
     }
 
-    /// The first that lies behind this entry.
+    /// The first sum after this entry.
     std::deque<sum>::const_iterator behind(log_index at) const
     {
         return std::upper_bound(sums_.begin(), sums_.end(), at,
@@ -141,7 +144,7 @@ private:
         return static_cast<std::size_t>(sums_.end() - behind(at));
     }
 
-    /// The difference lies there.
+    /// Halves the range that contains the difference.
     verdict halve(member_id from, log_index after, log_index up_to)
     {
         auto const first = behind(after), last = behind(up_to);
@@ -156,7 +159,7 @@ private:
     }
 
     std::deque<sum> sums_{
-        {0, 0, 0}}; ///< Of all results up to an entry; the first is where it begins.
+        {0, 0, 0}}; ///< Running sums of all results up to an entry. The first marks the beginning.
     log_index told_ = 0;
     std::map<member_id, std::pair<log_index, log_index>>
         searches_; ///< Ranges in which a member differs.

@@ -34,33 +34,39 @@ constexpr std::string_view to_string(member_role r) noexcept
 
 /// A member as another one sees it.
 struct member_status {
-    member_id id = 0;      ///< Who.
-    std::string address{}; ///< Where it is reached.
-    /// Whether it has a vote.
+    member_id id = 0;      ///< The member's id.
+    std::string address{}; ///< Its address.
+    /// Its role, which says whether it has a vote.
     member_role role = member_role::voter;
-    bool reachable = false; ///< It answered within an election timeout. The member itself is.
-    /// The last entry that it had on disk when it answered last.
+    /// It answered within an election timeout. Always true for the reporting member.
+    bool reachable = false;
+    /// The last entry in its log when it last answered.
     log_index length = 0;
-    std::uint64_t lag =
-        0; ///< Entries that are chosen, as far as is known here, and that it lacked then.
-    /// The first command that came to another result there than here; 0: none, as far as is known. Do both have the same program?
+    /// The number of entries that are known here to be chosen, and that it lacked then.
+    std::uint64_t lag = 0;
+    /// The first command whose result there differs from the one here; 0: none is known. If it is
+    /// set, check that both run the same program.
     log_index differs = 0;
-    /// Its program does not know all forms of commands that this member's program writes. Until it does, commands are written in older ones.
+    /// Its program cannot read all schema versions of the commands that this member's program
+    /// writes. Until it can, commands are written in older versions.
     bool older = false;
 };
 
-/// What one member knows of its group.
+/// One member's view of its group.
 struct replicated_status {
-    member_id self = 0;   ///< Who says it.
-    member_id leader = 0; ///< 0: nobody, as far as is known here.
-    /// Why nobody leads, for people; empty if somebody does.
+    member_id self = 0;   ///< The reporting member.
+    member_id leader = 0; ///< The leader; 0: none, as far as this member knows.
+    /// For people: why there is no leader. Empty if there is one.
     std::string why_no_leader{};
-    log_index chosen = 0;  ///< Up to here the log is final.
-    log_index applied = 0; ///< And this member's state has it.
-    /// The state holds all that was acknowledged before so long ago; negative: that was never confirmed.
+    log_index chosen = 0;  ///< The commit index: up to here the log is final.
+    log_index applied = 0; ///< The last entry that this member's state has applied.
+    /// A bound on staleness: the state holds every command that was acknowledged longer ago than
+    /// this. Negative if that was never confirmed.
     std::chrono::nanoseconds age{-1};
-    std::vector<member_status> members{}; ///< In the order of their ids, this member included.
-    /// This member's disk is full. It acknowledges nothing until there is space; the others go on.
+    /// All members in the order of their ids, including this one.
+    std::vector<member_status> members{};
+    /// This member's disk is full. It acknowledges nothing until there is space; the others
+    /// continue.
     bool no_space = false;
 };
 

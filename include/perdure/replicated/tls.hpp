@@ -28,14 +28,16 @@ namespace perdure {
 
 namespace detail {
 
-/// A stream of some World under TLS. Who was called shakes hands with the first read, so that nobody holds up others who call.
+/// A stream of some World under TLS. An accepted stream does its handshake with the first read, so
+/// that one caller cannot block the others.
 class tls_stream final : public stream_inside {
 public:
     tls_stream(std::unique_ptr<stream_inside> below, std::shared_ptr<asio::ssl::context> context)
         : context_(std::move(context)), stream_(any_stream(std::move(below)), *context_)
     {
     }
-    /// Of the server it takes a certificate for this name or address only. That is none of our members, and may be at TLS 1.2.
+    /// Accepts only a server certificate for this name or address. Such a server is not a member,
+    /// and may use TLS 1.2.
     void expect(std::string const& host)
     {
         SSL_set_min_proto_version(stream_.native_handle(), TLS1_2_VERSION);
@@ -84,7 +86,7 @@ public:
         auto const buffers = o->buffers();
         stream_.async_write_some(buffers, result_completion(std::move(o), as_it_is));
     }
-    // Messages say themselves where they end, so that nobody can cut one short unnoticed.
+    // Sends no TLS close_notify. Messages carry their own length, so a truncation is noticed.
     void shutdown(error_code& ec) override { stream_.next_layer().shutdown(ec); }
     void cancel() override { stream_.next_layer().cancel(); }
     void close(error_code& ec) override { stream_.next_layer().close(ec); }
@@ -96,7 +98,7 @@ private:
 
     std::shared_ptr<asio::ssl::context> context_;
     asio::ssl::stream<any_stream> stream_;
-    bool ready_ = false; ///< To read and write.
+    bool ready_ = false; ///< The stream may read and write.
 };
 
 class tls_acceptor final : public acceptor_inside {
@@ -191,25 +193,30 @@ private:
 
 } // namespace detail
 
-/// Where a member's identity is, in files of the PEM format.
+/// A member's identity, in PEM files.
 struct tls_files {
-    /// Its certificate, then those between it and the authority. If that says what it is for, then for servers and clients. Empty: it has
-    /// none, as clients of an etcd may.
+    /// Its certificate, followed by the intermediate ones. If the certificate lists its usages,
+    /// they must include both server and client. Empty: none, which clients of an etcd may use.
     std::string certificate{};
-    std::string key{};         ///< Of that certificate; not encrypted.
-    std::string authorities{}; ///< Certificates of those whose signature lets a member in.
+    std::string key{}; ///< The certificate's private key, not encrypted.
+    /// The certificates of the authorities whose signature admits a member.
+    std::string authorities{};
 };
 
-/** Connections between members by TLS 1.3, for peer_link_options::security; there, both sides show a certificate.
+/** Connections between members by TLS 1.3, for peer_link_options::security; there, both sides show
+ *  a certificate.
  *
  *      .network = {.security = perdure::tls({.certificate = "node.pem", .key = "node.key", .authorities = "members.pem"})}
  *
- *  Who has a certificate of these authorities is believed to be the member that it says it is. So have an authority of your own for
- *  each group, and none that signs for others. In the real World only, not in a simulated one.
+ *  Any holder of a certificate from these authorities is trusted to be the member that it claims to
+ *  be. So give each group its own authority, which signs for nobody else. TLS works only in the
+ *  real World, not in a simulated one.
  *
- *  For etcd_options::security too; there, the server's certificate has to be for the name or address by which it is called, and TLS 1.2 will do.
+ *  For etcd_options::security too; there, the server's certificate must be for the name or address
+ *  by which it is called, and TLS 1.2 will do.
  *
- *  @param context  with certificate and authorities, for keys that are in no file. It is changed: both sides will be checked.
+ *  @param context  with certificate and authorities, for keys that are in no file. It is changed:
+ *                  both sides will be checked.
  */
 inline std::shared_ptr<stream_security const> tls(std::shared_ptr<asio::ssl::context> context)
 {

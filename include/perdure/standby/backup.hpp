@@ -19,22 +19,27 @@
 
 namespace perdure {
 
-/** Sends what a durable state logs, and its snapshots, to another storage while it runs: S3, another disk, anything that models snapshot_backend.
+/** Continuously copies the log and snapshots of a durable state to another storage: S3, another
+ *  disk, anything that models snapshot_backend.
  *
  *      perdure::durable<counter, long> total(io, {.directory = "counter"});
  *      co_await total.async_open();
  *      perdure::backup copy(io, total, perdure::object_backend(perdure::s3_client(...), {.prefix = "counter/"}));
  *      co_await copy.async_open();
  *
- *  On an empty machine restore_backup() makes a directory of it, in which the state can be opened. Commands do not wait for it: what is younger than status().age
- *  is lost with the machine. A standby is what loses nothing.
+ *  On an empty machine restore_backup() makes a directory of it, in which the state can be opened.
+ *  Commands do not wait for the backup, so those younger than status().age are lost with the
+ *  machine. To lose nothing, use a standby.
  *
- *  The log keeps what the storage does not have yet, however long that is away. The storage keeps what the directory keeps.
+ *  The log keeps all records that the storage lacks, however long the storage is unreachable. The
+ *  storage keeps the same history as the directory.
  *
  *  @par Memory         twice backup_options::part_bytes.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, which is that of the state.
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, which is that
+ *                      of the state.
  *
- *  Destroying it ends it; the next one goes on where it was. State, object and loop may be destroyed in any order.
+ *  Destroying it ends the backup, and the next one resumes from there. State, object and loop may
+ *  be destroyed in any order.
  */
 template <class World>
 class basic_backup {
@@ -43,7 +48,7 @@ class basic_backup {
 public:
     using executor_type = typename detail::executor_of_world<World>::type;
 
-    /// Touches nothing. @throws std::invalid_argument naming field, value and rule.
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source, class State, class Command, class Codec,
               snapshot_backend Backend>
     basic_backup(Source&& source, basic_durable<State, Command, World, Codec>& state,
@@ -61,11 +66,15 @@ public:
         return detail::unerased<executor_type>(engine_->executor());
     }
 
-    /** Finds what is there, and goes on from there. Once, when the state is open.
+    /** Reads the storage's contents, and resumes the backup from there. Call it once, when the
+     *  state is open.
      *
      *  @par Completion signature        void(error_code)
-     *  @par Errors                      wrong_log: the storage has the backup of another directory, also of the one that this was restored from, or records that this one has lost. closed: the state is not open. What the
-     *                                   storage reports; for one that is locked give its back end `take_over`.
+     *  @par Errors                      wrong_log: the storage has the backup of another directory
+     *                                   (even the one that this was restored from), or records that
+     *                                   this one has lost. closed: the state is not open. The
+     *                                   storage's errors; if it is locked, give its back end
+     *                                   `take_over`.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
@@ -76,7 +85,8 @@ public:
             std::forward<Token>(token));
     }
 
-    /** Completes when a state can be restored that has the command at this position: with `total.applied()` all that was given before.
+    /** Completes when a state can be restored that has the command at this position:
+     *  `total.applied()` covers all earlier commands.
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      closed.
@@ -90,7 +100,7 @@ public:
             std::forward<Token>(token));
     }
 
-    /// How far it is, and what would be lost now.
+    /// The backup's progress, and the age of the commands that would be lost now.
     backup_status status() const { return engine_->status(); }
 
     /// The directory of its state, which names it in metrics.

@@ -17,15 +17,17 @@
 
 namespace perdure {
 
-/// How a durable state is backed up while it runs.
+/// Options of a continuous backup of a durable state.
 struct backup_options {
-    /** A command is in the backup after about so long, and the time that one object takes. What is lost with the machine is younger than
-     *  that, as long as the storage answers; basic_backup::status() says how old it is.
+    /** A command reaches the backup after about this time, plus the time to store one object. As
+     *  long as the storage answers, only younger commands are lost with the machine.
+     *  basic_backup::status() reports the actual age.
      */
     std::chrono::nanoseconds every = std::chrono::seconds(1);
-    /// So much of the log becomes one object at most, but for a longer record. Twice that is in memory.
+    /// The most bytes of the log in one object, unless a single record is longer. Twice this size
+    /// is held in memory.
     std::size_t part_bytes = 8U << 20;
-    /// The clock by which a state can be taken back to a time.
+    /// The wall clock for point-in-time restores, in milliseconds since 1970.
     std::function<std::uint64_t()> unix_time_ms = [] {
         return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
                                               std::chrono::system_clock::now().time_since_epoch())
@@ -33,11 +35,11 @@ struct backup_options {
     };
 };
 
-/// How far a backup is.
+/// The progress of a backup.
 struct backup_status {
-    position last = 0; ///< Up to here it is there; 0: nothing yet that could be restored.
-    std::chrono::nanoseconds age{0}; ///< The oldest command that is missing waits for so long.
-    std::uint64_t bytes = 0;         ///< Sent by this object.
+    position last = 0; ///< The last position in the backup; 0: nothing can be restored yet.
+    std::chrono::nanoseconds age{0}; ///< How long the oldest missing command has waited.
+    std::uint64_t bytes = 0;         ///< The bytes that this object has sent.
     error_code cause{};              ///< Why the last attempt failed; it is tried again.
     std::uint64_t failures = 0;      ///< Attempts that failed, or that left out a damaged object.
 

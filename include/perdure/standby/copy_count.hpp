@@ -18,10 +18,13 @@
 
 namespace perdure {
 
-/// On how many standbys' disks a command has to be before it is acknowledged.
+/// On how many standbys' disks a command must be before it is acknowledged.
 enum class standbys : std::uint8_t {
-    none, ///< On none: a promotion may lose it, and the report of the old primary's return counts it.
-    one, ///< On one of them. With several, promote the one that has most: see standby_status::last_epoch.
+    /// On none. A promotion may lose the command. The old primary's report counts it when that
+    /// machine returns.
+    none,
+    /// On one of them. With several, promote the most complete one: see standby_status::last_epoch.
+    one,
     all, ///< On all of them. Any may be promoted.
 };
 
@@ -39,37 +42,41 @@ constexpr std::string_view to_string(standbys s) noexcept
     return "unknown";
 }
 
-/** Which commands of a primary are on as many disks as they have to be: the core of basic_primary.
+/** Tracks which commands of a primary are on enough disks: the core of basic_primary.
  *
- *  Commands are acknowledged in the order of their positions, so one that waits for no standby waits for those before it.
+ *  Commands are acknowledged in the order of their positions, so one that waits for no standby
+ *  waits for those before it.
  *
- *  @par Complexity     of settled(): the number of standbys and of changes between kinds of waiting.
+ *  @par Complexity     of settled(): the number of standbys and of changes between kinds of
+ *                      waiting.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class copy_count {
 public:
-    /// Of these standbys.
+    /// Counts the copies on these standbys.
     explicit copy_count(std::vector<member_id> const& members)
     {
         for (auto const m : members)
             copies_[m] = 0;
     }
 
-    /// A record is on the primary's disk, and waits for these. Positions rise by one.
+    /// Reports that a record is on the primary's disk, and waits for `needed`. Positions rise by
+    /// one.
     void logged(position at, standbys needed)
     {
         if (runs_.empty() || runs_.back().needed != needed)
             runs_.push_back({at, needed});
         last_ = at;
     }
-    /// A standby has everything up to `at` on its disk. Fewer than before: it has lost some.
+    /// Reports that a standby's disk has all records up to `at`. A lower position than before means
+    /// that it has lost some.
     void on_disk(member_id standby, position at)
     {
         if (auto const found = copies_.find(standby); found != copies_.end())
             found->second = at;
     }
 
-    /// Everything up to here may be acknowledged. Never falls.
+    /// The last position that may be acknowledged. It never decreases.
     position settled()
     {
         while (!runs_.empty()) {
@@ -82,7 +89,7 @@ public:
         return settled_;
     }
 
-    /// How far the standbys are, as far as that many of them count.
+    /// The last position that the `needed` standbys have.
     position reached(standbys needed) const
     {
         if (needed == standbys::none)

@@ -20,19 +20,22 @@
 #include <tuple>
 #include <vector>
 
-// Who was primary from which position on: docs/formats/standby.md defines the bytes.
+// The history of a log's primaries. docs/formats/standby.md defines the bytes.
 
 namespace perdure {
 
-/// Records from `first` on, up to the next epoch, were given by this primary in this life.
+/// One term of a primary. It wrote the records from `first` up to the next epoch.
 struct primary_epoch {
-    std::uint64_t number = 0; ///< Rises with each promotion. Who knows a higher one refuses it.
-    member_id primary = 0; ///< Who was promoted; of two with one number, the higher member counts.
-    /// Drawn at random each time that it begins anew as primary. A counter would be set back by a backup that is restored, and name two lives alike.
+    /// Rises with each promotion. A member that knows a higher number refuses this epoch.
+    std::uint64_t number = 0;
+    /// The promoted member. Of two epochs with the same number, the higher member wins.
+    member_id primary = 0;
+    /// The incarnation, drawn at random each time that the member starts anew as primary. A
+    /// restored backup would set a counter back, so two incarnations would get the same value.
     std::uint32_t life = 0;
-    position first = 1; ///< Of its records.
+    position first = 1; ///< The position of its first record.
 
-    /// Whether it was promoted later than the other one. A new life is no promotion.
+    /// Whether it was promoted later than the other one. A new incarnation is no promotion.
     bool deposes(primary_epoch const& other) const noexcept
     {
         return std::tie(number, primary) > std::tie(other.number, other.primary);
@@ -45,25 +48,25 @@ struct primary_epoch {
     }
 };
 
-/** The primaries of a log, oldest first. Two copies of the log find by it where they part.
+/** The primaries of a log, oldest first. Two copies of the log use it to find where they diverge.
  *
- *  Within an epoch there is one writer, who only appends what is on its disk: so records at one position in one epoch are the same
- *  everywhere.
+ *  Each epoch has one writer, which ships only records that are on its own disk. So a position
+ *  within one epoch has the same record everywhere.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class epoch_history {
 public:
-    /// More are forgotten, the oldest first; a copy that needs them is made anew.
+    /// Older epochs than this many are forgotten. A copy that needs them is made anew.
     static constexpr std::size_t epochs_max = 1000;
 
     bool empty() const noexcept { return all_.empty(); }
     /// Oldest first.
     std::vector<primary_epoch> const& all() const noexcept { return all_; }
-    /// Of number 0 if there is none.
+    /// The newest epoch. Its number is 0 if there is none.
     primary_epoch newest() const noexcept { return all_.empty() ? primary_epoch() : all_.back(); }
 
-    /// In which a record was given; of number 0 if that is not known.
+    /// The epoch in which a record was written. Its number is 0 if that is unknown.
     primary_epoch of(position record) const
     {
         auto const at = std::find_if(all_.rbegin(), all_.rend(),
@@ -71,7 +74,7 @@ public:
         return at == all_.rend() ? primary_epoch() : *at;
     }
 
-    /// Begins an epoch. Those that have no record before it here are forgotten.
+    /// Begins an epoch, and forgets the epochs that have no record before it.
     void begin(primary_epoch const& e)
     {
         std::erase_if(all_, [&](primary_epoch const& old) { return old.first >= e.first; });
@@ -109,7 +112,7 @@ public:
             w.u64(e.first);
         }
     }
-    /// Makes the reader fail if there are none.
+    /// Reads a history. Makes the reader fail if the bytes hold none.
     static epoch_history decode(byte_reader& from)
     {
         epoch_history h;

@@ -34,56 +34,63 @@ enum class standby_flaw : std::uint8_t {
 
 } // namespace detail
 
-/// To whom a primary gives its commands, and what it waits for.
+/// A primary's standbys, and how it waits for them.
 struct primary_options {
-    member_id self = 1; ///< This machine; it keeps its number for good.
+    member_id self = 1; ///< This machine's id, which must never change.
     /// Where standbys connect: an address of this machine with a port, such as "0.0.0.0:7001".
     std::string listen{};
-    /// All that may be promoted. An address is needed only for those that cannot connect by themselves.
+    /// All standbys that may be promoted. Only those that cannot connect to the primary need an
+    /// address.
     std::vector<member_address> standbys{{2, ""}};
     /// The name of the pair or group, the same on all machines, so that strangers are not let in by mistake.
     std::string cluster{};
 
-    /// What commands wait for; see basic_primary::wait_for.
+    /// The standbys that commands wait for; see basic_primary::wait_for.
     perdure::standbys wait_for = perdure::standbys::one;
-    /** While the standbys that a command should wait for have been away for so long, commands are refused with
-     *  errc::standby_away and have no effect. 0: they wait, however long it takes.
+    /** Once the standbys that a command needs have been away for this long, new commands are
+     *  refused with errc::standby_away and have no effect. With 0 they wait without limit.
      *
-     *  Those that were given before wait in any case.
+     *  Commands that were submitted earlier always wait.
      */
     std::chrono::nanoseconds refuse_after{0};
 
-    /// The right to be primary, from a coordination: commands are acknowledged only while it is held. Empty: somebody decides by hand.
+    /// The right to be primary, from a coordination. Commands are acknowledged only while it is
+    /// held. Empty: an operator decides.
     coordination_lease lease{};
 
-    std::chrono::nanoseconds beat =
-        std::chrono::milliseconds(100);    ///< How often it says that it is there.
-    std::size_t sent_bytes_max = 8U << 20; ///< To each standby, before that has written them.
-    std::size_t kept_bytes_max =
-        16U << 20; ///< In memory for slower standbys; beyond that they are read from the disk.
+    /// The interval between heartbeats.
+    std::chrono::nanoseconds beat = std::chrono::milliseconds(100);
+    /// The most bytes in flight to each standby: sent, and not yet on its disk.
+    std::size_t sent_bytes_max = 8U << 20;
+    /// The most bytes kept in memory for slower standbys. Older records are read from the disk.
+    std::size_t kept_bytes_max = 16U << 20;
 
-    peer_link_options network{}; ///< `self`, `listen`, `cluster` and `peers` are filled in.
+    /// Options of the connections; `self`, `listen`, `cluster` and `peers` are filled in.
+    peer_link_options network{};
     detail::standby_flaw flaw = detail::standby_flaw::none; ///< Has no effect.
 };
 
-/// Whom a standby follows, and where it keeps its copy.
+/// The primary that a standby follows, and where it keeps its copy.
 struct standby_options {
-    /// As durable_options::directory: after a promotion a durable state can be opened there, and one that was primary can follow there.
+    /// As durable_options::directory. After a promotion, a durable state can be opened there. A
+    /// former primary can follow in its own directory.
     std::string directory{};
     std::string primary{};    ///< Where the primary listens, such as "10.0.0.1:7001".
-    member_id primary_id = 1; ///< Its number.
-    member_id self = 2;       ///< This machine; it keeps its number for good.
+    member_id primary_id = 1; ///< The primary's id.
+    member_id self = 2;       ///< This machine's id, which must never change.
     std::string cluster{};    ///< As primary_options::cluster.
 
-    /// So long opening waits for the primary if there is a state already. Without one, or with a damaged log, it waits for the primary, however long that takes.
+    /// The timeout for which opening waits for the primary, if the directory has a state. Without a
+    /// state, or with a damaged log, opening waits without limit.
     std::chrono::nanoseconds patience = std::chrono::seconds(5);
-    std::chrono::nanoseconds silence_max =
-        std::chrono::seconds(1); ///< Then it asks the primary again.
+    /// After this much silence, the standby asks the primary again.
+    std::chrono::nanoseconds silence_max = std::chrono::seconds(1);
 
     durable_options
         storage{}; ///< How the copy is kept, as on the primary; the directory is filled in.
-    peer_link_options
-        network{}; ///< `self`, `cluster` and `peers` are filled in; `listen` may be empty.
+    /// Options of the connection; `self`, `cluster` and `peers` are filled in, and `listen` may be
+    /// empty.
+    peer_link_options network{};
     detail::standby_flaw flaw = detail::standby_flaw::none; ///< Has no effect.
 };
 
@@ -95,8 +102,8 @@ inline void check_time(char const* field, std::chrono::nanoseconds value)
         throw_bad_value(field, value, "from 1 ms to a day");
 }
 
-/// A record that fits no message would block all later ones. So a message holds the longest record behind a group of others, and a part
-/// of a copy.
+/// A record that fits no message would block all later ones. So a message holds the longest record
+/// after a group of others, and a part of a copy.
 inline void fit_messages(peer_link_options& network, wal_options const& log)
 {
     network.message_bytes_max = static_cast<std::uint32_t>(std::clamp<std::uint64_t>(
@@ -104,7 +111,7 @@ inline void fit_messages(peer_link_options& network, wal_options const& log)
         network.message_bytes_max, peer_format::message_bytes_limit));
 }
 
-/// Fills in what follows from the rest. @throws std::invalid_argument that names field, value and rule.
+/// Fills in the derived options. @throws std::invalid_argument that names field, value and rule.
 inline primary_options checked(primary_options o)
 {
     check_time("primary_options::beat", o.beat);

@@ -22,7 +22,7 @@
 
 namespace perdure {
 
-/** Gives the commands of a durable state to standbys on other machines.
+/** Replicates the commands of a durable state to standbys on other machines.
  *
  *      perdure::durable<counter, long> total(io, {.directory = "counter"});
  *      co_await total.async_open();
@@ -30,18 +30,22 @@ namespace perdure {
  *      co_await lead.async_open();
  *      co_await total.async_execute(5); // on this disk and on the standby's, then applied
  *
- *  Commands are given to the durable state as before. They are applied and acknowledged when as many standbys have them on their disks
- *  as wait_for() says. That never changes by itself: without these standbys commands wait, or are refused, as the options say.
+ *  Commands are given to the durable state as before. They are applied and acknowledged when as
+ *  many standbys have them on their disks as wait_for() says. That never changes by itself: without
+ *  these standbys commands wait, or are refused, as the options say.
  *
- *  @par Deposed        When it hears of a later promotion, or its lease ends, commands fail with errc::deposed: those under way may have
- *                      taken effect there, those given later have none. Destroy it with the durable state, and follow the new
+ *  @par Deposed        When it hears of a later promotion, or its lease ends, commands fail with
+ *                      errc::deposed: those in flight may have taken effect there, those given
+ *                      later have none. Destroy it with the durable state, and follow the new
  *                      primary with a basic_standby in the same directory.
- *  @par Restart        The epoch goes on: open the durable state and this anew. A machine that follows another one is refused
- *                      with errc::stale_epoch: promote it.
+ *  @par Restart        The epoch continues: reopen the durable state and this object. A machine
+ *                      that follows another one is refused with errc::stale_epoch: promote it.
  *  @par Memory         primary_options::kept_bytes_max, and for each standby sent_bytes_max.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, which is that of the durable state.
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, which is that
+ *                      of the durable state.
  *
- *  Destroying it leaves the durable state open, which refuses commands from then on. Both and the loop may be destroyed in any order.
+ *  Destroying it leaves the durable state open, which refuses commands from then on. Both and the
+ *  loop may be destroyed in any order.
  */
 template <class World>
 class basic_primary {
@@ -50,7 +54,7 @@ class basic_primary {
 public:
     using executor_type = typename detail::executor_of_world<World>::type;
 
-    /// Touches nothing. @throws std::invalid_argument naming field, value and rule.
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source, class State, class Command, class Codec>
     basic_primary(Source&& source, basic_durable<State, Command, World, Codec>& state,
                   primary_options options)
@@ -65,17 +69,21 @@ public:
         return detail::unerased<executor_type>(engine_->executor());
     }
 
-    /** Begins an epoch, or goes on with its own, and listens for standbys. Once, when the durable state is open.
+    /** Begins an epoch, or continues its own, and listens for standbys. Call it once, when the
+     *  durable state is open.
      *
-     *  Commands that were given before are waited for. Until it completes, and if it fails, the durable state refuses new ones with
-     *  errc::closed.
+     *  It first waits for earlier commands. Until it completes, and if it fails, the durable state
+     *  refuses new ones with errc::closed.
      *
      *  @par Completion signature        void(error_code, primary_epoch)
-     *  @par Errors                      stale_epoch: another machine is primary, as far as this one knows, or the lease is older than
-     *                                   the last epoch. already_open: the durable state has a primary, or a log of its own kind. closed:
-     *                                   it is not open. What the file `epochs` or the address gives.
+     *  @par Errors                      stale_epoch: another machine is primary, as far as this one
+     *                                   knows, or the lease is older than the last epoch.
+     *                                   already_open: the durable state has a primary, or a log of
+     *                                   its own kind. closed: it is not open. The errors of
+     *                                   accessing the file `epochs` or of listening.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
-     *  @par Executor                    the handler's associated executor, else get_executor(); never inline.
+     *  @par Executor                    the handler's associated executor, else get_executor();
+     *                                   never inline.
      */
     template <asio::completion_token_for<void(error_code, primary_epoch)> Token = asio::deferred_t>
     [[nodiscard]] auto async_open(Token&& token = {})
@@ -85,7 +93,7 @@ public:
             std::forward<Token>(token));
     }
 
-    /** What commands wait for from now on: all that are given after this, until it is called again.
+    /** Sets the standbys that later commands wait for, until it is called again.
      *
      *  They are applied in order, so one that waits for no standby still waits for those before it.
      */

@@ -17,10 +17,12 @@
 
 namespace perdure {
 
-/// Commands that this copy had and the present primary has not, as after the return of a primary that was deposed.
+/// Commands that this copy had and the present primary lacks, for example when a deposed primary
+/// returns.
 struct put_aside {
-    position_range positions{}; ///< One command each.
-    /// Those whose records are still there. The others were trimmed behind a snapshot, which then lies there too.
+    position_range positions{}; ///< The positions of the commands.
+    /// The positions whose records still exist. The others were trimmed after a snapshot, which is
+    /// then in `directory` too.
     position_range kept{};
     /// Holds `log`, to be read by basic_wal or perdure-inspect. With the snapshot, a durable state can be opened here.
     std::string directory{};
@@ -35,15 +37,16 @@ struct put_aside {
     }
 };
 
-/// How a standby came up.
+/// The result of opening a standby.
 struct standby_report {
-    durable_report state{}; ///< How the copy was opened.
-    bool caught_up =
-        false; ///< It has what the primary had when it answered; false: that did not answer.
-    position last = 0;              ///< On this disk.
-    std::vector<put_aside> aside{}; ///< By this opening.
-    std::string detail{};           ///< For people: why it failed.
-    std::uint64_t mended = 0;       ///< Records that the log had lost, and that the primary gave.
+    durable_report state{}; ///< The recovery of the copy.
+    /// The copy has all that the primary had when it answered. False if the primary did not answer.
+    bool caught_up = false;
+    position last = 0;              ///< The last position on this disk.
+    std::vector<put_aside> aside{}; ///< The commands that this opening put aside.
+    std::string detail{};           ///< For people: why the opening failed.
+    /// The number of records that the log had lost, and that the primary supplied.
+    std::uint64_t mended = 0;
 
     friend std::ostream& operator<<(std::ostream& out, standby_report const& r)
     {
@@ -57,20 +60,23 @@ struct standby_report {
     }
 };
 
-/// How a standby is.
+/// The status of a standby.
 struct standby_status {
-    bool following = false; ///< Records come from the primary, and it was heard lately.
-    bool promoted = false;  ///< It takes commands.
-    primary_epoch epoch{};  ///< The newest that it knows.
-    position last = 0;      ///< On this disk, and applied.
-    /// In which that record was given. Of several copies, the one with the highest number has most, and of those the one with the highest
-    /// `last`. `epoch` does not tell: a copy may have heard of it and have none of its records yet.
+    bool following = false; ///< Records arrive from the primary, which was heard recently.
+    bool promoted = false;  ///< It was promoted, and accepts commands.
+    primary_epoch epoch{};  ///< The newest epoch that it knows.
+    position last = 0;      ///< The last position that is on this disk, and applied.
+    /// The epoch of the record at `last`. Among several copies, the most complete has the highest
+    /// number here, and then the highest `last`. Do not compare `epoch`, because a copy may know an
+    /// epoch and have none of its records yet.
     primary_epoch last_epoch{};
-    /// What state() shows is no older than that, by this machine's clock. Nothing if it has not caught up yet.
+    /// A bound on the staleness of state(), by this machine's clock. Empty until the copy has
+    /// caught up.
     std::optional<std::chrono::nanoseconds> age{};
-    error_code cause{};             ///< Why it does not follow, as far as that is known.
-    std::string detail{};           ///< The same for people.
-    std::vector<put_aside> aside{}; ///< Since this object was opened.
+    error_code cause{};   ///< Why it does not follow, as far as that is known.
+    std::string detail{}; ///< The same reason, for people.
+    /// The commands that were put aside since this object was opened.
+    std::vector<put_aside> aside{};
 
     friend std::ostream& operator<<(std::ostream& out, standby_status const& s)
     {
@@ -88,21 +94,21 @@ struct standby_status {
     }
 };
 
-/// How far a standby is, as its primary knows.
+/// A standby's progress, as its primary knows it.
 struct standby_place {
-    std::uint32_t id = 0;   ///< Which machine.
-    bool following = false; ///< It was heard lately.
-    position last = 0;      ///< On its disk.
+    std::uint32_t id = 0;   ///< The standby's id.
+    bool following = false; ///< It was heard recently.
+    position last = 0;      ///< The last position on its disk.
     friend bool operator==(standby_place const&, standby_place const&) = default;
 };
 
-/// How a primary is.
+/// The status of a primary.
 struct primary_status {
-    primary_epoch epoch{};                 ///< Its own.
-    position last = 0;                     ///< On its own disk.
-    position settled = 0;                  ///< Acknowledged up to here.
-    std::vector<standby_place> standbys{}; ///< All that were named.
-    error_code refusal{};                  ///< Why it takes no commands, if it takes none.
+    primary_epoch epoch{};                 ///< This primary's epoch.
+    position last = 0;                     ///< The last position on its own disk.
+    position settled = 0;                  ///< The last acknowledged position.
+    std::vector<standby_place> standbys{}; ///< All configured standbys.
+    error_code refusal{}; ///< Why it refuses commands; no error if it accepts them.
 
     friend std::ostream& operator<<(std::ostream& out, primary_status const& s)
     {

@@ -19,16 +19,22 @@
 
 namespace perdure {
 
-/** Makes a directory of what basic_backup has sent, in which the durable state can be opened. Blocks.
+/** Restores a backup of basic_backup into a directory, in which the durable state can be opened.
+ *  Blocks.
  *
- *  Damaged objects are left out, if the others still lead to the last wanted record. restored_backup::damaged names them.
- *  So are objects for which the storage reports an error, if they are older than the snapshot that the state begins with. restored_backup::unreadable names them.
+ *  Damaged objects are left out, if the others still lead to the last wanted record.
+ *  restored_backup::damaged names them. So are objects for which the storage reports an error, if
+ *  they are older than the snapshot that the state begins with. restored_backup::unreadable names
+ *  them.
  *
  *  @param from       the storage, as basic_backup got it
- *  @param directory  where there is none, or an empty one; in case of an error what is in `directory`.unfinished can be removed
+ *  @param directory  a path that does not exist, or an empty directory. After an error, you can
+ *                    remove `directory`.unfinished.
  *  @param salt       drawn at random
- *  @par Errors       file_exists. no_snapshot: there is no state as of there. checksum_mismatch and others: an object that it needs is damaged.
- *                    unsupported_version: an object has a newer format; restored_backup::unreadable names it. What storage and system report.
+ *  @par Errors       file_exists. no_snapshot: the backup has no state as of `to`.
+ *                    checksum_mismatch and others: an object that it needs is damaged.
+ *                    unsupported_version: an object has a newer format; restored_backup::unreadable
+ *                    names it. The errors of the storage and the system.
  */
 template <snapshot_backend Backend, world_file_operations Files = posix_files<>>
 restored_backup restore_backup(Backend& from, std::string const& directory, restore_point to,

@@ -13,18 +13,19 @@
 
 namespace perdure {
 
-/// Up to where a state is taken back; by default all that is there.
+/// The target of a point-in-time restore. By default, the whole backup is restored.
 struct restore_point {
-    position last = wal_format::position_limit; ///< The last record.
-    std::uint64_t unix_ms = ~std::uint64_t{0};  ///< Nothing that was sent later.
+    position last = wal_format::position_limit; ///< The last record to restore.
+    /// Leaves out records that were sent after this time, in milliseconds since 1970.
+    std::uint64_t unix_ms = ~std::uint64_t{0};
 };
 
-/// What was restored.
+/// The result of restore_backup().
 struct restored_backup {
-    position_range records{};  ///< Of the log.
-    std::uint64_t unix_ms = 0; ///< When the last of them was sent.
-    std::vector<position>
-        snapshots{}; ///< That are there: which record is the first that each does not have.
+    position_range records{};  ///< The records of the restored log.
+    std::uint64_t unix_ms = 0; ///< When the last of them was sent, in milliseconds since 1970.
+    /// The restored snapshots, each by the position of the first record that it lacks.
+    std::vector<position> snapshots{};
     std::vector<std::string> damaged{}; ///< The objects that were left out because of damage.
     /// The objects that this program could not read: their format is newer, or the storage reported an error.
     std::vector<std::string> unreadable{};

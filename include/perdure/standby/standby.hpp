@@ -31,18 +31,22 @@ namespace perdure {
  *      co_await copy.async_promote();       // from now on it takes commands
  *      co_await copy->async_execute(5);
  *
- *  It follows a durable state that has a basic_primary. Until it is promoted it can be asked, and refuses commands with errc::read_only.
+ *  It follows a durable state that has a basic_primary. Until it is promoted it answers queries,
+ *  and refuses commands with errc::read_only.
  *
- *  @par Promotion      is for people, or for who holds a lease of a coordination. Only the newest primary's commands count: standbys
- *                      refuse older ones, so that one that was cut off or frozen is told errc::deposed. With standbys::one
- *                      and several standbys, stop the primary first, and promote the one that has most: see standby_status::last_epoch.
- *  @par Return         A machine that was primary follows in its own directory. What it has and the new primary has not is put aside, and
- *                      reported with its positions.
+ *  @par Promotion      is done by an operator, or by the holder of a coordination's lease. Only the
+ *                      newest primary's commands count: standbys refuse older ones, so a primary
+ *                      that was cut off or frozen gets errc::deposed. With standbys::one and
+ *                      several standbys, stop the primary first, and promote the most complete one:
+ *                      see standby_status::last_epoch.
+ *  @par Return         A machine that was primary follows in its own directory. Its commands that
+ *                      the new primary lacks are put aside, and reported with their positions.
  *  @par Memory         as a durable state, and peer_link_options::unread_bytes_max.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with several threads give
- *                      it a strand.
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
+ *                      several threads give it a strand.
  *
- *  Destroying it ends its operations with `operation_aborted`. Object and loop may be destroyed in any order.
+ *  Destroying it ends its operations with `operation_aborted`. Object and loop may be destroyed in
+ *  any order.
  */
 template <class State, class Command, class World, class Codec>
 class basic_standby {
@@ -50,9 +54,9 @@ class basic_standby {
 
 public:
     using executor_type = typename detail::executor_of_world<World>::type;
-    using durable_type = basic_durable<State, Command, World, Codec>; ///< What it keeps.
+    using durable_type = basic_durable<State, Command, World, Codec>; ///< The type of the copy.
 
-    /// Touches nothing. @throws std::invalid_argument naming field, value and rule.
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
     basic_standby(Source&& source, standby_options options)
         : engine_(detail::make_standby_engine(
@@ -66,16 +70,19 @@ public:
         return detail::unerased<executor_type>(engine_->executor());
     }
 
-    /** Opens what is there, and catches up with the primary. Once.
+    /** Opens the local copy, and catches up with the primary. Call it once.
      *
-     *  If the primary does not answer in time, a state that is there is open all the same, and can be promoted; it follows as soon as the
-     *  primary is back.
+     *  If the primary does not answer in time, an existing copy opens anyway, and can be promoted.
+     *  It follows as soon as the primary is back.
      *
      *  @par Completion signature        void(error_code, standby_report)
-     *  @par Errors                      as basic_durable::async_open. wrong_log: the directory holds another state. What the disk
-     *                                   reports. The report says where.
-     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and it goes on.
-     *  @par Executor                    the handler's associated executor, else get_executor(); never inline.
+     *  @par Errors                      as basic_durable::async_open. wrong_log: the directory
+     *                                   holds another state. The disk's errors. The report says
+     *                                   where.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and the opening
+     *                                   continues.
+     *  @par Executor                    the handler's associated executor, else get_executor();
+     *                                   never inline.
      */
     template <asio::completion_token_for<void(error_code, standby_report)> Token = asio::deferred_t>
     [[nodiscard]] auto async_open(Token&& token = {})
@@ -85,38 +92,43 @@ public:
             std::forward<Token>(token));
     }
 
-    /** Makes it a primary, whose epoch is on disk before this completes. From then on it takes commands.
+    /** Makes it a primary, whose epoch is on disk before this completes. From then on it takes
+     *  commands.
      *
      *  The epoch's number is one higher than the highest that is known here.
      *
-     *  Give it standbys of its own with a basic_primary: `perdure::primary lead(io, *copy, options)`.
+     *  Give it its own standbys with a basic_primary: `perdure::primary lead(io, *copy, options)`.
      *
      *  @par Completion signature        void(error_code, primary_epoch)
-     *  @par Errors                      overloaded: it has no state that could be used, or is changing it; try again later. stale_epoch:
-     *                                   the lease is older than a promotion that is known here. closed: it is not open, or was
-     *                                   promoted. What the disk reports. It follows as before.
-     *  @par Per-operation cancellation  terminal, partial, total: the wait ends; it may be promoted.
+     *  @par Errors                      overloaded: it has no state that could be used, or is
+     *                                   changing it; try again later. stale_epoch: the lease is
+     *                                   older than a promotion that is known here. closed: it is
+     *                                   not open, or was promoted. The disk's errors. After an
+     *                                   error it follows as before.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends; it may be
+     *                                   promoted.
      */
     template <asio::completion_token_for<void(error_code, primary_epoch)> Token = asio::deferred_t>
     [[nodiscard]] auto async_promote(Token&& token = {})
     {
         return promote(0, std::forward<Token>(token));
     }
-    /// The same with an epoch's number that is higher than that of every promotion before, also of those that this machine has not heard of.
+    /// The same with an explicit epoch number. It must be higher than that of every earlier
+    /// promotion, even of those that this machine has not heard of.
     template <asio::completion_token_for<void(error_code, primary_epoch)> Token = asio::deferred_t>
     [[nodiscard]] auto async_promote(std::uint64_t number, Token&& token = {})
     {
         return promote(number, std::forward<Token>(token));
     }
-    /// The same in the epoch of a lease that is held; give that to the basic_primary too.
+    /// The same with the epoch of a held lease. Give that lease to the basic_primary too.
     template <asio::completion_token_for<void(error_code, primary_epoch)> Token = asio::deferred_t>
     [[nodiscard]] auto async_promote(coordination_lease const& lease, Token&& token = {})
     {
         return promote(lease.epoch(), std::forward<Token>(token));
     }
 
-    /** Completes when it has applied the command at a position: with `total.applied()` of the primary behind a command, a reader here
-     *  sees that command.
+    /** Completes when the copy has applied the command at a position. To read your own writes, pass
+     *  the primary's `total.applied()` from after the command.
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      closed.
@@ -130,7 +142,7 @@ public:
             std::forward<Token>(token));
     }
 
-    /** Follows no more, and closes its log, so that the next opening is quick.
+    /** Stops following, and closes its log, so that the next opening is quick.
      *
      *  @par Completion signature        void(error_code)
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
@@ -143,10 +155,10 @@ public:
             std::forward<Token>(token));
     }
 
-    /** The durable state: to be asked, and after a promotion to be given commands.
+    /** The durable state, for queries, and for commands after a promotion.
      *
-     *  While it follows, keep no reference to it or to its state() over a turn of the loop: where it has to take a newer copy, it is
-     *  opened anew.
+     *  While the standby follows, keep no reference to it or to its state() across a turn of the
+     *  loop. It is reopened when it must take a newer copy.
      */
     durable_type& operator*() const
     {
@@ -156,7 +168,7 @@ public:
     }
     durable_type* operator->() const { return &**this; }
 
-    /// Whether it follows, how far it is and how old what it shows may be, or why it does not follow.
+    /// Whether it follows, its progress and staleness, or why it does not follow.
     standby_status status() const { return engine_->status(); }
 
 private:

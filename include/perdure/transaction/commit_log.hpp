@@ -16,11 +16,11 @@
 
 namespace perdure {
 
-/// What a participant says to a transaction.
+/// A participant's vote on a transaction.
 enum class vote : std::uint8_t {
     no,      ///< It has changed nothing, and does not hear of the transaction again.
-    yes,     ///< It will do as is decided, whatever crashes.
-    nothing, ///< It has nothing to change: any decision is right, and it need not hear it.
+    yes,     ///< It is prepared, and will follow the decision despite any crash.
+    nothing, ///< A read-only vote. It has nothing to change, so it needs no decision.
 };
 
 /** The votes of one transaction, until it is decided. Lost in a crash, which aborts the transaction.
@@ -29,7 +29,7 @@ enum class vote : std::uint8_t {
  */
 class vote_count {
 public:
-    /// Of these participants, each named once.
+    /// Counts the votes of these participants, each named once.
     explicit vote_count(std::vector<std::string> participants) : waiting_(std::move(participants))
     {
     }
@@ -45,19 +45,20 @@ public:
         refused_ = refused_ || v == vote::no;
         waiting_.erase(at);
     }
-    /// Votes no in place of those that are silent. Only while the decision to commit is not being written.
+    /// Votes no for the silent participants. Do not call it while the decision to commit is being
+    /// written.
     void give_up() { refused_ = true; }
 
-    /// Everybody agrees: write that down in a commit_log, then tell them.
+    /// Whether all participants agree. Then record that in a commit_log, and only then tell them.
     bool unanimous() const { return waiting_.empty() && !refused_; }
-    /// It is aborted: that needs no record.
+    /// Whether the transaction is aborted, which needs no record.
     bool refused() const { return refused_; }
-    /// Nobody has to vote any more.
+    /// Whether all participants have voted.
     bool complete() const { return waiting_.empty(); }
 
-    /// Who has to hear of the decision to commit. Of one to abort those who are silent should hear, too.
+    /// The participants that must hear of a commit. An abort should also go to the silent ones.
     std::vector<std::string> const& prepared() const { return prepared_; }
-    /// Who has not voted.
+    /// The participants that have not voted.
     std::vector<std::string> const& waiting() const { return waiting_; }
 
     template <class Archive>
@@ -71,20 +72,25 @@ private:
     bool refused_ = false;
 };
 
-/// What happens to a commit_log.
+/// A command that changes a commit_log.
 struct commit_command {
-    /// Each may be given again.
+    /// The operation. Each may be repeated.
     enum class kind : std::uint8_t {
-        begin,  ///< A coordinator begins to live. What its last life has not committed is aborted.
+        /// A coordinator starts a new incarnation. Transactions that its previous one did not
+        /// commit are aborted.
+        begin,
         commit, ///< The decision. It is made when this is on disk.
-        end,    ///< All participants know.
-        abort, ///< Of a group, by its coordinator: no earlier try with the same id will be committed.
-        fence, ///< Of a group, by others: it was in doubt for too long, and will not be committed.
+        end,    ///< All participants have confirmed the decision.
+        /// In a group, from the coordinator: no earlier try with the same id will be committed.
+        abort,
+        /// In a group, from another member: the transaction was in doubt for too long, and will not
+        /// be committed.
+        fence,
     };
-    kind what = kind::begin; ///< Which of them.
-    std::string
-        key{}; ///< Of the transaction; see commit_log::key. For begin: the coordinator's name.
-    std::vector<std::string> participants{}; ///< For commit: who has to hear of it.
+    kind what = kind::begin; ///< The operation.
+    /// The transaction's key; see commit_log::key. For begin: the coordinator's name.
+    std::string key{};
+    std::vector<std::string> participants{}; ///< For commit: the participants that must hear of it.
     /// For begin: 64 random bits. For commit: `decisions()` when the transaction began, or commit_log::alone. For end and abort: how many ids to remember.
     std::uint64_t number = 0;
 
@@ -95,27 +101,32 @@ struct commit_command {
     }
 };
 
-/// What a commit_log says to a command.
+/// The result of a commit_command.
 struct commit_answer {
-    std::uint64_t life = 0; ///< To begin: the number of this life.
-    bool committed =
-        false; ///< To others: this transaction is committed. If not, abort and fence make sure that it never will be.
-    bool id_committed = false; ///< The same of its id: by this transaction, or another one.
+    std::uint64_t life = 0; ///< For begin: the number of the new incarnation.
+    /// For other commands: this transaction is committed. If it is not, abort and fence ensure that
+    /// it never will be.
+    bool committed = false;
+    bool id_committed = false; ///< Its id is committed, by this transaction or by another one.
 };
 
-/** What the coordinators of transactions must not forget: which were committed, until everybody knows.
+/** The coordinators' decision log. It keeps each committed transaction until all its participants
+ *  have confirmed it.
  *
- *  Presumed abort: of a transaction that is not here, and whose votes nobody counts, the decision is abort. So aborted transactions cost a single
- *  coordinator no write, and committed ones a single write that anybody waits for.
+ *  It uses presumed abort: a transaction that is not in the log, and whose votes no coordinator
+ *  counts, is aborted. So with a single coordinator an abort costs no write, and a commit waits for
+ *  one write.
  *
- *  Where several coordinators share it, one of them may be dead or slow, and nobody knows which. So whoever ends what another one has left fences
- *  it first: after that the other one cannot commit it, nor what it began before.
+ *  If several coordinators share the log, a slow one cannot be told from a dead one. So a
+ *  coordinator fences another's transaction before it ends it. After that, the other coordinator
+ *  can commit neither that transaction nor any that it began earlier.
  *
  *  It is a state_machine, for a `durable` or `replicated`.
  *
- *  @par Determinism    Pure: no clock, no chance, no input or output.
+ *  @par Determinism    Pure: no clock, no randomness, no input or output.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
- *  @par Source         Mohan, Lindsay, Obermarck, "Transaction Management in the R* Distributed Database Management System", 1986.
+ *  @par Source         Mohan, Lindsay, Obermarck, "Transaction Management in the R* Distributed
+ *                      Database Management System", 1986.
  */
 class commit_log {
 public:
@@ -157,10 +168,11 @@ public:
         return {.committed = decided_to_commit(c.key), .id_committed = committed(id)};
     }
 
-    /** The name that participants know a transaction by: its id behind what tells it from all others that ever were, also from an earlier try with the
-     *  same id. So what is said of that, and arrives late, does no harm.
+    /** The name by which participants know a transaction: a unique prefix, followed by its id. The
+     *  prefix differs even from that of an earlier try with the same id, so late messages about
+     *  that try do no harm.
      *
-     *  @param life    of the coordinator, as `begin` has told it
+     *  @param life    the coordinator's incarnation, as `begin` returned it
      *  @param number  counts from 1 in that life
      *  @param single  see is_single
      */
@@ -176,7 +188,7 @@ public:
         auto const end = key.find('/');
         return end != key.npos && end != 0 && key[end - 1] == '!';
     }
-    /// Whether a key is of these coordinators: others are not for them to decide.
+    /// Whether a key belongs to these coordinators. They must not decide other keys.
     bool owns(std::string_view key) const { return key.starts_with(prefix()); }
     /// Whether its coordinator may still commit it, as far as is known here. If not, and it is not decided_to_commit, it is aborted.
     bool may_be_committed(std::string_view key) const
@@ -191,7 +203,8 @@ public:
     /// The id in a key.
     static std::string_view id_of(std::string_view key) { return key.substr(key.find('/') + 1); }
 
-    /// The decision, for one of its own whose votes nobody counts.
+    /// Whether the decision is commit. Use it for keys that it owns() and whose votes no
+    /// coordinator counts.
     bool decided_to_commit(std::string const& key) const { return untold_.contains(key); }
     /// Committed transactions by their keys, with the participants that may not know.
     std::map<std::string, std::vector<std::string>> const& untold() const { return untold_; }
@@ -201,7 +214,7 @@ public:
         auto const at = known_.find(id);
         return at != known_.end() && at->second.committed;
     }
-    /// How many there were.
+    /// The number of decisions so far.
     std::uint64_t decisions() const { return decisions_; }
 
     template <class Archive>
@@ -223,7 +236,7 @@ private:
         void serialize(auto& archive, unsigned) { archive& life& fence; }
     };
 
-    /// In which life a transaction began, and its number there.
+    /// The incarnation in which a transaction began, and its number there.
     std::pair<std::uint64_t, std::uint64_t> birth(std::string_view key) const
     {
         std::pair<std::uint64_t, std::uint64_t> result;
@@ -249,13 +262,14 @@ private:
         ended_.erase(d.number);
         d = {commit, ++decisions_};
     }
-    /// Of an id; if it is not remembered, it may be any that was forgotten.
+    /// The number of an id's last decision. For an unknown id, that of the last forgotten decision.
     std::uint64_t last_decision(std::string const& id) const
     {
         auto const at = known_.find(id);
         return at != known_.end() ? at->second.number : forgotten_;
     }
-    /// Nobody needs the decision on this id any more, except to remember it for a while.
+    /// Marks an id's decision as finished. The id is remembered until `ids_kept` later ones have
+    /// finished.
     void forget(std::string const& id, std::uint64_t ids_kept)
     {
         ended_.emplace(known_.at(id).number, id);

@@ -17,28 +17,32 @@
 
 namespace perdure {
 
-/// How transactions are coordinated.
+/// Options of a coordinator of transactions.
 struct transaction_options {
     /// Holds two directories, `log` and `snapshots`. One object at a time has it open.
     std::string directory{};
-    /// A participant that has not voted for so long makes the transaction abort, and one that does not confirm the decision for so long is told again
-    /// later. The longest duration is no limit.
+    /// The timeout for participants. One that has not voted within this time aborts the
+    /// transaction. One that has not confirmed the decision within it is told again later. The
+    /// longest duration is no limit.
     std::chrono::nanoseconds silence_max = std::chrono::seconds(10);
-    /// How many committed transactions are remembered by their ids when all participants know, so that they do not happen twice. In a group, with
-    /// the aborted ones; there a transaction is aborted if so many end while it is under way.
+    /// How many committed transactions are remembered by id after all participants have confirmed
+    /// them, so that they do not happen twice. In a group, aborted ones count too, and a
+    /// transaction is aborted if this many others end while it runs.
     std::uint64_t ids_kept = 10'000;
     durable_options storage{}; ///< How decisions are kept; its directory is filled in.
 };
 
-/// What became of a transaction.
+/// The outcome of a transaction.
 struct transaction_result {
-    bool committed = false;   ///< It happened everywhere; else nowhere.
-    std::string refused_by{}; ///< If not: the first participant that said no or nothing.
-    error_code reason{};      ///< What that reported, or errc::timed_out; none if it said no.
+    bool committed = false; ///< True if the changes happen everywhere; false if nowhere.
+    /// If it is aborted: the first participant that voted no, or did not vote.
+    std::string refused_by{};
+    error_code reason{}; ///< That participant's error, or errc::timed_out; none if it voted no.
     std::vector<std::string>
         late{}; ///< Participants that have not confirmed the decision. See async_settle.
-    std::vector<std::string>
-        contradicted{}; ///< Participants where an operator had decided otherwise: repair their states.
+    /// Participants where an operator had decided otherwise (a heuristic decision). Repair their
+    /// states.
+    std::vector<std::string> contradicted{};
 
     explicit operator bool() const noexcept { return committed; }
 
@@ -63,25 +67,27 @@ struct transaction_counters {
     std::uint64_t committed = 0; ///< Transactions that took effect.
     std::uint64_t aborted = 0;   ///< Transactions that had no effect.
     std::uint64_t unknown = 0;   ///< Transactions that ended with an error; they may be committed.
-    std::uint64_t running = 0;   ///< Transactions that are under way now.
+    std::uint64_t running = 0;   ///< Transactions that are running now.
 };
 
-/// What was in doubt, and came to an end or did not.
+/// The result of resolving in-doubt transactions.
 struct transaction_report {
-    std::size_t committed = 0; ///< Promises that were kept.
-    std::size_t aborted = 0;   ///< Promises that were released.
+    std::size_t committed = 0; ///< Prepared changes that were committed.
+    std::size_t aborted = 0;   ///< Prepared changes that were aborted.
     /// A participant that could not be asked or told.
     struct silent {
-        std::string participant{}; ///< By its name.
-        error_code reason{};       ///< What it, or the time limit, said.
+        std::string participant{}; ///< The participant's name.
+        error_code reason{};       ///< Its error, or errc::timed_out.
     };
-    std::vector<silent> silent{}; ///< They may be in doubt: call async_settle when they are back.
-    std::size_t under_way =
-        0; ///< Promises to transactions that other members of a group may still decide.
-    std::size_t untold = 0;   ///< Committed transactions that some participant may not know of.
-    durable_report storage{}; ///< Of an opening.
-    std::vector<std::string>
-        contradicted{}; ///< As transaction_result::contradicted; once for each promise.
+    /// These participants may still be in doubt. Call async_settle when they are back.
+    std::vector<silent> silent{};
+    /// Prepared changes of transactions that other members of a group may still decide.
+    std::size_t under_way = 0;
+    /// Unacknowledged commits: committed transactions that some participant may not know of.
+    std::size_t untold = 0;
+    durable_report storage{}; ///< The recovery of the decision log, when it was opened.
+    /// As transaction_result::contradicted, with one entry for each prepared change.
+    std::vector<std::string> contradicted{};
 
     /// On one line.
     friend std::ostream& operator<<(std::ostream& out, transaction_report const& r)

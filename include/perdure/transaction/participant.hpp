@@ -15,13 +15,16 @@
 
 namespace perdure {
 
-/** Who takes part in transactions: a state of this process (see transactional), or something elsewhere that can prepare, such as a database.
+/** A participant in transactions (resource manager): a state of this process (see transactional),
+ *  or something elsewhere that can prepare, such as a database.
  *
- *  Each function calls what it was given once, later, on the executor of the transactions. An error says that nobody knows whether it happened; then
- *  the participant is asked again, or told again, by `transactions::async_settle`.
+ *  Each function calls its callback once, later, on the executor of the transactions. An error
+ *  means that the outcome is unknown. Then the participant is asked again, or told again, by
+ *  `transactions::async_settle`.
  *
- *  For PostgreSQL: `PREPARE TRANSACTION`, `COMMIT PREPARED` or `ROLLBACK PREPARED`, and `SELECT gid FROM pg_prepared_xacts`. A key that it does not
- *  know any more was told before, or an operator has decided: see postgresql_database.
+ *  For PostgreSQL: `PREPARE TRANSACTION`, `COMMIT PREPARED` or `ROLLBACK PREPARED`, and
+ *  `SELECT gid FROM pg_prepared_xacts`. A key that it does not know any more was told before, or an
+ *  operator has decided: see postgresql_database.
  *
  *  @par Thread safety  its functions are called on the executor of the transactions.
  */
@@ -32,22 +35,27 @@ public:
     transaction_participant& operator=(transaction_participant const&) = delete;
     virtual ~transaction_participant() = default;
 
-    /// Promises to make all these changes or none, as will be decided. Once for each key.
+    /// Prepares all these changes: promises to make all or none, according to the decision. It is
+    /// called once for each key.
     virtual void prepare(std::string const& key, std::vector<std::any> changes,
                          std::function<void(error_code, vote)> voted) = 0;
-    /// Does what was decided, and is ready if it knows nothing of the key. The bool is false where an operator has decided otherwise before.
+    /// Carries out the decision, and succeeds if the key is unknown. The bool is false if an
+    /// operator had decided otherwise.
     virtual void decide(std::string const& key, bool commit,
                         std::function<void(error_code, bool)> done) = 0;
-    /** Whether it can spare the promise where it is the only participant. Then `prepare` of a key of which commit_log::is_single is true makes the
-     *  changes at once, and votes yes when they are made; until it is told to commit, in_doubt() tells the key. An error must leave it unable to make
-     *  others, or say that it made none.
+    /** Whether it supports one-phase commit when it is the only participant. If so, `prepare` makes
+     *  the changes at once for a key of which commit_log::is_single is true, and votes yes when
+     *  they are made. in_doubt() lists that key until the participant is told to commit. After an
+     *  error, the participant must either be unable to make further changes, or have made none.
      */
     virtual bool decides_alone() const { return false; }
-    /// Tells the keys that it has promised something for, and not heard the decision. Others' keys may be among them.
+    /// Reports the keys that it has prepared and whose decision it has not heard. Keys of other
+    /// coordinators may be among them.
     virtual void in_doubt(std::function<void(error_code, std::vector<std::string>)> told) = 0;
 };
 
-/// What one participant is to do in a transaction. It has a constructor, so that every compiler takes it inside of a co_await expression.
+/// One participant's change in a transaction. It has a constructor, so that every compiler handles
+/// it correctly inside a co_await expression.
 /// @par Thread safety  Distinct objects: safe. Shared objects: safe to read.
 class transaction_part {
 public:
@@ -57,8 +65,8 @@ public:
     {
     }
 
-    transaction_participant& by() const noexcept { return *by_; } ///< Who does it.
-    std::any const& change() const noexcept { return change_; }   ///< What.
+    transaction_participant& by() const noexcept { return *by_; } ///< The participant.
+    std::any const& change() const noexcept { return change_; }   ///< The change.
 
 private:
     transaction_participant* by_;

@@ -33,32 +33,39 @@
 
 namespace perdure {
 
-/// How a PostgreSQL takes part.
+/// Options of a postgresql_database.
 struct postgresql_options {
-    /// As libpq takes it: "hostaddr=10.0.0.4 dbname=bank user=app". With a `host` instead of a `hostaddr`, looking it up blocks the loop.
+    /// The connection string of libpq: "hostaddr=10.0.0.4 dbname=bank user=app". With a `host`
+    /// instead of a `hostaddr`, the name lookup blocks the loop.
     std::string connection{};
-    /// At most so many at once. Each transaction needs one until it has promised, and again when it is decided. At least 1.
-    /// One is kept for decisions. With only 1, a change that waits for the locks of another transaction holds up its decision.
+    /// The most connections that are open at once. Each transaction needs one until it is prepared,
+    /// and again when it is decided. At least 1. One is kept for decisions. With only 1, a change
+    /// that waits for the locks of another transaction holds up its decision.
     std::size_t connections = 8;
-    /// A database that is silent for so long is connected to anew, and nobody knows what it did. Positive; the longest duration is no limit.
+    /// The timeout. If the database is silent for this long, perdure reconnects, and the outcome of
+    /// the request is unknown. It must be positive; the longest duration is no limit.
     std::chrono::nanoseconds silence_max = std::chrono::seconds(10);
-    /// Told why it refused a transaction: what the database said.
+    /// Called with the reason, usually the database's error message, when it refuses a transaction.
     std::function<void(std::string const&)> on_refusal{};
 };
 
-/** A PostgreSQL database that takes part in transactions: its changes happen with those of other databases and states, or not at all.
+/** A PostgreSQL database that takes part in transactions: its changes happen with those of other
+ *  databases and states, or not at all.
  *
  *      perdure::postgresql_database bank(io, {.connection = "hostaddr=10.0.0.4 dbname=bank"});
  *      money.add("bank", bank);
  *      co_await money.async_commit("order-17", bank.change("UPDATE account SET cents = cents - $1 WHERE name = $2 AND cents >= $1", 500, "ann"),
  *                                  shop.change(500));
  *
- *  An UPDATE, DELETE or INSERT that finds nothing to change refuses the transaction, as an error does; after one that may pass, such as a deadlock, the
- *  result's reason is errc::unavailable. What a transaction has changed stays locked until it is decided.
+ *  An UPDATE, DELETE or INSERT that finds nothing to change refuses the transaction, as an error
+ *  does; after a transient error, such as a deadlock, the result's reason is errc::unavailable. The
+ *  rows that a transaction has changed stay locked until it is decided.
  *
- *  The server needs `max_prepared_transactions` above 0, which is its default: as many as there are connections, at least.
+ *  The server needs `max_prepared_transactions` to be at least the number of connections. Its
+ *  default is 0.
  *
- *  @par Thread safety  use it from the executor that it was given, which is that of the transactions.
+ *  @par Thread safety  use it from the executor that it was given, which is that of the
+ *                      transactions.
  */
 class postgresql_database final : public transaction_participant {
 public:
@@ -74,10 +81,10 @@ public:
     }
     ~postgresql_database() override { connections_->stop(); }
 
-    /** What it is to change: one statement, with a value for each $1, $2 in it.
+    /** A change for a transaction: one statement, with a value for each $1, $2 in it.
      *
-     *  Values are texts, numbers, `bool`, and std::optional of these, of which an empty one is NULL, as `nullptr` is. A text with a NUL refuses the
-     *  transaction, since PostgreSQL has none.
+     *  Values are texts, numbers, `bool`, and std::optional of these, of which an empty one is
+     *  NULL, as `nullptr` is. A text with a NUL refuses the transaction, since PostgreSQL has none.
      */
     template <class... Values>
     transaction_part change(std::string statement, Values const&... values)
@@ -92,7 +99,7 @@ public:
         std::vector<detail::sql_statement> all{{"BEGIN"}, {give_up_}};
         for (auto& c : changes)
             all.push_back(std::any_cast<detail::sql_statement>(std::move(c)));
-        // What became of a transaction can be asked by its number, from version 10 on.
+        // From version 10 on, a transaction's outcome can be queried by its number.
         all.push_back({"SELECT CASE WHEN current_setting('server_version_num')::int >= 100000 "
                        "THEN txid_current() END"});
         all.push_back({.text = "PREPARE TRANSACTION ", .key = key});
@@ -149,13 +156,15 @@ public:
     {
         std::vector<detail::sql_statement> all;
         all.push_back({fails_on_a_standby});
-        // A promise that an operator has rolled back is in doubt as long as its decision was not heard.
+        // A prepared change that an operator has rolled back stays in doubt until its decision
+        // arrives.
         std::vector<std::string> promised;
         for (auto const& [key, number] : promised_) {
             all.push_back({fate, {number}});
             promised.push_back(key);
         }
-        // One server has these names of all its databases, so each has its own behind them.
+        // These names are shared by all databases of a server, so each ends with its database's
+        // name.
         all.push_back({"SELECT left(gid, -length(mark)) FROM pg_prepared_xacts, (SELECT '@' || "
                        "current_database()) AS own(mark) WHERE right(gid, length(mark)) = mark "
                        "AND database = current_database()"});
@@ -177,7 +186,8 @@ public:
     /// @endcond
 
 private:
-    /// What became of a transaction by its number; nothing if that is long ago. A database that was set back may not have come to it.
+    /// Queries a transaction's outcome by its number; NULL if it is too old. A database that was
+    /// set back may not have reached that number.
     static constexpr char const* fate =
         "SELECT CASE WHEN $1::bigint < txid_current() THEN txid_status($1::bigint) "
         "ELSE 'aborted' END";
@@ -186,7 +196,7 @@ private:
     static constexpr char const* fails_on_a_standby =
         "SELECT 1 WHERE CASE WHEN pg_is_in_recovery() THEN txid_current() < 0 END";
 
-    /// A deadlock, a lock that was not to be had in time, a server that stops: another try may succeed.
+    /// Whether an error is transient, such as a deadlock, a lock timeout or a server that stops.
     static bool is_passing(std::string_view state)
     {
         static constexpr std::string_view classes = "40 53 55 57 58";
@@ -195,7 +205,7 @@ private:
                (state.size() == 5 && state != no_prepared_transactions &&
                 classes.find(state.substr(0, 2)) != classes.npos);
     }
-    /// Of an answer to a question that does not depend on what was changed.
+    /// The error code for a failed statement that does not depend on the user's changes.
     static error_code error_of(detail::sql_answer const& a)
     {
         if (a.error.empty())
@@ -242,17 +252,18 @@ private:
     static value text(std::floating_point auto n)
     {
         if (std::isnan(n))
-            return "NaN"; // It has a sign in C++ only.
+            return "NaN"; // Only C++ would print a sign for NaN.
         char digits[64];
-        // Digits that give back a float are not enough for a column of doubles.
+        // The shortest digits of a float would give another value in a column of doubles.
         std::common_type_t<decltype(n), double> const exact = n;
         return std::string(digits, std::to_chars(digits, digits + sizeof digits, exact).ptr);
     }
 
-    /// Before we do: then nobody has to wonder whether it promised later.
+    /// Sets a lock timeout below ours, so that the database cannot prepare after we have given up.
     std::string give_up_;
     std::function<void(std::string const&)> on_refusal_;
-    /// Numbers of transactions in the database, by the keys of promises of which this object has not heard the end.
+    /// The database's transaction numbers, by the keys of prepared changes whose end this object
+    /// has not seen.
     std::map<std::string, std::string> promised_;
     std::shared_ptr<detail::postgresql_connections> connections_;
 };

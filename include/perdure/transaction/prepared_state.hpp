@@ -17,13 +17,13 @@
 
 namespace perdure {
 
-/** A state whose changes can be promised first, and made or given up later.
+/** A state whose changes can be prepared first, and committed or aborted later.
  *
  *  | expression     | meaning                                                                             |
  *  |----------------|-------------------------------------------------------------------------------------|
- *  | `s.prepare(c)` | whether the change can be made. If so, holds what it needs, so that nothing else takes that |
+ *  | `s.prepare(c)` | whether the change can be made. If so, reserves what it needs against other changes |
  *  | `s.commit(c)`  | makes a change that was prepared. Cannot refuse                                     |
- *  | `s.abort(c)`   | gives one up: releases what is held                                                 |
+ *  | `s.abort(c)`   | aborts one: releases the reservation                                                |
  *
  *  All three are deterministic, as `apply` of a state_machine is.
  */
@@ -54,11 +54,11 @@ auto with_alternative(F f, std::variant<Changes...> const& c)
     return std::visit(f, c);
 }
 
-/// An archive that only looks at a value need not say that it does not load.
+/// An archive that only saves need not define is_loading.
 template <class Archive>
 inline constexpr bool loads = requires { requires Archive::is_loading::value; };
 
-/// Each value says its version, so that types of the user's can follow has_previous_version.
+/// Stores each value with its version, so that the user's types can follow has_previous_version.
 template <class Archive, class T>
 void with_version(Archive& ar, T& value)
 {
@@ -80,37 +80,38 @@ void with_versions(Archive& ar, std::vector<T>& values)
         values.clear();
     for (std::uint64_t i = 0; i != count; ++i) {
         if constexpr (loads<Archive>)
-            values.emplace_back(); // One at a time: a wrong count ends with the bytes.
+            values.emplace_back(); // One at a time, so a wrong count fails when the bytes end.
         with_version(ar, values[i]);
     }
 }
 
 } // namespace detail
 
-/// How a prepared change stands.
+/// The status of a prepared change that is in doubt.
 enum class doubt : std::uint8_t {
     open,             ///< It waits for the decision.
-    forced_to_commit, ///< An operator had it made, before the decision was known.
-    forced_to_abort,  ///< An operator had it given up.
-    contradicted, ///< The decision came, and was the other one: states differ until somebody repairs them.
-    made,         ///< It was made at once, and its coordinator may not know.
+    forced_to_commit, ///< An operator committed it before the decision was known.
+    forced_to_abort,  ///< An operator aborted it before the decision was known.
+    /// The decision contradicted the operator's. The states differ until an operator repairs them.
+    contradicted,
+    made, ///< It was made at once, and its coordinator may not know.
 };
 
-/// What happens to a prepared_state.
+/// A command that changes a prepared_state.
 template <class Change>
 struct prepared_command {
-    /// Each but at_once may be given again.
+    /// The operation. All but at_once may be repeated.
     enum class kind : std::uint8_t {
         prepare,      ///< Asks for a vote.
-        commit,       ///< The decision.
-        abort,        ///< The decision.
-        force_commit, ///< An operator decides.
-        force_abort,  ///< An operator decides.
-        forget, ///< An operator has seen what was forced, and repaired what there is to repair.
+        commit,       ///< The coordinator decided to commit.
+        abort,        ///< The coordinator decided to abort.
+        force_commit, ///< An operator commits (a heuristic decision).
+        force_abort,  ///< An operator aborts (a heuristic decision).
+        forget,       ///< An operator has seen a forced decision, and made any repairs.
         at_once, ///< A change of this state alone. With a key it is remembered until its coordinator says commit.
     };
-    kind what = kind::prepare; ///< Which of them.
-    std::string key{};         ///< Of the transaction; empty outside of any.
+    kind what = kind::prepare; ///< The operation.
+    std::string key{};         ///< The transaction's key; empty outside a transaction.
     std::vector<Change>
         changes{}; ///< For prepare and at_once: all or none, each after those before it.
 
@@ -122,17 +123,20 @@ struct prepared_command {
     }
 };
 
-/** A participant of transactions: a state of the user's, and the changes that it has promised to make.
+/** A participant of transactions: a state of the user's, and the changes that it has promised to
+ *  make.
  *
- *  It is a state_machine, so a `durable` or `replicated` keeps it: a vote is on disk before anybody hears of it, and what was promised is
- *  still held after a crash.
+ *  It is a state_machine, so a `durable` or `replicated` keeps it: a vote is on disk before it is
+ *  reported, and prepared changes survive a crash.
  *
- *  @tparam Change      what State prepares, or a std::variant of several types of that
- *  @par Model          One prepare reaches it for each key, perhaps none; decisions come late, repeatedly, in any order, or after the other side has
- *                      forgotten the transaction.
- *  @par Determinism    Pure: no clock, no chance, no input or output.
+ *  @tparam Change      the type of change that State prepares, or a std::variant of such types
+ *  @par Model          One prepare reaches it for each key, perhaps none; decisions come late,
+ *                      repeatedly, in any order, or after the other side has forgotten the
+ *                      transaction.
+ *  @par Determinism    Pure: no clock, no randomness, no input or output.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
- *  @par Source         Mohan, Lindsay, Obermarck, "Transaction Management in the R* Distributed Database Management System", 1986.
+ *  @par Source         Mohan, Lindsay, Obermarck, "Transaction Management in the R* Distributed
+ *                      Database Management System", 1986.
  */
 template <class State, class Change>
 class prepared_state {
@@ -140,12 +144,12 @@ class prepared_state {
                   "State needs prepare, commit and abort for each type of change; see prepares");
 
 public:
-    using command = prepared_command<Change>; ///< What changes it.
+    using command = prepared_command<Change>; ///< Its type of commands.
 
-    /// What was promised to one transaction.
+    /// The changes that were prepared for one transaction.
     struct prepared {
-        std::vector<Change> changes{}; ///< In their order.
-        doubt is = doubt::open;        ///< How it stands.
+        std::vector<Change> changes{}; ///< The changes, in order.
+        doubt is = doubt::open;        ///< Their status.
 
         template <class Archive>
         void serialize(Archive& ar, unsigned /*version*/)
@@ -155,8 +159,9 @@ public:
         }
     };
 
-    /// @returns of prepare: the vote. Of at_once: whether it was made. Of a decision: false if an operator had decided otherwise. Of force_...: whether
-    /// there was something to decide.
+    /// @returns for prepare: the vote. For at_once: whether the change was made. For a decision:
+    /// false if an operator had decided otherwise. For force_commit and force_abort: whether there
+    /// was something to decide.
     bool apply(command const& c)
     {
         using kind = typename command::kind;
@@ -191,10 +196,11 @@ public:
         return false;
     }
 
-    /// The user's state. Changes that are only prepared are in it as it holds them.
+    /// The user's state, including the reservations of prepared changes.
     State const& value() const noexcept { return value_; }
 
-    /// Changes whose transaction is not over here, by its key: for operators, and for those who ask for the decision.
+    /// The changes whose transaction is not finished here, by its key. Operators and coordinators
+    /// use it to resolve them.
     std::map<std::string, prepared> const& in_doubt() const noexcept { return all_; }
 
     template <class Archive>

@@ -13,11 +13,13 @@
 
 namespace perdure {
 
-/** A replicated state whose changes can be part of transactions: what it promised survives the loss of a machine.
+/** A replicated state whose changes can be part of transactions: its prepared changes survive the
+ *  loss of a machine.
  *
  *      perdure::replicated_transactional<account, long> a(io, {.directory = "a", .self = 1, .members = {{1, "10.0.0.1:7001"}, ...}});
  *
- *  Every member has one. Transactions may be coordinated beside any of them, and by several at a time. As basic_transactional in all else.
+ *  Every member has one. Transactions may be coordinated beside any of them, and by several at a
+ *  time. As basic_transactional in all else.
  *
  *  @par Thread safety  Distinct objects: safe. One object: use it from its executor.
  */

@@ -27,22 +27,29 @@ namespace perdure {
  *      perdure::replicated_transactions money(io, {.directory = "money", .self = 1, .members = {{1, "10.0.0.1:7002"}, ...}});
  *      money.add("a", bank_a);                                            // see replicated_transactional
  *
- *  Every member has one, adds the same participants by the same names, and may begin transactions, all at the same time. What a member leaves behind
- *  when it is lost, any other one ends. As basic_transactions, but for these:
+ *  Every member has one, adds the same participants by the same names, and may begin transactions,
+ *  concurrently. If a member is lost, any other one finishes its transactions. As
+ *  basic_transactions, but for these:
  *
- *  - `async_open` waits until a majority is there. From then on members settle by themselves, every transaction_options::silence_max.
- *  - An id happens once, whichever members it is given to. If it ends with an error, give it again, to any of them.
- *  - A promise that is older than `silence_max`, and whose transaction is not decided, is released; so is what its coordinator wanted, if that still lives.
- *  - An aborted transaction needs the group, too: when that is told, no earlier try with the same id can be committed any more.
+ *  - `async_open` waits until a majority is there. From then on members settle by themselves, every
+ *    transaction_options::silence_max.
+ *  - An id happens once, whichever members it is given to. If it ends with an error, give it again,
+ *    to any of them.
+ *  - A prepared change that is older than `silence_max`, and whose transaction is not decided, is
+ *    aborted. So is that transaction, even if its coordinator still lives.
+ *  - An aborted transaction needs the group, too: once the abort is reported, no earlier try with
+ *    the same id can be committed any more.
  *
- *  @par Cost           as basic_transactions, where the decision costs a message to and fro, and a sync on a majority of disks at the same time.
+ *  @par Cost           as basic_transactions, where the decision costs a round trip, and concurrent
+ *                      syncs on a majority of disks.
  *  @par Blocking       while there is no majority.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with several threads give it a strand.
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
+ *                      several threads give it a strand.
  */
 template <class World>
 class basic_replicated_transactions : public basic_transactions<World>, public group_member {
 public:
-    /// Decides.
+    /// The replicated state that holds the decisions.
     using group_type = basic_replicated<commit_log, commit_command, any_world>;
 
     /// @param options  its directory and storage are not used. @throws std::invalid_argument naming field, value and rule.

@@ -12,17 +12,17 @@
 
 namespace perdure {
 
-/// What a leader of a three-phase commit says to all members.
+/// A message from the leader of a three-phase commit to all members.
 struct three_phase_order {
     /// The three phases.
     enum class kind : std::uint8_t {
-        ask,     ///< Where do you stand? Who was not asked before votes.
-        propose, ///< Be ready for `commit`.
-        decide,  ///< Do it.
+        ask,     ///< Asks for the member's state. A member that was not asked before votes.
+        propose, ///< Pre-commit or pre-abort, as `commit` says.
+        decide,  ///< The decision, as `commit` says.
     };
-    kind what = kind::ask;    ///< Which of them.
-    bool commit = false;      ///< Else abort. Of a question it means nothing.
-    std::uint32_t leader = 0; ///< Its number.
+    kind what = kind::ask;    ///< The phase.
+    bool commit = false;      ///< True to commit, false to abort. It has no meaning for `ask`.
+    std::uint32_t leader = 0; ///< The leader's number.
 
     template <class Archive>
     void serialize(Archive& ar, unsigned /*version*/)
@@ -31,21 +31,20 @@ struct three_phase_order {
     }
 };
 
-/// What a member answers.
+/// A member's response to a three_phase_order.
 struct three_phase_answer {
-    /// Where it stands.
+    /// A member's state.
     enum class place : std::uint8_t {
         unasked,   ///< It may still vote no.
         ready,     ///< It voted yes, and knows nothing of the others.
         to_commit, ///< All voted yes.
-        to_abort,  ///< Somebody leads to an abort.
-        committed, ///< It is decided.
-        aborted,   ///< Likewise, or it voted no.
+        to_abort,  ///< A leader has proposed to abort.
+        committed, ///< The decision is commit.
+        aborted,   ///< The decision is abort, or this member voted no.
     };
-    std::uint32_t leader = 0;  ///< Whom it answers.
-    place at = place::unasked; ///< Where it stands now.
-    std::uint32_t proposed =
-        0; ///< By which leader it was brought to to_commit or to_abort; 0: by none.
+    std::uint32_t leader = 0;   ///< The leader that it answers.
+    place at = place::unasked;  ///< The member's present state.
+    std::uint32_t proposed = 0; ///< The leader that moved it to to_commit or to_abort; 0: none.
 
     template <class Archive>
     void serialize(Archive& ar, unsigned /*version*/)
@@ -54,22 +53,22 @@ struct three_phase_answer {
     }
 };
 
-/** A member of a three-phase commit: one of several who all make a change or all leave it.
+/** A member of a three-phase commit: one of several, of which all make a change or none does.
  *
- *  Keep it on disk: what handle() has changed is written before the answer is sent.
+ *  Keep it on disk. After handle(), write its state before you send the answer.
  *
- *  @par Determinism    Pure: no clock, no chance, no input or output.
+ *  @par Determinism    Pure: no clock, no randomness, no input or output.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class three_phase_member {
 public:
-    /// Where a member stands.
+    /// A member's state.
     using place = three_phase_answer::place;
 
     /// `willing`: how it votes when it is asked.
     explicit three_phase_member(bool willing = true) : willing_(willing) {}
 
-    /// Nothing if another leader came later.
+    /// Returns the answer, or nothing if a later leader has replaced the sender.
     std::optional<three_phase_answer> handle(three_phase_order const& o)
     {
         using kind = three_phase_order::kind;
@@ -104,36 +103,39 @@ private:
     bool willing_;
     place at_ = place::unasked;
     std::uint32_t leader_ = 0;   // the last one
-    std::uint32_t proposed_ = 0; // by whom it was brought to to_commit or to_abort
+    std::uint32_t proposed_ = 0; // the leader that moved it to to_commit or to_abort
 };
 
-/// Whose word is enough for a leader.
+/// The rule by which a leader has enough answers.
 enum class three_phase_rule : std::uint8_t {
     /// More than half of the members. Safe whatever the network does; where there is no majority, members wait.
     majority,
-    /** All that are not taken for dead, as in the protocol's first form. Never waits, and is right only if nobody is taken for dead who is not: no partition,
-     *  no process that is slow.
+    /** All members that are not suspected, as in the original protocol. It never waits, but is
+     *  correct only if no live member is suspected. That rules out partitions and slow processes.
      */
     the_living,
 };
 
-/** Leads members to one decision: at first the coordinator, with number 1, and whoever takes over, with a number that nobody had before.
+/** Leads members to one decision. The first leader is the coordinator, with number 1. Each
+ *  successor needs a number that no leader had before.
  *
  *      three_phase_leader leader(3, 1);
  *      send_to_all(leader.order());             // again and again, and when it changes
  *      leader.handle(from, answer);             // from each member
  *      if (leader.decision()) ...               // true: committed
  *
- *  Two-phase commit (transactions) needs a round less, and members wait for its coordinator if that crashes. Here any other one takes over.
+ *  Two-phase commit (transactions) needs a round less, and members wait for its coordinator if that
+ *  crashes. Here any other one takes over.
  *
- *  @par Determinism    Pure: no clock, no chance, no input or output.
+ *  @par Determinism    Pure: no clock, no randomness, no input or output.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
- *  @par Source         Skeen, "Nonblocking Commit Protocols", 1981; the majority rule: Keidar, Dolev, "Increasing the Resilience of Atomic Commit, at No
- *                      Additional Cost", 1995.
+ *  @par Source         Skeen, "Nonblocking Commit Protocols", 1981; the majority rule: Keidar,
+ *                      Dolev, "Increasing the Resilience of Atomic Commit, at No Additional Cost",
+ *                      1995.
  */
 class three_phase_leader {
 public:
-    /// Where a member stands.
+    /// A member's state.
     using place = three_phase_answer::place;
 
     /// `members`: how many there are. `number`: from 1; only the coordinator has 1.
@@ -143,15 +145,15 @@ public:
     {
     }
 
-    /// For all members.
+    /// The message to send to all members.
     three_phase_order order() const noexcept { return {phase_, commit_, number_}; }
-    /// Once it is made.
+    /// The decision, once it is made: true for commit.
     std::optional<bool> decision() const noexcept
     {
         return phase_ == three_phase_order::kind::decide ? std::optional(commit_) : std::nullopt;
     }
 
-    /// A member, from 0, has answered.
+    /// Handles the answer of a member. Members count from 0.
     void handle(std::size_t from, three_phase_answer const& a)
     {
         if (decision() || a.leader != number_)
@@ -159,12 +161,12 @@ public:
         if (a.at >= place::committed)
             return decide(a.at == place::committed);
         if (phase_ == three_phase_order::kind::propose && a.proposed != number_)
-            return; // To the question.
+            return; // It answers the earlier `ask`.
         answers_[from] = a;
         go_on();
     }
 
-    /// A member is taken for dead.
+    /// Reports that a member is suspected to be dead.
     void suspect(std::size_t member)
     {
         dead_[member] = true;
@@ -184,8 +186,7 @@ private:
         if (phase_ == three_phase_order::kind::propose) {
             if (has_enough())
                 decide(commit_);
-        } else if (number_ ==
-                   1) { // Nobody else can have proposed to commit, as long as this one does not.
+        } else if (number_ == 1) { // Others propose a commit only after this one has.
             if (std::ranges::all_of(answers_, [](auto const& a) { return a.has_value(); }))
                 propose(true);
             else if (std::ranges::any_of(dead_, [](bool d) { return d; }))

@@ -46,13 +46,13 @@ public:
 
     executor_type get_executor() const noexcept { return store_.get_executor(); }
 
-    /// As async_open of its store. Before the transactions are opened.
+    /// As async_open of its store. Call it before the transactions are opened.
     template <class Token = asio::deferred_t>
     [[nodiscard]] auto async_open(Token&& token = {})
     {
         return store_.async_open(std::forward<Token>(token));
     }
-    /// As async_close of its store. After the transactions are closed.
+    /// As async_close of its store. Call it after the transactions are closed.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_close(Token&& token = {})
     {
@@ -67,11 +67,13 @@ public:
         return {*this, std::any(detail::make_command<Change, Made>(std::forward<Args>(args)...))};
     }
 
-    /** Makes a change of this state alone, with one record instead of three. It is `Change{args...}`, or one of its alternatives.
+    /** Makes a change of this state alone, with one record instead of three. It is
+     *  `Change{args...}`, or one of its alternatives.
      *
      *  @returns  a deferred operation
-     *  @par Completion signature  void(error_code, bool): whether it was made
-     *  @par Errors                as async_execute of its store
+     *  @par Completion signature        void(error_code, bool): whether it was made
+     *  @par Errors                      as async_execute of its store
+     *  @par Per-operation cancellation  none, as for every command.
      */
     template <class Made = Change, class... Args>
         requires detail::braces_make<Made, Change, Args...>
@@ -81,25 +83,28 @@ public:
             {did::at_once, {}, {detail::make_command<Change, Made>(std::forward<Args>(args)...)}});
     }
 
-    /// The state, in which changes that are only prepared stand as it holds them.
+    /// The state, including the reservations of prepared changes.
     State const& state() const noexcept { return store_.state().value(); }
 
-    /// What was promised, and not heard of again, by the transactions' keys. While transactions are under way they are in it, too.
+    /// The prepared changes whose decision has not arrived, by the transactions' keys. This
+    /// includes transactions that are still running.
     std::map<std::string, typename kept::prepared> const& in_doubt() const noexcept
     {
         return store_.state().in_doubt();
     }
-    /** Decides by hand, when nobody else will: the directory of the transactions is lost, say. If the real decision comes and is another one, the
-     *  transaction's result says so, and the change stays in in_doubt() as doubt::contradicted.
+    /** Makes a heuristic decision, for when no coordinator will decide, for example because its
+     *  directory is lost. If the real decision arrives and differs, the transaction's result says
+     *  so, and the change stays in in_doubt() as doubt::contradicted.
      *
      *  @returns  a deferred operation
-     *  @par Completion signature  void(error_code, bool): false: there was nothing to decide
+     *  @par Completion signature        void(error_code, bool): false: there was nothing to decide
+     *  @par Per-operation cancellation  none, as for every command.
      */
     [[nodiscard]] auto async_force(std::string key, bool commit)
     {
         return execute({commit ? did::force_commit : did::force_abort, std::move(key), {}});
     }
-    /// Removes what was decided by hand from in_doubt(). As async_force.
+    /// Removes a heuristic decision from in_doubt(). As async_force.
     [[nodiscard]] auto async_forget(std::string key)
     {
         return execute({did::forget, std::move(key), {}});
@@ -154,10 +159,11 @@ private:
  *      };
  *      perdure::transactional<account, long> a(io, {.directory = "a"});
  *
- *  Let it live longer than the transactions that it was added to.
+ *  It must outlive the transactions that it was added to.
  *
- *  @tparam Change      what State prepares, or a std::variant of several types of that
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, which is that of its transactions.
+ *  @tparam Change      the type of change that State prepares, or a std::variant of such types
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, which is that
+ *                      of its transactions.
  */
 template <class State, class Change, class World>
 class basic_transactional final

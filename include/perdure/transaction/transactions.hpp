@@ -34,17 +34,23 @@ namespace perdure {
  *      perdure::transactions money(io, {.directory = "transactions"});
  *      money.add("a", bank_a);                                            // see transactional
  *      money.add("b", bank_b);
- *      co_await money.async_open();                                       // ends what a crash left in doubt
+ *      co_await money.async_open();                                       // resolves in-doubt transactions
  *      auto const result = co_await money.async_commit("order-17", bank_a.change(-5), bank_b.change(5));
  *      if (!result) std::cout << result << '\n';                          // aborted, since a refused
  *
- *  @par Cost           a committed transaction waits for three syncs, one after the other: promises, decision, changes. Those that are under way together
- *                      share them. Participants on one loop write in turn, unless each has an executor for its files: `system_world(io, pool.get_executor())`.
- *  @par Blocking       what a participant has promised stays held until it hears the decision, so until this directory is open again after a crash.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with several threads give it a strand.
- *  @par Source         Mohan, Lindsay, Obermarck, "Transaction Management in the R* Distributed Database Management System", 1986: presumed abort.
+ *  @par Cost           a committed transaction waits for three syncs, one after the other: prepare,
+ *                      decision, commit. Concurrent transactions share them. Participants on one
+ *                      loop write in turn, unless each has an executor for its files:
+ *                      `system_world(io, pool.get_executor())`.
+ *  @par Blocking       a participant holds a prepared change until it hears the decision. After a
+ *                      crash, that lasts until this directory is open again.
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
+ *                      several threads give it a strand.
+ *  @par Source         Mohan, Lindsay, Obermarck, "Transaction Management in the R* Distributed
+ *                      Database Management System", 1986: presumed abort.
  *
- *  Destroying it leaves what is under way in doubt until the next opening. Object and loop may be destroyed in any order.
+ *  Destroying it leaves running transactions in doubt until the next opening. Object and loop may
+ *  be destroyed in any order.
  */
 template <class World>
 class basic_transactions {
@@ -53,7 +59,7 @@ class basic_transactions {
 public:
     using executor_type = typename detail::executor_of_world<World>::type;
 
-    /// Touches nothing. @throws std::invalid_argument naming field, value and rule.
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
     basic_transactions(Source&& source, transaction_options options)
         : engine_(make(detail::erase_source<World>(std::forward<Source>(source)), options))
@@ -67,17 +73,21 @@ public:
 
     /** Names a participant, before opening: it is found by that name after a crash.
      *
-     *  It has to live longer than this object. @throws std::invalid_argument if there is one of this name.
+     *  It must outlive this object. @throws std::invalid_argument if there is one of this name.
      */
     void add(std::string name, transaction_participant& participant)
     {
         engine_->add(std::move(name), participant);
     }
 
-    /** Reads what was decided, and ends what is in doubt. Once, when the participants are open.
+    /** Reads the decisions, and resolves the transactions that are in doubt. Call it once, when the
+     *  participants are open.
      *
-     *  @par Completion signature  void(error_code, transaction_report)
-     *  @par Errors                as basic_durable::async_open. A participant that is silent is none: the report names it.
+     *  @par Completion signature        void(error_code, transaction_report)
+     *  @par Errors                      as basic_durable::async_open. A silent participant is no
+     *                                   error: the report names it.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and the opening continues.
      */
     template <
         asio::completion_token_for<void(error_code, transaction_report)> Token = asio::deferred_t>
@@ -88,21 +98,33 @@ public:
             std::forward<Token>(token));
     }
 
-    /** Makes all these changes or none. Several of one participant are made in their order.
+    /** Makes all these changes or none. The changes of one participant are made in their order.
      *
-     *  @param id      makes it happen once: for an id that was committed this completes at once, so it may be tried again after an error or a crash. One that was
-     *                 aborted begins anew. While it is under way, this waits for it, whatever the parts.
+     *  @param id      the idempotency key. For an id that was committed, this completes at once, so
+     *                 you can retry after an error or a crash. An id that was aborted begins anew.
+     *                 If a transaction with this id is running, this call waits for it, and ignores
+     *                 `parts`.
      *  @returns       a deferred operation
-     *  @par Completion signature  void(error_code, transaction_result). It completes when the participants know, or were silent for too long.
-     *  @par Errors    errc::closed, asio::error::invalid_argument (a participant was not added): it had no effect. What the disk reported: whether it is
-     *                 committed shows the next opening of a new object, and this one takes no more. The same of a single participant's disk.
+     *  @par Completion signature        void(error_code, transaction_result). It completes when the
+     *                                   participants know, or were silent for too long.
+     *  @par Errors                      errc::closed, asio::error::invalid_argument (a participant
+     *                                   was not added): it had no effect. The disk's errors: the
+     *                                   outcome is unknown until a new object is opened, and this
+     *                                   object accepts no more transactions. A disk error of a
+     *                                   transaction's only participant also leaves the outcome
+     *                                   unknown until then.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`. The transaction continues and may
+     *                                   commit, so ignore the result. Repeating the call with the
+     *                                   same id is safe. A call that waits for a running
+     *                                   transaction with the same id cannot be cancelled.
      */
     template <std::same_as<transaction_part>... Parts>
     [[nodiscard]] auto async_commit(std::string id, Parts... parts)
     {
         return async_commit(std::move(id), std::vector<transaction_part>{std::move(parts)...});
     }
-    /// The same.
+    /// The same, with the parts in a vector.
     [[nodiscard]] auto async_commit(std::string id, std::vector<transaction_part> parts)
     {
         return detail::ask<transaction_result>(
@@ -113,9 +135,14 @@ public:
             asio::deferred);
     }
 
-    /** Asks all participants what is in doubt, and tells them the decisions: when one that was silent is back, or now and then.
+    /** Asks all participants for their in-doubt transactions, and sends them the decisions. Call it
+     *  when a silent participant is back, or periodically.
      *
-     *  @par Completion signature  void(error_code, transaction_report)
+     *  @par Completion signature        void(error_code, transaction_report)
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and settling continues. A call that
+     *                                   finds settling already in progress waits for that, and
+     *                                   cannot be cancelled.
      */
     template <
         asio::completion_token_for<void(error_code, transaction_report)> Token = asio::deferred_t>
@@ -126,9 +153,12 @@ public:
             std::forward<Token>(token));
     }
 
-    /** Takes no more transactions, and closes the log, even after a disk error. Those under way are settled by the next opening.
+    /** Accepts no more transactions, and closes the log, even after a disk error. Running
+     *  transactions end with `operation_aborted`, and the next opening settles them.
      *
-     *  @par Completion signature  void(error_code)
+     *  @par Completion signature        void(error_code)
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and closing continues.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_close(Token&& token = {})
@@ -138,19 +168,20 @@ public:
             std::forward<Token>(token));
     }
 
-    /// Committed transactions that some participant may not know of, by their keys, with the names of their participants.
+    /// The unacknowledged commits: committed transactions that some participant may not know of, by
+    /// their keys, with the names of their participants.
     std::map<std::string, std::vector<std::string>> const& untold() const
     {
         return engine_->untold();
     }
 
-    /// How its transactions ended, and how many are under way.
+    /// How its transactions ended, and how many are running.
     transaction_counters counters() const noexcept { return engine_->counters(); }
 
 protected:
     friend struct detail::transaction_access;
 
-    /// For those that decide elsewhere.
+    /// For derived classes that store their decisions elsewhere.
     explicit basic_transactions(std::shared_ptr<engine> e) : engine_(std::move(e)) {}
 
     std::shared_ptr<engine> const& inside() const noexcept { return engine_; }
@@ -163,7 +194,7 @@ private:
         storage.directory = options.directory;
         if (storage.type.empty())
             storage.type = detail::decisions_type;
-        detail::wait_for_space(storage, "transactions"); // A decision is not lost.
+        detail::wait_for_space(storage, "transactions"); // A full disk must not lose a decision.
         return std::make_shared<engine>(
             world, options,
             std::make_unique<detail::decisions_in<store, false>>(world, std::move(storage)));

@@ -16,85 +16,86 @@
 
 namespace perdure {
 
-/// One thing that happened to a workflow, in the order in which it heard of it.
+/// One event in a workflow's history. Entries are in the order in which the workflow received them.
 struct workflow_entry {
-    /// What it was.
+    /// The kind of event.
     enum class kind : std::uint8_t {
-        step = 1,   ///< A step has ended; so has a sleep.
-        signal = 2, ///< Somebody sent it.
-        cancel = 3, ///< Somebody does not want the workflow any more.
+        step = 1,   ///< A step or a sleep has ended.
+        signal = 2, ///< A signal was sent to the workflow.
+        cancel = 3, ///< The workflow was cancelled.
     };
-    kind what = kind::step;          ///< What happened.
-    std::string name{};              ///< Of the step or signal,
-    std::uint32_t number = 0;        ///< and how many of that name came before.
-    std::int64_t time = 0;           ///< Nanoseconds since 1970.
-    bool failed = false;             ///< Of a step.
-    std::string error{};             ///< Why, for people. Of a signal: its sender's key.
+    kind what = kind::step;   ///< The kind of event.
+    std::string name{};       ///< The name of the step or signal.
+    std::uint32_t number = 0; ///< The number of earlier ones with that name.
+    std::int64_t time = 0;    ///< Nanoseconds since 1970.
+    bool failed = false;      ///< The step failed.
+    std::string error{}; ///< Why it failed, for people. For a signal: its sender's idempotency key.
     std::vector<std::byte> result{}; ///< An archive of the result or the signal's value.
 
-    /// As it is stored.
+    /// Saves or loads it.
     void serialize(auto& archive, unsigned)
     {
         archive& what& name& number& time& failed& error& result;
     }
 };
 
-/// What was tried of a step that has not ended.
+/// The attempts of a step that has not ended.
 struct workflow_attempts {
-    std::string name{};       ///< Of the step,
-    std::uint32_t number = 0; ///< and how many of that name came before.
-    std::uint32_t begun = 0;  ///< Attempts that failed, or of which nobody knows.
-    std::string error{};      ///< Of the last one.
+    std::string name{};       ///< The step's name.
+    std::uint32_t number = 0; ///< The number of earlier steps with that name.
+    std::uint32_t begun = 0;  ///< The number of attempts that failed, or whose outcome is unknown.
+    std::string error{};      ///< The error of the last attempt.
     std::int64_t next = 0;    ///< When another one begins; nanoseconds since 1970.
 
-    /// As it is stored.
+    /// Saves or loads it.
     void serialize(auto& archive, unsigned) { archive& name& number& begun& error& next; }
 };
 
 /// A change of a state that a program keeps beside the journals.
 struct workflow_change {
-    std::string state{};            ///< By the name under which it is kept.
-    std::uint32_t command = 0;      ///< Which of its types of commands.
-    std::uint16_t version = 1;      ///< Of that type.
+    std::string state{};            ///< The name under which the state is kept.
+    std::uint32_t command = 0;      ///< The index of the command's type among those of the state.
+    std::uint16_t version = 1;      ///< The version of that type.
     std::vector<std::byte> bytes{}; ///< The command.
 
-    /// As it is logged.
+    /// Saves or loads it.
     void serialize(auto& archive, unsigned) { archive& state& command& version& bytes; }
 };
 
-/// What a command of the journals came to.
+/// The result of a workflow_command.
 struct workflow_applied {
-    std::uint64_t taken = 0;         ///< 0: it had no effect. Else the epoch, or 1.
-    std::vector<std::byte> result{}; ///< Of a change.
+    /// 0: it had no effect. Else the new epoch for lead, and 1 for other commands.
+    std::uint64_t taken = 0;
+    std::vector<std::byte> result{}; ///< The encoded result, if the command is a change.
 };
 
 /// How a workflow ended.
 struct workflow_outcome {
     bool failed = false;             ///< An exception left it.
-    std::string error{};             ///< Its text.
-    std::vector<std::byte> result{}; ///< An archive of what it returned.
+    std::string error{};             ///< The exception's text.
+    std::vector<std::byte> result{}; ///< An archive of its return value.
 
-    /// As it is stored.
+    /// Saves or loads it.
     void serialize(auto& archive, unsigned) { archive& failed& error& result; }
 };
 
-/// All that a workflow needs to go on in another process.
+/// A workflow's history: all that it needs to resume in another process.
 struct workflow_journal {
-    std::string function{};                ///< By the name with which it was added.
-    std::uint32_t version = 0;             ///< Of it, when the workflow began.
-    std::uint64_t seed = 0;                ///< Of its random numbers.
-    std::int64_t begun = 0;                ///< Nanoseconds since 1970.
-    std::vector<std::byte> arguments{};    ///< An archive of them.
-    std::vector<workflow_entry> entries{}; ///< What has happened since.
-    std::uint32_t round = 0;               ///< How often it began anew, see steps::again.
-    /// How many processes took it up since one of its steps ended.
+    std::string function{};                ///< The name under which its function was added.
+    std::uint32_t version = 0;             ///< That function's version when the workflow began.
+    std::uint64_t seed = 0;                ///< The seed of its random numbers.
+    std::int64_t begun = 0;                ///< When it began, in nanoseconds since 1970.
+    std::vector<std::byte> arguments{};    ///< An archive of its arguments.
+    std::vector<workflow_entry> entries{}; ///< The events since it began.
+    std::uint32_t round = 0; ///< How often it has restarted by continue-as-new; see steps::again.
+    /// How many processes have resumed it since one of its steps last ended.
     std::uint32_t fruitless = 0;
-    /// How many of them in a row died when it alone had begun its steps.
+    /// How many of them died in a row while only this workflow had begun its steps.
     std::uint32_t deaths = 0;
-    std::int64_t last_death = 0;               ///< When the last one did; nanoseconds since 1970.
-    std::vector<workflow_attempts> attempts{}; ///< Of steps that are under way.
+    std::int64_t last_death = 0; ///< When the last of them died, in nanoseconds since 1970.
+    std::vector<workflow_attempts> attempts{}; ///< The attempts of steps that have not ended.
 
-    /// Nothing is known of most steps.
+    /// The attempts of a step. Null if none were recorded, as for most steps.
     workflow_attempts const* attempts_of(std::string const& name, std::uint32_t number) const
     {
         auto const at =
@@ -104,7 +105,7 @@ struct workflow_journal {
         return at == attempts.end() ? nullptr : &*at;
     }
 
-    /// As it is stored.
+    /// Saves or loads it.
     void serialize(auto& archive, unsigned)
     {
         archive& function& version& seed& begun& arguments& entries& round& fruitless& deaths&
@@ -112,34 +113,41 @@ struct workflow_journal {
     }
 };
 
-/// What changes workflow_journals.
+/// A command that changes workflow_journals.
 struct workflow_command {
-    /// What it does.
+    /// The operation.
     enum class kind : std::uint8_t {
         begin = 1, ///< A new workflow, with `journal`.
         add = 2,   ///< `entry` happened.
         end = 3,  ///< It ended with `outcome`; of those that ended, the last `kept` are remembered.
         lead = 4, ///< Another process runs all workflows from now on.
-        again = 5,   ///< It begins anew with `journal`, and the signals that it has not `heard`.
-        alone = 6,   ///< Its steps begin while no other suspect's do. No id: none's do.
-        rest = 7,    ///< The process that ran them stops in good order.
-        attempt = 8, ///< One of the step `entry` failed; or it begins, and never will again.
-        change = 9,  ///< Of a state beside the journals, by the step `entry` unless there is no id.
+        again = 5, ///< Continue-as-new with `journal`, and the signals that it has not `heard`.
+        /// This workflow is the only suspect whose steps may begin. Without an id, no suspect's
+        /// may.
+        alone = 6,
+        rest = 7, ///< The process that ran them stops in good order.
+        /// An attempt of the step `entry` failed, or the only attempt of a once() step begins.
+        attempt = 8,
+        change = 9, ///< Changes a state beside the journals. With an id, the step `entry` does it.
     };
-    kind what = kind::add;                        ///< Which of the fields below count.
-    std::string id{};                             ///< Of the workflow.
-    workflow_journal journal{};                   ///< begin, again
-    workflow_entry entry{};                       ///< add, attempt, change
-    workflow_change change{};                     ///< change
-    workflow_outcome outcome{};                   ///< end
-    std::uint64_t kept = 0;                       ///< end
-    std::map<std::string, std::uint32_t> heard{}; ///< again: how many of each name.
-    /// Of who runs the workflows. If that is not the present one, only signals and cancels have an effect.
+    kind what = kind::add;      ///< Decides which of the fields below are used.
+    std::string id{};           ///< The workflow's id.
+    workflow_journal journal{}; ///< For begin and again.
+    workflow_entry entry{};     ///< For add, attempt and change.
+    workflow_change change{};   ///< For change.
+    workflow_outcome outcome{}; ///< For end.
+    std::uint64_t kept = 0;     ///< For end: how many outcomes to remember.
+    /// For again: how many signals of each name the workflow has consumed.
+    std::map<std::string, std::uint32_t> heard{};
+    /// The epoch of the process that runs the workflows. Commands that only this process may give
+    /// have no effect unless it is the present epoch.
     std::uint64_t epoch = 0;
-    std::uint32_t round = 0; ///< end, again, and add for steps: likewise.
-    std::int64_t time = 0;   ///< lead: nanoseconds since 1970.
+    /// The workflow's round. For a step's entry, attempt, change, end and again, it must be the
+    /// present one.
+    std::uint32_t round = 0;
+    std::int64_t time = 0; ///< lead: nanoseconds since 1970.
 
-    /// As it is logged.
+    /// Saves or loads it.
     void serialize(auto& archive, unsigned)
     {
         archive& what& id& epoch& round;
@@ -192,19 +200,20 @@ public:
         return {1};
     }
 
-    /// Whether a command would have an effect. Only who runs the workflows adds what their steps came to.
+    /// Whether a command would have an effect. Only the process that runs the workflows may add the
+    /// results of their steps.
     bool takes(workflow_command const& c) const { return takes(c, living_.find(c.id)); }
 
-    /// By id.
+    /// The journals of live workflows, by id.
     std::map<std::string, workflow_journal> const& living() const noexcept { return living_; }
-    /// The last ones, by id.
+    /// The outcomes of the workflows that ended last, by id.
     std::map<std::string, workflow_outcome> const& ended() const noexcept { return ended_; }
     /// Their ids, in the order in which they ended.
     std::deque<std::string> const& order() const noexcept { return order_; }
 
-    /// The workflow whose steps begin while no other suspect's do; mostly none.
+    /// The only suspect of crashing the process whose steps may begin; usually empty.
     std::string const& alone() const noexcept { return alone_; }
-    /// Of who runs them: grows with each lead.
+    /// The epoch of the process that runs the workflows. It grows with each lead.
     std::uint64_t epoch() const noexcept { return epoch_; }
     /// How many changes there were.
     std::uint64_t revision() const noexcept { return revision_; }
@@ -215,7 +224,7 @@ public:
         return age < changes_.size() ? &changes_[changes_.size() - 1 - age] : nullptr;
     }
 
-    /// As it is stored.
+    /// Saves or loads it.
     void serialize(auto& archive, unsigned)
     {
         archive& epoch_& rested_& alone_& revision_& living_& ended_& order_;
@@ -308,12 +317,12 @@ private:
             });
         e.time = (std::max)(e.time, journal.begun);
         if (e.what == workflow_entry::kind::signal) {
-            e.number = 0; // The first goes to who waits first.
+            e.number = 0; // The first signal goes to the first wait.
             for (auto const& other : journal.entries) {
                 if (other.what != e.what || other.name != e.name)
                     continue;
                 if (!e.error.empty() && other.error == e.error)
-                    return; // Its sender says it again.
+                    return; // The sender repeated it.
                 ++e.number;
             }
         }
@@ -335,8 +344,8 @@ private:
             changes_.pop_front();
     }
 
-    std::uint64_t epoch_ = 0; ///< Of who runs them.
-    bool rested_ = true;      ///< That one did not die.
+    std::uint64_t epoch_ = 0; ///< Of the process that runs the workflows.
+    bool rested_ = true;      ///< That process stopped in good order.
     std::string alone_;       ///< The suspect whose steps it has begun last.
     std::uint64_t revision_ = 0;
     std::deque<std::string> changes_; ///< The last ones; not stored.

@@ -19,9 +19,9 @@
 
 namespace perdure {
 
-/// What a workflow_event reports.
+/// The kind of a workflow_event.
 enum class workflow_event_kind {
-    step_started,   ///< An attempt of a step or an undo starts.
+    step_started,   ///< An attempt of a step or an undo (a compensation) starts.
     step_succeeded, ///< It has returned. Its result may not be on disk yet.
     step_failed,    ///< It threw, or was silent for too long. Another attempt may follow.
     completed,      ///< A workflow has returned, and its result is on disk.
@@ -30,15 +30,15 @@ enum class workflow_event_kind {
 
 /// Something that a workflow did in this process, for logs and traces. Replays, sleeps and signals cause none.
 struct workflow_event {
-    workflow_event_kind kind{};       ///< What happened.
-    std::string id{};                 ///< Of the workflow.
+    workflow_event_kind kind{};       ///< The kind of event.
+    std::string id{};                 ///< The workflow's id.
     std::string function{};           ///< The name under which its function was added.
     std::string context{};            ///< See steps::set_context.
     std::string step{};               ///< The name of the step or undo. Empty if a workflow ended.
     std::string key{};                ///< See step_info::key. Empty if a workflow ended.
     std::uint32_t attempt = 0;        ///< See step_info::attempt. 0 if a workflow ended.
     std::uint64_t epoch = 0;          ///< See step_info::epoch.
-    bool undo = false;                ///< The step is an undo.
+    bool undo = false;                ///< The step is an undo (a compensation).
     std::string error{};              ///< Why it failed.
     std::chrono::nanoseconds since{}; ///< When the attempt or the workflow started, since 1970.
     std::chrono::nanoseconds time{};  ///< When this happened, since 1970.
@@ -56,42 +56,47 @@ struct workflow_event {
     }
 };
 
-/// Where workflows are kept.
+/// Options of workflows: their storage, limits and observers.
 struct workflow_options {
     /// Holds two directories, `log` and `snapshots`. One object at a time has it open.
     std::string directory{};
-    /// How many workflows that ended are remembered with their results, or some more; at least 1.
+    /// At least this many ended workflows are remembered with their results. It must be at least 1.
     std::uint64_t results_kept = 10'000;
-    /** After each step, runs the workflow a second time from its journal, and parks it if that asks for other steps: so tests find clocks, global
-     *  variables and chance in it. Costs as much as all its steps so far.
+    /** After each step, replays the workflow from its journal, and parks it if the replay asks for
+     *  other steps. Tests use it to find non-determinism: clocks, global variables and random
+     *  numbers. Each check costs as much as replaying all steps so far.
      */
     bool check_replay = false;
-    /// Nanoseconds since 1970. Empty: the system's clock. In the simulator it is yours to give.
+    /// The wall clock, in nanoseconds since 1970. Empty: the system's clock. In the simulator, you
+    /// must supply it.
     std::function<std::int64_t()> wall_clock{};
     durable_options storage{}; ///< How journals are kept; its directory is filled in.
-    /// Of how many more that ended the id alone is remembered, in 8 to 24 bytes, so that none begins a second time. The ids of older ones are free again.
+    /// How many more ended workflows are remembered by id alone, in 8 to 24 bytes each, so that
+    /// none starts a second time. Older ids are free again.
     std::uint64_t ids_kept = 1'000'000;
     /// Called on the workflows' executor for each workflow_event. It must not throw.
     std::function<void(workflow_event const&)> on_event{};
 };
 
-/// A step that failed and is done again.
+/// A step that failed and is being retried.
 struct failing_step {
-    std::string name{};
-    std::uint32_t failed = 0; ///< Attempts.
-    std::string error{};      ///< Of the last one.
+    std::string name{};       ///< The step's name.
+    std::uint32_t failed = 0; ///< The number of failed attempts.
+    std::string error{};      ///< The error of the last attempt.
 };
 
-/// How a workflow stands.
+/// The status of a live workflow.
 struct workflow_status {
-    std::string id{};                     ///< Which.
-    std::string function{};               ///< What it runs.
-    std::uint32_t version = 0;            ///< Of that, when it began.
-    std::chrono::nanoseconds since{};     ///< When it heard of something last, since 1970.
-    std::vector<std::string> waits_for{}; ///< Steps and signals.
-    std::string parked{}; ///< Why it cannot go on with this program; empty if it can.
-    std::vector<failing_step> failing{}; ///< Of the steps that it waits for.
-    /// What delays its steps although they do not fail, for people: "no worker knows 'count'".
+    std::string id{};                     ///< The workflow's id.
+    std::string function{};               ///< The name of its function.
+    std::uint32_t version = 0;            ///< That function's version when the workflow began.
+    std::chrono::nanoseconds since{};     ///< The time of its last event, since 1970.
+    std::vector<std::string> waits_for{}; ///< The steps and signals that it waits for.
+    /// Why it is blocked with this program, for example by non-determinism; empty if it is not.
+    std::string parked{};
+    std::vector<failing_step> failing{}; ///< The steps that it waits for and that keep failing.
+    /// For people: the reasons why its steps are delayed although they do not fail, such as "no
+    /// worker knows 'count'".
     std::vector<std::string> obstacles{};
 
     /// On one line: "order-17 (buy, version 1): waits for 'signal sent', 'sleep'".
@@ -111,7 +116,7 @@ struct workflow_status {
     }
 };
 
-/// What the workflows did in this process since they were opened. Replays do not count.
+/// Counters of the workflows in this process since they were opened. Replays do not count.
 struct workflow_counters {
     std::uint64_t started = 0;       ///< Workflows that `async_start` of this process started.
     std::uint64_t completed = 0;     ///< Workflows that returned. `run.again` does not count.
@@ -122,11 +127,11 @@ struct workflow_counters {
     std::uint64_t undos_failed = 0;  ///< Those of them that failed.
 };
 
-/// What opening found.
+/// The result of opening workflows.
 struct workflow_report {
-    std::size_t going_on = 0;              ///< Workflows that live.
-    std::vector<workflow_status> parked{}; ///< Those of them that cannot go on with this program.
-    durable_report storage{};              ///< Of the journals.
+    std::size_t going_on = 0;              ///< Live workflows that are not parked.
+    std::vector<workflow_status> parked{}; ///< Live workflows that are blocked with this program.
+    durable_report storage{};              ///< The recovery of the journals.
 
     /// On one line, and one for each that is parked.
     friend std::ostream& operator<<(std::ostream& out, workflow_report const& r)

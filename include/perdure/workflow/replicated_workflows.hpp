@@ -17,13 +17,15 @@
 
 namespace perdure {
 
-/** Workflows that go on on another machine when theirs is lost.
+/** Workflows that resume on another machine when theirs is lost.
  *
  *      perdure::replicated_workflows orders(io, {.directory = "orders", .self = 1, .members = {{1, "10.0.0.1:7001"}, ...}});
  *
- *  Their journals are a `replicated` state: steps count once a majority has their results on disk. The leader of the group runs all workflows;
- *  when another member leads, they go on there. All members add the same functions, and may start, signal and ask. A member that was frozen and does not know that it
- *  leads no more may still do a step, whose result is refused: step_info has the key and the epoch for services to tell.
+ *  Their journals are a `replicated` state: steps count once a majority has their results on disk.
+ *  The leader of the group runs all workflows; when another member leads, they resume there. All
+ *  members add the same functions, and may start, signal and query. A member that was frozen and
+ *  does not know that it leads no more may still do a step, whose result is refused: step_info has
+ *  the key and the epoch with which services can detect that.
  *
  *  See group_member for the status and the members of the group.
  *
@@ -61,7 +63,7 @@ public:
     {
     }
 
-    /// What other states that join its group need.
+    /// Gives the group to other states that join it.
     friend detail::replicated_engine group_of(basic_replicated_workflows const& w)
     {
         return w.inner().group();

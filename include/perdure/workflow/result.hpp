@@ -12,19 +12,19 @@
 
 namespace perdure {
 
-/// How a workflow ended, for who waited for it.
+/// The outcome of a workflow, as basic_workflows::async_result reports it.
 /// @par Thread safety  Distinct objects: safe. Shared objects: safe to read.
 class workflow_result {
 public:
     workflow_result() = default;
-    /// Of what its journal kept.
+    /// Wraps the outcome that the journals kept.
     explicit workflow_result(workflow_outcome o) : outcome_(std::move(o)) {}
 
-    /// An exception left the workflow, and what it had done is undone.
+    /// Whether an exception left the workflow. Its steps have then been undone.
     bool failed() const noexcept { return outcome_.failed; }
-    /// The exception's text, and of undos that failed.
+    /// The exception's text, followed by the errors of undos that failed.
     std::string const& error() const noexcept { return outcome_.error; }
-    /// What it returned. @throws step_failed if it failed.
+    /// The workflow's return value. @throws step_failed if it failed.
     template <class T>
     T get() const
     {

@@ -45,34 +45,40 @@ namespace perdure {
 
 namespace detail {
 
-/// What a process has for the steps that run in it.
+/// The resources that a process offers to its steps.
 struct step_home {
     asio::any_io_executor executor;
-    std::uint64_t epoch = 0; ///< Of who runs the workflows.
+    std::uint64_t epoch = 0; ///< Of the process that runs the workflows.
     std::map<std::type_index, void*> services;
     std::vector<own_state_type> own_states;
 };
 
 struct step_attempt;
-/// This program cannot do a step: so its workflow is parked, whatever the step makes of that.
+/// Parks the workflow because this program cannot run a step, even if the step catches the
+/// exception.
 void park(std::weak_ptr<step_attempt> const& running, std::string const& why);
 
 } // namespace detail
 
-/// How often a step is done when it fails.
+/// The retry policy of a step.
 struct step_retry {
-    std::uint32_t attempts = 3; ///< In all. The largest number: until it succeeds.
-    /// The pauses between them. A restart of the process does not shorten them.
+    /// The most attempts in all. The largest number means until it succeeds.
+    std::uint32_t attempts = 3;
+    /// The pauses between attempts. A restart of the process does not shorten them.
     backoff_options backoff{.first = std::chrono::seconds(1), .longest = std::chrono::minutes(5)};
-    /// An attempt that shows no sign of life for so long is stopped, and has failed: see step_info::alive. 0: it may take for ever.
+    /// The heartbeat timeout. An attempt that shows no sign of life for this long is stopped, and
+    /// has failed: see step_info::alive. 0: no limit.
     std::chrono::nanoseconds silence_max{};
 };
 
-/// What a step's function may want to know: it gets one if it takes it as its first argument.
+/// Information about a running step. A step's function gets it if it takes it as its first
+/// parameter.
 struct step_info {
-    /// The same in every attempt, and no other step's: give it to a service that must not do this twice.
+    /// The idempotency key, which is unique to the step and the same in every attempt. Pass it to a
+    /// service that must not act twice.
     std::string key;
-    /// Grows when another process takes the workflows over: a service that has seen a higher one may refuse it.
+    /// The fencing token, which grows when another process takes the workflows over. A service that
+    /// has seen a higher one may refuse the call.
     std::uint64_t epoch = 0;
     /// For service().
     std::shared_ptr<detail::step_home const> home{};
@@ -80,15 +86,16 @@ struct step_info {
     std::weak_ptr<detail::step_attempt> running{};
     /// In an undo: the `key` of the step that it undoes. Empty in other steps.
     std::string undoes{};
-    /// What the workflow had given to steps::set_context when this attempt started. Empty on a worker.
+    /// The text of steps::set_context when this attempt started. Empty on a worker.
     std::string context{};
 
-    /// Which one this is, from 1: one more than have failed.
+    /// The attempt's number, from 1: one more than have failed.
     std::uint32_t attempt() const noexcept;
-    /// A sign of life, for step_retry::silence_max.
+    /// Sends a heartbeat, for step_retry::silence_max.
     void alive() const noexcept;
 
-    /// What the program gave to basic_workflows::provide. @throws std::logic_error if it gave nothing of this type; the workflow is parked then.
+    /// The service that the program gave to basic_workflows::provide. @throws std::logic_error if
+    /// it gave none of this type. The workflow is then parked.
     template <class T>
     T& service() const
     {
@@ -107,7 +114,8 @@ struct step_info {
 struct step_failed : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
-/// Thrown by the next `co_await` of a workflow that was cancelled; after that by those that wait for sleeps and signals alone, so that steps can clean up.
+/// Thrown by the next `co_await` of a workflow that was cancelled. After that, only waits for
+/// sleeps and signals throw it, so that steps can clean up.
 struct workflow_cancelled : std::runtime_error {
     workflow_cancelled() : runtime_error("the workflow was cancelled") {}
 };
@@ -116,7 +124,7 @@ namespace detail {
 
 using attempt_ptr = std::shared_ptr<step_attempt>;
 
-/// What a step does.
+/// A step's action and options.
 struct step_work {
     std::function<void(attempt_ptr const&)> begin;
     std::optional<workflow_change> change{}; ///< In place of begin.
@@ -127,18 +135,18 @@ struct step_work {
         false; ///< It starts when all attempts of the step that it undoes have returned.
 };
 
-/// One of the times that a step is done. Its function may refer to what is in here.
+/// One attempt of a step. The step's function may refer to its members.
 struct step_attempt {
     std::shared_ptr<step_work> work;
     step_info info;
     std::uint32_t number = 1;
-    std::function<void(workflow_entry)> ended; ///< Empty when nobody wants to hear of it any more.
+    std::function<void(workflow_entry)> ended; ///< Empty once the outcome is no longer wanted.
     asio::cancellation_signal stop{};
-    std::uint64_t signs = 0;          ///< Of life.
-    std::shared_ptr<void> watcher{};  ///< Who looks for them.
+    std::uint64_t signs = 0;          ///< Counts heartbeats.
+    std::shared_ptr<void> watcher{};  ///< The timer that checks them.
     std::string parked{};             ///< Why this program cannot do the step; empty if it can.
     std::function<void()> returned{}; ///< Called after `ended`, when its function has returned.
-    std::function<std::string()> obstacle{}; ///< What it waits for in vain, for people; else empty.
+    std::function<std::string()> obstacle{}; ///< For people: why the attempt is stuck; else empty.
 
     /// Reports its outcome, although its function may still run.
     void settle(workflow_entry e)
@@ -162,25 +170,26 @@ inline void park(std::weak_ptr<step_attempt> const& running, std::string const& 
         a->parked = why;
 }
 
-/// What a workflow asked for.
+/// A step, sleep or signal that a workflow asked for.
 struct asked_step {
     std::string const* name = nullptr;
-    std::uint32_t number = 0;          ///< Of those with this name.
-    std::uint32_t place = 0;           ///< Of its entry, from 1; 0: it has not ended.
-    std::shared_ptr<step_work> work{}; ///< Null for what comes by itself, and when it has ended.
+    std::uint32_t number = 0; ///< Of those with this name.
+    std::uint32_t place = 0;  ///< Of its entry, from 1; 0: it has not ended.
+    /// Null for sleeps and signals, and once the step has ended.
+    std::shared_ptr<step_work> work{};
     /// Whether a signal has the type that is waited for; null for all but signals.
     bool (*reads)(std::vector<std::byte> const&) = nullptr;
     /// The longest pause of its retries. It outlives `work`, because the undo needs it.
     std::chrono::nanoseconds pause_max = (std::chrono::nanoseconds::max)();
 };
 
-/// What undoes a step.
+/// A step's compensation.
 struct step_undo {
     std::function<void()> ask; ///< Asks for the undo as a step.
     bool even_if_failed = false;
 };
 
-/// Of a step without a result.
+/// The value of a step without a result.
 struct no_value {};
 
 /// Which `co_await` of a workflow throws workflow_cancelled.
@@ -188,7 +197,7 @@ enum class cancelled {
     none,
     next,  ///< And then those of `waits`.
     waits, ///< Those for sleeps and signals alone.
-    all,   ///< So it was when the journal was written.
+    all,   ///< Every one, as in journals of older releases.
 };
 
 /// The entry of a step that ended with an exception.
@@ -251,7 +260,7 @@ inline void add_part(std::string& key, std::string const& name)
             key += c;
 }
 
-/// What begins in place of a workflow that ends.
+/// The function and arguments of a continue-as-new.
 struct next_round {
     void (*function)() = nullptr;
     std::vector<std::byte> arguments{};
@@ -285,7 +294,7 @@ inline void step_info::alive() const noexcept
         ++a->signs;
 }
 
-/// Something that a workflow waits for by `co_await`. It has begun.
+/// A step, sleep or signal that a workflow can `co_await`. It has already begun.
 /// @par Thread safety  as steps.
 template <class T>
 class step {
@@ -309,7 +318,7 @@ public:
         return undo_with_result(std::move(name), f, how);
     }
 
-    /// Does not compile: it explains what an undo gets.
+    /// Does not compile: it explains an undo's arguments.
     template <class F, class First, class... Others>
         requires(!std::convertible_to<First, step_retry>)
     step undo(std::string const&, F, First const&, Others const&...) const
@@ -343,7 +352,7 @@ public:
         return undo_with(std::move(name), how, f, std::forward<Args>(args)...);
     }
 
-    /// Undoes it by a change of a state that the program keeps: see steps::apply.
+    /// A compensation that changes a state which the program keeps: see steps::apply.
     template <class State, class Command, class... Args>
         requires detail::made_from<Command, Args...>
     step undo_by(Args&&... args) const
@@ -354,7 +363,7 @@ public:
     template <class State, class Command>
     step undo_by(Command const& c) const;
 
-    /// If it fails, it is done again, with pauses that grow.
+    /// Sets the retry policy: a failed step is tried again, with growing pauses.
     step retry(step_retry const& how) const
     {
         if (step_->work)
@@ -362,7 +371,8 @@ public:
         step_->pause_max = how.backoff.longest;
         return *this;
     }
-    /** It is never begun a second time: if the process dies before its result is on disk, it has failed, since nobody knows how far it came.
+    /** Runs the step at most once. If the process dies before the result is on disk, the step has
+     *  failed, because its progress is unknown.
      *
      *  Costs one record more.
      */
@@ -386,7 +396,7 @@ private:
     template <class F, class... Args>
     step undo_with(std::string name, undo_retry const& how, F f, Args... args) const;
 
-    /// The retries of an undo that has none of its own.
+    /// The retries of an undo without its own policy.
     step_retry until_done() const
     {
         step_retry how{.attempts = (std::numeric_limits<std::uint32_t>::max)()};
@@ -411,7 +421,7 @@ private:
     std::vector<detail::asked_step*> all_;
 };
 
-/// See steps::again.
+/// A pending continue-as-new; see steps::again.
 /// @par Thread safety  as steps.
 class begin_again {
 private:
@@ -424,15 +434,17 @@ private:
     detail::next_round next_;
 };
 
-/** What a workflow does, hears and knows: everything that may differ from one run to the next goes through here, and is in its journal.
+/** A workflow's context. Everything that may differ between runs goes through it, and is recorded
+ *  in the journal.
  *
- *  A step is known by its name and how many of that name came before. Between steps only arguments and results may decide.
+ *  A step is identified by its name and the number of earlier steps with that name. The code
+ *  between steps must be deterministic: it may depend only on arguments and results.
  *
  *  @par Thread safety  only its workflow uses it.
  */
 class steps {
 public:
-    /// For who runs the workflow; the journal outlives it.
+    /// For the engine that runs the workflow. The journal must outlive it.
     steps(std::string id, workflow_journal const& journal,
           std::shared_ptr<detail::step_home const> home)
         : id_(std::move(id)),
@@ -476,13 +488,14 @@ public:
     }
     /// @endcond
 
-    /** Changes a state that the program keeps beside its workflows, see basic_workflows::keep. Step and change are one record on disk: whatever crashes,
-     *  both happened once or neither did.
+    /** Changes a state that the program keeps beside its workflows, see basic_workflows::keep. Step
+     *  and change are one record on disk: whatever crashes, both happened once or neither did.
      *
      *      auto const left = co_await run.apply<accounts, transfer>("lamps", "taxes", 190);
      *
-     *  @param args  what the command is made from; GCC 12 destroys one twice that is made in a co_await expression
-     *  @returns     a step that gives what `State::apply` returned
+     *  @param args  the command's fields, because GCC 12 destroys a command twice if it is made in
+     *               a co_await expression
+     *  @returns     a step that gives the result of `State::apply`
      */
     template <class State, class Command, class... Args>
         requires detail::made_from<Command, Args...>
@@ -541,7 +554,7 @@ public:
         return {};
     }
 
-    /// Ends so long after now(), whatever happens to the process meanwhile.
+    /// A durable timer. It ends `d` after now(), even if the process restarts meanwhile.
     step<void> sleep(std::chrono::nanoseconds d)
     {
         auto& s = ask("sleep");
@@ -550,7 +563,8 @@ public:
         return {*this, s};
     }
 
-    /** Ends when somebody has sent a signal of this name. Each goes to the first `co_await` that wants one of its type, and is kept until then.
+    /** Ends when a signal of this name has arrived. Each signal is kept until the first `co_await`
+     *  that wants one of its type.
      *
      *  `first` takes the one that it names.
      */
@@ -565,13 +579,13 @@ public:
                 })};
     }
 
-    /// Of several steps, of which there is at least one.
+    /// Waits for the first of several steps. Pass at least one.
     template <class... T>
     first_step first(step<T> const&... all)
     {
         return {*this, {all.step_...}};
     }
-    /// The same: to take results as they come.
+    /// The same for a vector, to take results as they arrive.
     template <class T>
     first_step first(std::vector<step<T>> const& all)
     {
@@ -582,9 +596,11 @@ public:
         return {*this, std::move(steps)};
     }
 
-    /** `co_await` ends the workflow here, and begins it anew as `f(args...)`, under its id and with an empty journal: for those that go on for ever.
+    /** Continue-as-new, for long-running workflows. `co_await` ends the workflow here, and restarts
+     *  it as `f(args...)`, with the same id and an empty journal.
      *
-     *  Signals that no `co_await` took are there for the new one. Nothing is undone; steps that run end unheard.
+     *  Signals that no `co_await` took pass to the new run. Nothing is undone, and the results of
+     *  running steps are dropped.
      */
     template <class T, class... Params, class... Args>
     begin_again again(workflow<T> (*f)(steps&, Params...), Args... args)
@@ -620,13 +636,14 @@ public:
      */
     void set_context(std::string text) { context_ = std::move(text); }
 
-    /// Of the workflow: what its starter chose.
+    /// The workflow's id, which its starter chose.
     std::string const& id() const noexcept { return id_; }
-    /// Of the function, when the workflow began: `if (run.version() < 2)` keeps to what was done then.
+    /// The function's version when the workflow began. Use `if (run.version() < 2)` to keep the old
+    /// behaviour for old workflows.
     std::uint32_t version() const noexcept { return journal_->version; }
-    /// The time, since 1970, of what the workflow heard last.
+    /// The time of the workflow's last event, since 1970.
     std::chrono::nanoseconds now() const noexcept { return std::chrono::nanoseconds(now_); }
-    /// The same numbers each time that the workflow is replayed.
+    /// A deterministic random number: each replay gets the same sequence.
     std::uint64_t random() noexcept
     {
         random_ ^= random_ << 13; // xorshift
@@ -682,7 +699,7 @@ private:
         return s;
     }
 
-    /// What has ended a step, or would end a wait for a signal if the workflow looked at it; 0: nothing.
+    /// The place of the entry that ended a step, or of the signal that a wait would take; 0: none.
     std::uint32_t place_of(detail::asked_step const& s) const
     {
         if (s.place != 0 || !s.reads || !in_order_)
@@ -694,7 +711,8 @@ private:
         return 0;
     }
 
-    /// A signal ends the wait of its number if it has the right type, until they go to whoever wants them in their order.
+    /// Ends the wait that has the signal's number, if the type fits. Does nothing once signals go
+    /// to the first wait that wants them.
     void give(detail::asked_step& s, std::uint32_t place)
     {
         if (!in_order_ && s.reads(entry(place).result))
@@ -733,8 +751,9 @@ private:
         return detail::from_archive<T>(entry(s.place).result, "the result of '" + *s.name + "'");
     }
 
-    /** Whether a `co_await` of this step can go on, and with what. A result that cannot be read ends the run here: an exception would go through the
-     *  user's code, which could take it for a failure of the step.
+    /** Whether a `co_await` of this step can continue, and with which value. An unreadable result
+     *  ends the run here, because the user's code could mistake an exception for a failure of the
+     *  step.
      */
     template <class T>
     bool take(detail::asked_step& s, std::optional<T>& value)
@@ -782,7 +801,7 @@ private:
         throw workflow_cancelled();
     }
 
-    /// `all` and what `until` refers to are in the coroutine's frame.
+    /// `all` and the objects that `until` refers to are in the coroutine's frame.
     void wait(std::coroutine_handle<> who, std::span<detail::asked_step* const> all,
               std::function<bool()> until)
     {
@@ -804,13 +823,13 @@ private:
         early_; ///< Places of signals that came before the wait of their number.
     /// Places of signals that no `co_await` took, by the names of their waits.
     std::map<std::string, std::set<std::uint32_t>> untaken_;
-    bool in_order_ =
-        false; ///< They go to whoever wants them first, not to the wait of their number.
+    /// Signals go to the first wait that wants them, not to the wait of their number.
+    bool in_order_ = false;
     std::map<detail::asked_step const*, std::int64_t> sleeps_; ///< When they end.
     std::map<detail::asked_step const*, detail::step_undo> undos_;
     std::string context_;
     detail::cancelled cancelled_ = detail::cancelled::none;
-    std::string diverged_; ///< Why it cannot go on with this program; empty if it can.
+    std::string diverged_; ///< Why it cannot continue with this program; empty if it can.
     std::coroutine_handle<> waiting_;
     std::span<detail::asked_step* const> awaited_; ///< By `waiting_`.
     std::function<bool()> until_;

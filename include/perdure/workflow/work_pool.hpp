@@ -37,7 +37,7 @@ namespace detail {
 inline constexpr member_id pool_member = 1; ///< Workers have others.
 inline constexpr char const* pool_cluster = "perdure work pool/1";
 
-/// The World of who is given a World, else the real one; with streams.
+/// The given World, or the real one for an executor, with its streams.
 template <class Source>
 any_world world_for_streams(Source&& where)
 {
@@ -46,7 +46,7 @@ any_world world_for_streams(Source&& where)
     return erase_source<world>(where).with(streams_of<world>(where));
 }
 
-/// Behind work_pool, so that what waits can outlive it.
+/// The engine of work_pool. It is separate so that pending operations can outlive the pool.
 class pool_core : public driver<pool_core, any_world> {
 public:
     pool_core(any_world const& world, work_pool_options const& o)
@@ -72,7 +72,7 @@ public:
         receive();
         look();
     }
-    /// Whoever waits for a task may own us, and hears that it is aborted.
+    /// A task's waiter may own this object. It completes with operation_aborted.
     void abandon()
     {
         turn_.cancel();
@@ -122,18 +122,19 @@ private:
                 return;
             if (auto r = archive_command_codec<worker_report>::decode(m.bytes)) {
                 if (board_->hear(m.from, std::move(*r), world_.now()) && link_)
-                    link_->remove_peer(m.from); // It takes that as our answer.
-            } else { // It would seem to be at work for ever. It comes again.
+                    link_->remove_peer(m.from); // The worker takes the disconnect as our answer.
+            } else {                            // It would seem busy for ever. It will reconnect.
                 link_->remove_peer(m.from);
                 board_->lose(m.from);
             }
             hand_out();
-            if (link_) // Who heard of a result may have let go of us.
+            if (link_) // A result's handler may have destroyed the pool.
                 receive();
         }));
     }
 
-    /// Somebody may be late, and workers that went do not come again under their old numbers.
+    /// Checks for stragglers, and forgets departed workers, because they never return under their
+    /// old ids.
     void look()
     {
         hand_out();
@@ -151,17 +152,18 @@ private:
 
 } // namespace detail
 
-/** Has workers in other processes do steps, on this machine or others: see steps::each.
+/** Runs steps on workers in other processes, on this machine or others: see steps::each.
  *
  *      perdure::work_pool pool(io, {.listen = "0.0.0.0:7300"});
  *      pool.open();
  *      jobs.provide(pool);                 // jobs: perdure::workflows
  *
- *  Workers come and go. What a lost one had, another one does, and what takes much longer than usual is done by a second one, too; the first result counts.
- *  A task that goes on failing fails its step, and no other.
+ *  Workers come and go. The task of a lost worker goes to another one. A task that takes much
+ *  longer than usual also goes to a second worker, and the first result counts. A task that keeps
+ *  failing fails its step, and no other.
  *
- *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe; use it from its executor, which on a loop with several threads has to be a
- *                      strand.
+ *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe; use it from its executor,
+ *                      which on a loop with several threads must be a strand.
  */
 class work_pool {
 public:
@@ -175,18 +177,22 @@ public:
     work_pool(work_pool const&) = delete;
     work_pool& operator=(work_pool const&) = delete;
 
-    /// Lets workers come. @throws boost::system::system_error if it cannot listen there.
+    /// Starts to accept workers. @throws boost::system::system_error if it cannot listen at its
+    /// address.
     void open() { core_->open(); }
     /// Where workers find it: "127.0.0.1:40123" for a port that the system chose.
     std::string address() const { return core_->address(); }
 
-    /** Has a worker do something: `steps::each` does that for you.
+    /** Runs a task on a worker. `steps::each` does that for you.
      *
      *  @param key       see step_info
-     *  @param function  by the name under which workers have it; it waits until there is one that does
+     *  @param function  the name under which workers added it; the task waits until such a worker
+     *                   connects
      *  @param argument  as an archive
-     *  @par Completion signature  void(error_code, workflow_outcome)
-     *  @par Errors                operation_aborted: the pool was destroyed
+     *  @par Completion signature        void(error_code, workflow_outcome)
+     *  @par Errors                      operation_aborted: the pool was destroyed
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and the task still runs.
      */
     template <
         asio::completion_token_for<void(error_code, workflow_outcome)> Token = asio::deferred_t>
@@ -209,11 +215,11 @@ public:
                                 .argument = std::move(argument)});
     }
 
-    /// Tasks that have not ended.
+    /// The number of tasks that have not ended.
     std::size_t tasks() const { return core_->board().tasks(); }
-    /// Workers that are there.
+    /// The number of connected workers.
     std::size_t workers() const { return core_->board().workers(); }
-    /// How many times a task was given to a worker once more, since the first was lost or late.
+    /// How many times a task was given to another worker, because the first was lost or late.
     std::uint64_t repeated() const { return core_->board().repeated(); }
     /// All these numbers, and the tasks that no worker knows.
     work_pool_status status() const { return core_->board().status(); }
@@ -227,7 +233,7 @@ private:
 
 namespace detail {
 
-/// Ends the coroutine that awaits it, without a word to those that wait for that.
+/// Destroys the coroutine that awaits it, without completing that coroutine's waiters.
 inline asio::awaitable<void> vanish()
 {
     return asio::async_initiate<asio::use_awaitable_t<> const, void()>([](auto) {},
@@ -274,7 +280,7 @@ struct on_worker {
             .key = info.key, .function = function, .argument = std::move(argument)};
         auto const outcome = co_await detail::run_step_task(
             pool.core_.shared(), task, asio::redirect_error(asio::use_awaitable, ec));
-        if (ec) // The pool is gone, and the program with it: the next one does the step.
+        if (ec) // The pool is gone, so the program is ending. The next process runs the step.
             co_await vanish();
         if (outcome.failed)
             throw step_failed(outcome.error);

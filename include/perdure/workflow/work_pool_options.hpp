@@ -17,28 +17,31 @@
 
 namespace perdure {
 
-/// Where workers come, and how long tasks are tried.
+/// A work_pool's address, and its limits for retrying tasks.
 struct work_pool_options {
     /// Where workers connect: an address of this machine with a port; port 0 lets the system choose.
     std::string listen{};
-    /// A worker that is silent for so long is lost, and another one gets its task. Give workers about the same value.
+    /// A worker that is silent for this long is lost, and another one gets its task. Give workers
+    /// about the same value.
     std::chrono::milliseconds silence_max{5000};
-    /// A task that has failed so often fails for good. At least 1.
+    /// A task that has failed this often fails for good. At least 1.
     std::uint32_t failures_max = 4;
-    /// So does one that was under way on so many workers that were lost: it may be what kills them. At least 1.
+    /// A task also fails for good after this many workers were lost while they ran it, because it
+    /// may be killing them. At least 1.
     std::uint32_t losses_max = 16;
-    /// Encrypts connections, and lets in only who may work: see tls.hpp. The same on all sides.
+    /// Encrypts connections and authenticates workers: see tls.hpp. Set it on all sides or on none.
     std::shared_ptr<stream_security const> security{};
 };
 
-/// Where a worker finds its work.
+/// Options of a worker's connection to its pool.
 struct worker_options {
-    std::string pool{};                                ///< Where the work_pool listens: host:port.
-    std::chrono::milliseconds silence_max{5000};       ///< After it the connection is made anew.
+    std::string pool{}; ///< Where the work_pool listens: host:port.
+    /// After this much silence from the pool, the worker reconnects.
+    std::chrono::milliseconds silence_max{5000};
     std::shared_ptr<stream_security const> security{}; ///< See work_pool_options.
 };
 
-/// What a work_pool is doing.
+/// The status of a work_pool.
 struct work_pool_status {
     std::size_t workers = 0;    ///< Workers that are connected.
     std::size_t tasks = 0;      ///< Tasks that have not ended.

@@ -27,7 +27,7 @@ namespace perdure {
 
 namespace detail {
 
-/// Behind worker, so that a task under way can outlive it.
+/// The engine of worker. It is separate so that a running task can outlive the worker.
 class worker_core : public driver<worker_core, any_world> {
 public:
     using done = std::function<void(workflow_entry)>;
@@ -118,7 +118,8 @@ private:
         if (!draining_)
             for (auto const& [name, f] : functions_)
                 r.functions.push_back(name);
-        // Without a connection it waits; then the pool has given the task to another one, and takes the rest of it.
+        // Without a connection the report waits. The pool has then reassigned the task, and uses
+        // only the list of functions.
         link_->async_send(
             pool_member, archive_command_codec<worker_report>::encode(r),
             on_loop([this, lease = r.lease](error_code ec) {
@@ -135,7 +136,9 @@ private:
             if (!link_ || ec || draining_)
                 return;
             auto task = archive_command_codec<worker_task>::decode(m.bytes);
-            if (!task) // The pool takes us for lost, and has another one try it.
+            // Reconnects, so that the pool counts this worker as lost and gives the task to
+            // another.
+            if (!task)
                 return open();
             busy_ = true;
             lease_lost_ = false;
@@ -168,7 +171,7 @@ private:
     std::map<std::string, function> functions_;
     std::unique_ptr<basic_peer_link<any_world>> link_;
     waiter_queue<void(error_code)> drains_;
-    alarm<any_world> patience_; ///< With a pool that does not hang up.
+    alarm<any_world> patience_; ///< Limits the wait for a pool that does not hang up.
     bool busy_ = false;
     bool draining_ = false;
     bool lease_lost_ = false; ///< The connection broke since the last task came.
@@ -182,8 +185,8 @@ private:
  *      w.add("count", count_words);
  *      w.open();
  *
- *  A plain function runs on a thread that is the worker's; one that returns an asio::awaitable runs on its executor. For as many at a time as there are
- *  processors, have as many workers.
+ *  A plain function runs on a thread that is the worker's; one that returns an asio::awaitable runs
+ *  on its executor. To use every processor, create one worker for each.
  *
  *  @par Thread safety  as work_pool.
  */
@@ -227,7 +230,7 @@ public:
                       "worker.add(name, f) needs a plain function, not a lambda");
     }
 
-    /// Looks for the pool, and works from now on.
+    /// Connects to the pool, and starts to take tasks.
     void open() { core_->open(); }
 
     /** A graceful shutdown: takes no new task, finishes the one that runs, delivers its result and leaves the pool.

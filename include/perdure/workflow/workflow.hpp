@@ -40,7 +40,7 @@ struct workflow_return<void> : workflow_end {
 
 } // namespace detail
 
-/** What the coroutine of a workflow returns; T is its result.
+/** The return type of a workflow's coroutine; T is its result.
  *
  *      perdure::workflow<std::string> buy(perdure::steps& run, order o)
  *      {
@@ -49,10 +49,11 @@ struct workflow_return<void> : workflow_end {
  *          co_return co_await place + "/" + co_await card;
  *      }
  *
- *  It is run by `workflows`, from its beginning again after each start of the process: steps that have ended are not run, their results are
- *  there. It can wait for steps only; anything else does not compile.
+ *  `workflows` replays it from its beginning after each start of the process. Steps that have ended
+ *  do not run again, but return their recorded results. It can wait for steps only; anything else
+ *  does not compile.
  *
- *  @par Thread safety  of who runs it.
+ *  @par Thread safety  That of the `workflows` object that runs it.
  */
 template <class T>
 class workflow {
@@ -166,7 +167,8 @@ public:
             handle_.destroy();
     }
 
-    /// For who runs it: the coroutine, which is its owner's from now on, and where it leaves its end.
+    /// For the engine: gives up ownership of the coroutine, and returns it with the place where it
+    /// stores its outcome.
     std::pair<std::coroutine_handle<>, detail::workflow_end*> release() noexcept
     {
         auto const h = std::exchange(handle_, nullptr);

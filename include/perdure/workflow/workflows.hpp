@@ -29,20 +29,27 @@
 
 namespace perdure {
 
-/** Coroutines that outlive their process: each goes on where it was when the process died.
+/** Coroutines that outlive their process (durable execution): each resumes where it was when the
+ *  process died.
  *
  *      perdure::workflows orders(io, {.directory = "orders"});
  *      orders.add("buy", 1, buy);                                        // name and version
- *      std::cout << co_await orders.async_open() << '\n';                // what was under way goes on
+ *      std::cout << co_await orders.async_open() << '\n';                // interrupted workflows resume
  *      co_await orders.async_start("order-17", buy, order);              // the id makes it happen once
  *      auto const result = co_await orders.async_result("order-17");
  *
- *  What a step returned is on disk before the coroutine hears of it. After a start the coroutine runs from its beginning: steps that ended give
- *  their results at once, the others begin again. All workflows share one log, and steps that end together one sync.
+ *  A step's result is on disk before the coroutine receives it. After a start the coroutine runs
+ *  from its beginning: steps that ended give their results at once, the others begin again. All
+ *  workflows share one log, and steps that end together one sync.
  *
  *  @par Memory         journals of all workflows that live.
- *  @par Errors         a write error other than a full disk stops all workflows. Waiting and later calls get that error; a new object resumes them.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with several threads give it a strand.
+ *  @par Errors         a write error other than a full disk stops all workflows. Waiting and later
+ *                      calls get that error; a new object resumes them.
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
+ *                      several threads give it a strand.
+ *
+ *  Cancelling an operation of this class ends only the wait, never a workflow. To cancel a
+ *  workflow, call async_cancel.
  *
  *  Destroying it stops its workflows where they are. Object and loop may be destroyed in any order.
  */
@@ -53,7 +60,7 @@ class basic_workflows {
 public:
     using executor_type = typename detail::executor_of_world<World>::type;
 
-    /// Touches nothing. @throws std::invalid_argument naming field, value and rule.
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
     basic_workflows(Source&& source, workflow_options options)
         : engine_(detail::make_workflow_engine(
@@ -66,9 +73,10 @@ public:
         return detail::unerased<executor_type>(engine_->executor());
     }
 
-    /** Gives steps something to work with, which step_info::service finds by its type: a client of another service, say. Before opening.
+    /** Provides a service to steps, such as a client of another system. step_info::service finds it
+     *  by its type. Call it before opening.
      *
-     *  It has to live as long as steps run.
+     *  The service must live as long as steps run.
      */
     template <class T>
     void provide(T& service)
@@ -78,8 +86,8 @@ public:
 
     /** Names a function that runs as a workflow, before opening.
      *
-     *  Raise the version when the function changes what it does, and have it keep to its old way for workflows of older versions: `if
-     *  (run.version() < 2)`.
+     *  Raise the version when the function's behaviour changes, and keep the old behaviour for
+     *  workflows of older versions: `if (run.version() < 2)`.
      */
     template <class T, class... Args>
     void add(std::string name, std::uint32_t version, workflow<T> (*f)(steps&, Args...))
@@ -106,13 +114,14 @@ public:
         add(std::move(name), version, detail::no_workflow<F>());
     }
 
-    /** Keeps a state of your own beside the workflows, in the same log, before opening. Their steps change it by steps::apply, and everybody by async_apply.
+    /** Keeps a state of your own beside the workflows, in the same log, before opening. Their steps
+     *  change it by steps::apply, and other code by async_apply.
      *
      *      struct accounts { long apply(transfer const&); void serialize(auto& archive, unsigned); };
      *      bank.keep<accounts, transfer>("accounts");
      *
      *  @tparam State     see state_machine
-     *  @tparam Commands  the types of what changes it; add new ones behind the others
+     *  @tparam Commands  the types of its commands; add new ones at the end
      *  @param  name      by which it is found on disk
      */
     template <class State, class... Commands>
@@ -131,13 +140,17 @@ public:
         return *static_cast<State const*>(engine_->own_state(typeid(State)));
     }
 
-    /** Completes with `f(state, args...)` for a state that is kept, as basic_kept_state::async_query does. In a group, it sees every change that any
-     *  member has acknowledged.
+    /** Completes with `f(state, args...)` for a state that is kept, as
+     *  basic_kept_state::async_query does. In a group, it sees every change that any member has
+     *  acknowledged.
      *
      *      long const cents = co_await bank.async_query<accounts>(&accounts::balance, "ann");
      *
      *  @returns  a deferred operation
-     *  @par Errors  as there; query_threw also if no state of this type is kept.
+     *  @par Errors                      as there; query_threw also if no state of this type is
+     *                                   kept.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`; `f` may still be called.
      */
     template <class State, class F, class... Args>
     [[nodiscard]] PERDURE_WARNING_CALL auto async_query(F&& f, Args&&... args)
@@ -155,8 +168,11 @@ public:
     /** Changes a state that is kept, outside of any workflow.
      *
      *  @returns  a deferred operation
-     *  @par Completion signature  void(error_code, R), or void(error_code): what `State::apply` gives
-     *  @par Errors                as basic_durable::async_execute
+     *  @par Completion signature        void(error_code, R), or void(error_code): R is the result
+     *                                   of `State::apply`
+     *  @par Errors                      as basic_durable::async_execute
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and the change may still take effect.
      */
     template <class State, class Command>
     [[nodiscard]] auto async_apply(Command const& c)
@@ -188,10 +204,12 @@ public:
         return async_apply<State>(Command{std::forward<Args>(args)...});
     }
 
-    /** Reads the journals, and has all workflows go on. Once, before anything else.
+    /** Reads the journals, and resumes all workflows. Call it once, before anything else.
      *
-     *  @par Completion signature  void(error_code, workflow_report)
-     *  @par Errors                as basic_durable::async_open
+     *  @par Completion signature        void(error_code, workflow_report)
+     *  @par Errors                      as basic_durable::async_open
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and the opening continues.
      */
     template <
         asio::completion_token_for<void(error_code, workflow_report)> Token = asio::deferred_t>
@@ -204,11 +222,17 @@ public:
 
     /** Begins a workflow. It is on disk when this completes.
      *
-     *  @param id      names it: a second start with the same id has no effect, so it may be tried again, until workflow_options::ids_kept others have ended
+     *  @param id      the idempotency key. A second start with the same id has no effect, so you
+     *                 can retry, until workflow_options::ids_kept others have ended
      *  @returns       a deferred operation
-     *  @par Completion signature  void(error_code, bool): whether it began now
-     *  @par Errors    asio::error::invalid_argument: the function was not added. As basic_durable::async_execute.
-     *  @warning       GCC 12 corrupts memory if you build a struct that owns memory inside the `co_await` expression. Give it a name first.
+     *  @par Completion signature        void(error_code, bool): whether it began now
+     *  @par Errors                      asio::error::invalid_argument: the function was not added.
+     *                                   As basic_durable::async_execute.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and the workflow may still start.
+     *                                   Repeating the call is safe.
+     *  @warning       GCC 12 corrupts memory if you build a struct that owns memory inside the
+     *                 `co_await` expression. Give it a name first.
      */
     template <class T, class... Params, class... Args>
     [[nodiscard]] auto async_start(std::string id, workflow<T> (*f)(steps&, Params...),
@@ -243,11 +267,15 @@ public:
         return async_start(std::move(id), detail::no_workflow<F>());
     }
 
-    /** Tells a workflow something, whether it waits for that already or not. A signal that has another type than the workflow waits for is left for another
-     *  wait, and list() shows it.
+    /** Sends a signal to a workflow, even if the workflow does not wait for it yet. A signal that
+     *  has another type than the workflow waits for is left for another wait, and list() shows it.
      *
-     *  @par Completion signature  void(error_code, bool): false: there is no such workflow (any more)
-     *  @warning  GCC 12 corrupts memory if you build a struct that owns memory inside the `co_await` expression. Give it a name first.
+     *  @par Completion signature        void(error_code, bool): false: there is no such workflow
+     *                                   (any more)
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and the signal may still be delivered.
+     *  @warning  GCC 12 corrupts memory if you build a struct that owns memory inside the
+     *            `co_await` expression. Give it a name first.
      */
     template <class Value,
               asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
@@ -268,7 +296,8 @@ public:
         return async_signal(std::move(id), std::move(name), value, std::forward<Token>(token));
     }
     /// @endcond
-    /// The same, for a sender that may say it again because it got no answer: signals of one name and key count once, until the workflow begins again.
+    /// As async_signal, with an idempotency key, for a sender that retries when it gets no answer.
+    /// Signals with the same name and key count once, until the workflow restarts by steps::again.
     template <class Value,
               asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
     [[nodiscard]] auto async_signal_once(std::string key, std::string id, std::string name,
@@ -281,8 +310,13 @@ public:
         return tell(std::move(id), std::move(e), std::forward<Token>(token));
     }
 
-    /** The workflow's next `co_await` throws workflow_cancelled. If that leaves the workflow, what it did is undone; if not, it can clean up by steps,
-     *  while sleeps and signals go on to throw. As async_signal.
+    /** Cancels a workflow: its next `co_await` throws workflow_cancelled. If the exception leaves
+     *  the workflow, its steps are undone. If the workflow catches it, steps can clean up, while
+     *  sleeps and signals keep throwing. Completes as async_signal does.
+     *
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and the workflow may still be
+     *                                   cancelled.
      */
     template <asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
     [[nodiscard]] auto async_cancel(std::string id, Token&& token = {})
@@ -291,10 +325,13 @@ public:
                     std::forward<Token>(token));
     }
 
-    /** An operator's decision (heuristic decision) on a step or undo that fails again and again: it is not tried any more, and has failed with its last error.
+    /** An operator's decision (heuristic decision) on a step or undo that keeps failing. The step
+     *  is not tried again, and fails with its last error.
      *
      *  @param step  its name, as list() has it in `failing`
-     *  @par Completion signature  void(error_code, bool): false: no such step is failing
+     *  @par Completion signature        void(error_code, bool): false: no such step is failing
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and the step may still be given up.
      */
     template <asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
     [[nodiscard]] auto async_give_up(std::string id, std::string step, Token&& token = {})
@@ -309,8 +346,11 @@ public:
 
     /** Waits until a workflow has ended.
      *
-     *  @par Completion signature  void(error_code, workflow_result)
-     *  @par Errors                result_forgotten: there is none of this id, or it ended long ago. closed. The error that stopped the workflows.
+     *  @par Completion signature        void(error_code, workflow_result)
+     *  @par Errors                      result_forgotten: there is none of this id, or it ended
+     *                                   long ago. closed. The error that stopped the workflows.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and the workflow continues.
      */
     template <
         asio::completion_token_for<void(error_code, workflow_result)> Token = asio::deferred_t>
@@ -324,9 +364,12 @@ public:
             std::forward<Token>(token));
     }
 
-    /** Stops all workflows where they are, and closes the log. Steps that run are done again after the next opening.
+    /** Stops all workflows where they are, and closes the log. Steps that run are done again after
+     *  the next opening.
      *
-     *  @par Completion signature  void(error_code)
+     *  @par Completion signature        void(error_code)
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and closing continues.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_close(Token&& token = {})
@@ -336,22 +379,23 @@ public:
             std::forward<Token>(token));
     }
 
-    /// Of all that live: what they wait for, and which cannot go on with this program.
+    /// The status of all live workflows, including those that are parked. In a group, only the
+    /// leader lists them.
     std::vector<workflow_status> list() const { return engine_->list(); }
 
-    /// What this process did since opening. In a group, the leader counts ends, steps and undos.
+    /// This process's counters since opening. In a group, the leader counts ends, steps and undos.
     workflow_counters counters() const { return engine_->counters(); }
 
-    /// What rehearse() needs.
+    /// Gives the engine to rehearse().
     friend detail::state_engine const* engine_of(basic_workflows const& w)
     {
         return w.engine_->journals();
     }
 
 protected:
-    /// For those that keep journals elsewhere.
+    /// For derived classes that keep journals elsewhere.
     explicit basic_workflows(std::shared_ptr<detail::workflow_engine> e) : engine_(std::move(e)) {}
-    /// What runs them.
+    /// The engine that runs the workflows.
     detail::workflow_engine const& inner() const noexcept { return *engine_; }
 
 private:

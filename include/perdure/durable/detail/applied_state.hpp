@@ -31,14 +31,15 @@
 
 namespace perdure::detail {
 
-/* A state as the records of its log have made it: with the position that it has reached, and its clients' sessions.
+/* The state that results from a log's records, with its position and its clients' sessions.
  *
- * `apply` is called here and nowhere else, and what it throws ends here. If the type promises that it then had no effect, the
- * state goes on, and a replay comes to the same. Otherwise, and when memory runs out, which a replay would not see
- * again, broken() is true from then on: the state may be half changed.
+ *  This is the only caller of `apply`, and it catches all its exceptions. If the type promises that
+ *  a throwing `apply` has no effect, the state continues, and a replay gives the same result.
+ *  Otherwise broken() becomes true, because the state may be half changed. Running out of memory
+ *  always breaks it, because a replay would not see that again.
  *
- * What a snapshot in slices held may have effects of later records. It is built beside the state that is shown, and takes its place once
- * these records were applied, too.
+ *  A snapshot in slices may hold effects of later records. So it is loaded beside the visible
+ *  state, and replaces that state once these records are applied.
  */
 template <class Types>
 class applied_state {
@@ -59,7 +60,7 @@ public:
         return thrown_;
     } ///< By the last `apply`; null if it did not.
 
-    /// Another state stands beside it from now on. Before anything is applied.
+    /// Adds a named state. Call it before anything is applied.
     any_state& add(named_types const& type)
     {
         return *value_->beside.emplace(type.first, type.second.new_state()).first->second;
@@ -74,7 +75,7 @@ public:
         reached_ = complete_ = 0;
     }
 
-    /// What a snapshot held, which goes up to before `next`.
+    /// Loads a snapshot's contents, which end before `next`.
     void load(durable_image image, position next)
     {
         shown_ = shown();
@@ -89,7 +90,8 @@ public:
     void skip(position at)
     {
         reached_ = at;
-        // Behind the records that a snapshot in slices may hold, clients' results are those that were given then.
+        // After the records that a sliced snapshot may hold, the sessions are those that were saved
+        // at that point.
         if (complete_ != 0 && at + 1 >= complete_) {
             sessions_ = std::move(sessions_when_complete_);
             complete_ = 0;
@@ -102,7 +104,7 @@ public:
 
     /// False while a state is loaded that may hold effects of records that it has not reached.
     bool whole() const noexcept { return complete_ == 0; }
-    /// Of all states; 0 if they have none, or are not whole.
+    /// The sum of all states' digests; 0 if they have none, or are not whole.
     std::uint64_t digest() const
     {
         auto sum = value_->digest();
@@ -110,7 +112,7 @@ public:
             sum += other->digest();
         return whole() ? sum : 0;
     }
-    /// What a loaded state took the place of, if there is any: it may be large, and take long to destroy.
+    /// Releases the state that a loaded one replaced, if any. It may be large, and slow to destroy.
     std::shared_ptr<any_state> release_replaced() { return std::exchange(replaced_, nullptr); }
 
     /** Applies a command that is on disk at `at`; 0: it was there before, and its result is asked for again.
@@ -128,7 +130,8 @@ public:
             ec);
     }
 
-    /// Applies a record when the log is replayed, which `command` becomes. If that cannot be, `ec` and `reason` say why.
+    /// Applies a record during replay, and decodes it into `command`. On failure, `ec` and `reason`
+    /// say why.
     void replay(any_command& command, position at, std::span<std::byte const> bytes,
                 std::string& reason, error_code& ec)
     {
@@ -142,10 +145,11 @@ public:
         }
     }
 
-    /** Applies a record as everybody does who has it, whatever their options. `command` becomes it and keeps its result; `ec`
-     *  says why there is none.
+    /** Applies a record in the same way on every copy, whatever its options. `command` receives the
+     *  decoded record and its result. `ec` says why there is no result.
      *
-     *  `refused` and `reason`: it is no command for this program, and the state is as before.
+     *  `refused` and `reason` are set if this program cannot read the command. The state is then
+     *  unchanged.
      */
     void apply_record(any_command& command, position at, std::span<std::byte const> bytes,
                       error_code& ec, std::string& reason, error_code& refused)
@@ -165,13 +169,13 @@ public:
         bool const known = whole();
         if (known || !command.state) {
             guarded(command, record, ec);
-        } else { // It is as of the end of the slices. Its clients may push out those of the first state.
+        } else { // A named state is as of the slices' end. Its clients may evict the first state's.
             thrown_ = nullptr;
             if (is_new(command, record, ec))
                 remember(command, record, {});
         }
         if (!ec && !known)
-            ec = errc::result_forgotten; // It may have come of what the command itself did before.
+            ec = errc::result_forgotten; // The result may reflect the command's own earlier effect.
         if (!broken_)
             skip(at);
     }
@@ -185,7 +189,7 @@ private:
         return state;
     }
 
-    /// All of them are others from now on.
+    /// Replaces all states with those of `others`.
     void take(any_state& others)
     {
         value_->take(others);
@@ -200,7 +204,7 @@ private:
     {
         thrown_ = nullptr;
         try {
-            // It may have been given before, also while it was under way.
+            // It may be a duplicate, even of a command that was still in flight.
             if ((how.from || !how.key.text.empty()) && types_for(types_, command).exactly_once)
                 apply_once(command, how, ec);
             else
@@ -222,7 +226,7 @@ private:
             return;
         command.apply(changed_by(command), how.apply);
         memory_sink sink;
-        // A result that cannot be encoded is as one that is not kept: done is done.
+        // A result that cannot be encoded counts as forgotten. The command has still taken effect.
         error_code lost;
         translate_encode([&] { command.save_result(sink); }, lost);
         remember(command, how, lost ? std::string_view() : as_text(sink.bytes()));
@@ -268,7 +272,8 @@ private:
     void remember(any_command const& command, durable_record const& how, std::string_view result)
     {
         if (how.from) {
-            // As many clients as were remembered then, or others' commands would be refused now that were done.
+            // Uses the limit from when the record was written. A lower one would refuse commands
+            // that took effect then.
             auto limits = limits_;
             if (how.clients != 0)
                 limits.clients = how.clients;
@@ -288,14 +293,15 @@ private:
 
     Types types_;
     session_options limits_;
-    /// Stays where it is: the program may have a reference.
+    /// Its address never changes, because the program may hold a reference.
     std::unique_ptr<any_state> const value_;
     position reached_ = 0;
     client_sessions sessions_;
-    std::shared_ptr<any_state> coming_; ///< Was loaded, and is not whole yet.
-    position shown_ = 0;                ///< While there is one: the last record that the other has.
+    std::shared_ptr<any_state> coming_; ///< A loaded state that is not whole yet.
+    position shown_ = 0;                ///< While coming_ exists: the last record in value_.
     std::shared_ptr<any_state> replaced_;
-    position complete_ = 0; ///< While the state may hold later records: the one that ends that.
+    /// While the state may hold later records: the position at which it is whole.
+    position complete_ = 0;
     client_sessions sessions_when_complete_;
     bool broken_ = false;
     std::exception_ptr thrown_;

@@ -21,8 +21,9 @@
 #include <typeinfo>
 #include <vector>
 
-/* A std::variant is saved with the index of its alternative. One that is inserted in the middle would have old records read as other
- * commands, so the file `commands` says which there were: docs/formats/durable.md.
+/* A variant is saved with the index of its alternative. An alternative that is inserted in the
+ *  middle would make old records read as other commands. So the file `commands` lists the
+ *  alternatives: docs/formats/durable.md.
  */
 namespace perdure::detail {
 
@@ -35,13 +36,13 @@ inline std::vector<std::string> names_of(std::span<std::type_info const* const> 
     return names;
 }
 
-/// What a line of the file is about: the number of a version, and before it the name of a state that stands beside another one.
+/// A line of the file. Its key is the command's version, after the state's name if it has one.
 struct listed_command {
     std::string key;
     std::vector<std::string> names;
 };
 
-/// Of all states in a log whose commands are a std::variant.
+/// The lines for all states in a log whose commands are a variant.
 template <class Types>
 std::vector<listed_command> listed_commands(Types const& types)
 {
@@ -57,7 +58,8 @@ std::vector<listed_command> listed_commands(Types const& types)
     return all;
 }
 
-/// The first that stands at another place than before; empty if none does. One that is new there may have been renamed.
+/// The first alternative whose index has changed; empty if there is none. A new name at an old
+/// index may be a renaming.
 inline std::string moved_alternative(std::vector<std::string> const& before,
                                      std::vector<std::string> const& now)
 {
@@ -68,8 +70,9 @@ inline std::string moved_alternative(std::vector<std::string> const& before,
     return {};
 }
 
-/// One line a version of the command's type: its key, and behind tabs the names. `Names` are texts: a template, so that who only
-/// includes it does not pay.
+/// The file has one line for each version of the command's type: its key, then the names, separated
+/// by tabs. `Names` is a list of texts. It is a template parameter, so that merely including this
+/// header costs nothing.
 template <class Names>
 class alternatives_file {
 public:
@@ -127,9 +130,11 @@ inline std::string text_of_moved(std::string const& alternative, std::string con
            directory + "/commands: put new alternatives behind the old ones";
 }
 
-/** Compares the names with those of the file in `directory`, and writes them there if they are others. A file job.
+/** Compares the names with those of the file in `directory`, and writes them there if they differ.
+ *  A file job.
  *
- *  Returns the alternative that has moved, and then writes nothing. What cannot be read or written is left for the next time.
+ *  Returns the alternative that has moved, and then writes nothing. If the file cannot be read or
+ *  written, the check waits for the next opening.
  */
 template <world_file_operations Files>
 std::string check_alternatives(Files& files, std::string const& directory,

@@ -19,18 +19,21 @@
 
 namespace perdure::detail {
 
-/* The newest forms of a command that a program reads. It reads all older ones, too, so several programs have the lowest of each in common. */
+/* The newest schema versions of a command that a program reads. It also reads all older ones, so
+ *  several programs have the lowest of each in common.
+ */
 struct command_forms {
     std::uint8_t apply = 1;         ///< See apply_version.
     std::uint16_t version = 1;      ///< See version_of.
     std::uint32_t alternatives = 1; ///< Of a std::variant.
-    /// Those of the alternatives, or of the command itself. Another program may have others in the same places.
+    /// The names of the alternatives, or of the command itself. Another program may use other names
+    /// at the same indexes.
     std::vector<std::string> names{};
-    class_versions classes{}; ///< All of the program.
-    std::string name{};       ///< Of those in the two lists below.
-    /// Of the states that stand beside the one with these commands; without `classes`.
+    class_versions classes{}; ///< All versioned classes of the program.
+    std::string name{};       ///< Its name, if it is an element of `beside` or `inside`.
+    /// The forms of the named states in the same log, without `classes`.
     std::vector<command_forms> beside{};
-    /// Likewise of commands that these carry as bytes: the changes that workflows make.
+    /// The forms of commands that these carry as bytes: the changes that workflows make.
     std::vector<command_forms> inside{};
     bool keys = false; ///< Commands may come with an idempotency key.
 
@@ -46,7 +49,8 @@ auto* find_forms(All& all, std::string const& name)
     return at == all.end() ? nullptr : &*at;
 }
 
-/// Those of this name with the classes of `whole`, in which they are `some`; nothing if there are none.
+/// Finds `name` in `some`, which is a list of `whole`, and adds the classes of `whole`. Empty if it
+/// is not found.
 inline std::optional<command_forms> forms_named(command_forms const& whole,
                                                 std::vector<command_forms> const& some,
                                                 std::string const& name)
@@ -64,7 +68,7 @@ inline constexpr bool is_variant = false;
 template <class... Alternatives>
 inline constexpr bool is_variant<std::variant<Alternatives...>> = true;
 
-/// Leaves of `common` what `other` reads as well.
+/// Restricts `common` to the forms that `other` reads too.
 inline void restrict_to(command_forms& common, command_forms const& other)
 {
     common.apply = (std::min)(common.apply, other.apply);
@@ -82,7 +86,7 @@ inline void restrict_to(command_forms& common, command_forms const& other)
             c.version = (std::min)(c.version, known->version);
         return known != other.classes.end();
     };
-    // One that is not known there is new, or has another name.
+    // A class that `other` does not know is new, or was renamed.
     for (auto& c : common.classes) {
         auto const at = static_cast<std::size_t>(
             std::find(common.names.begin(), common.names.end(), c.name) - common.names.begin());
@@ -98,7 +102,7 @@ inline void restrict_to(command_forms& common, command_forms const& other)
         });
 }
 
-/// Adds to `forms` what `other` reads beyond them.
+/// Extends `forms` to all that `other` reads.
 inline void raise_to(command_forms& forms, command_forms const& other)
 {
     forms.apply = (std::max)(forms.apply, other.apply);
@@ -121,9 +125,11 @@ inline void raise_to(command_forms& forms, command_forms const& other)
                 (forms.*some).push_back(o);
 }
 
-/* Its bytes: 1 apply, 2 version, 4 alternatives, 4 number of names, and these, 4 number of classes, and of each its name and 4 version. Then,
- * unless all of it would be 0: for the forms beside it and for those inside it 4 their number, and of each its name, 4 size of its forms,
- * and these; and a byte 1 if it reads keys. A name is 4 size and as many bytes. What a newer program adds behind them is skipped.
+/* Its bytes: 1 apply, 2 version, 4 alternatives, 4 number of names, and these, 4 number of
+ *  classes, and of each its name and 4 version. Then, unless all of it would be 0: for the forms
+ *  beside it and for those inside it 4 their number, and of each its name, 4 size of its forms, and
+ *  these; and a byte 1 if it reads keys. A name is 4 size and as many bytes. Bytes that a newer
+ *  program appends are skipped.
  */
 inline std::vector<std::byte> encode(command_forms const& f)
 {
@@ -154,7 +160,7 @@ inline std::vector<std::byte> encode(command_forms const& f)
     return bytes;
 }
 
-/// Nothing if the bytes are none. `depth`: so many levels of forms may stand beside or inside them.
+/// Empty if the bytes are malformed. `depth` limits the nesting of `beside` and `inside`.
 inline std::optional<command_forms> decode_command_forms(std::span<std::byte const> bytes,
                                                          int depth = 2)
 {

@@ -33,9 +33,9 @@ public:
     using done_function = std::function<void(error_code)>;
 
     virtual ~durable_log() = default;
-    /// `listener` is told what becomes of what is appended.
+    /// `listener` receives the outcome of each append.
     virtual void open(std::weak_ptr<log_listener> listener, opened_function) = 0;
-    /// There are all or none of them after a crash. `ec` says why they are not taken.
+    /// After a crash, all of the records exist or none. `ec` says why they were refused.
     virtual void append(record_list, error_code& ec) = 0;
     virtual void replay(position from, visit_function, replayed_function) = 0;
     virtual void trim(position up_to) = 0;
@@ -51,7 +51,7 @@ public:
     virtual wal_counters counters() const = 0;
 };
 
-/// What stands in for a basic_wal.
+/// Adapts a custom log that replaces basic_wal.
 template <class Log>
 class durable_log_of final : public durable_log {
     template <class F>

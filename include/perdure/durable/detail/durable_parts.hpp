@@ -27,10 +27,10 @@ public:
                                                               snapshot_options, durable_codec) = 0;
 };
 
-/// An image whose state a store may look at that stands in for the usual one.
+/// An image with a typed state, for a custom store that looks at it.
 template <class State>
 struct durable_image_of : durable_image {
-    State const* state = nullptr; ///< What is saved.
+    State const* state = nullptr; ///< The state to save.
 
     void save_state(portable_oarchive& ar) const { ar << *state; }
     static constexpr bool always_sliced = saved_in_slices<State>;
@@ -43,7 +43,7 @@ struct durable_image_of : durable_image {
     }
 };
 
-/// Those that were given as template arguments of basic_durable.
+/// The log and store that were given as template arguments of basic_durable.
 template <class State, class World, class Log, class Snapshots>
 class durable_parts_of final : public durable_parts {
 public:

@@ -37,7 +37,7 @@ public:
     virtual void share_nothing() {}
     /// Whether it has save_apart().
     virtual bool saves_apart() const { return false; }
-    /// Of a state that stands still meanwhile. It is encoded beside the loop.
+    /// Saves a state that does not change meanwhile. It is encoded off the loop.
     virtual void save_apart(durable_slices, std::uint64_t /*position*/, slice_options const&,
                             saved_function const&)
     {
@@ -47,7 +47,7 @@ public:
                       asio::any_io_executor const& elsewhere, saved_function) = 0;
 };
 
-/// A basic_snapshot_store, or what stands in for one. `Image` is a durable_image.
+/// Adapts a basic_snapshot_store, or a custom replacement. `Image` is a durable_image.
 template <class Store, class Image = durable_image>
 class durable_snapshots_of final : public durable_snapshots {
 public:

@@ -31,7 +31,9 @@
 #include <variant>
 #include <vector>
 
-/* What of a durable state depends on the user's types. Every program pays for it once a state, so it is small. */
+/* The part of a durable state that depends on the user's types. Programs compile it once for each
+ *  state, so it is small.
+ */
 namespace perdure::detail {
 
 /// 0 if its type has none. A constant is added, so that a program with a digest of 0 is not taken for one without any.
@@ -168,7 +170,7 @@ public:
 template <class State, class Command, class Codec>
 class waiting_command : public waiting_operation, public command_of<State, Command, Codec> {
 public:
-    /// Takes what `c` points to.
+    /// Moves from `*c`.
     waiting_command(completion_route r, Command* c) : waiting_operation(std::move(r))
     {
         if constexpr (std::is_nothrow_move_constructible_v<Command>) {
@@ -244,7 +246,7 @@ command_forms forms_of()
     return f;
 }
 
-/// As much as it takes to encode commands.
+/// Only the types that are needed to encode commands.
 template <class State, class Command, class Codec>
 durable_types command_types_of()
 {

@@ -14,7 +14,8 @@
 
 namespace perdure::detail {
 
-/// The arguments are a command and perhaps a completion token, not what a command is made from.
+/// Whether the arguments are a whole command and perhaps a completion token, instead of a command's
+/// fields.
 template <class Command, class Signature, class... Args>
 inline constexpr bool is_command = false;
 template <class Command, class Signature, class Arg>

@@ -57,7 +57,7 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     auto records = options.log;
     records.directory = options.directory + "/log";
     if (options.lost_ranges) {
-        // A log that was closed is not read when it is opened, and then its losses come too late.
+        // A cleanly closed log is not read on opening, so its losses would be found too late.
         records.mode = recovery_mode::salvage;
         records.verify_everything = true;
     }

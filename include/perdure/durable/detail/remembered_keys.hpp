@@ -45,7 +45,7 @@ public:
 
     std::size_t size() const noexcept { return size_; }
 
-    /// Forgets the keys whose time is over when this one comes.
+    /// Forgets the keys that have expired at the time of `now`.
     void expire(command_key const& now)
     {
         index();
@@ -165,7 +165,8 @@ private:
     std::vector<block> blocks_;
     std::map<std::string_view, std::string_view> results_;
     std::size_t size_ = 0;
-    std::size_t room_ = 0; ///< In the last block. A copy has none, because it does not own that.
+    /// Free bytes in the last block. A copy has none, because it does not own that block.
+    std::size_t room_ = 0;
 };
 
 } // namespace perdure::detail

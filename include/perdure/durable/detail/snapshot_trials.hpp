@@ -17,10 +17,11 @@
 
 namespace perdure::detail {
 
-/* Which snapshots are loaded on trial before the log is trimmed behind them: those much larger than what was loaded before, for
- * an empty container proves little, and one now and then.
+/* Decides which snapshots are test-loaded before the log is trimmed. It picks those that are much
+ *  larger than any loaded before, because an empty container proves little, and others
+ *  periodically.
  *
- * Thread-safe: snapshots of a state and of another member may be loaded side by side.
+ *  Thread-safe: snapshots of a state and of another member may be loaded side by side.
  */
 class snapshot_trials {
 public:
@@ -45,8 +46,8 @@ public:
 private:
     trial_options options_;
     std::mutex mutex_;
-    std::uint64_t largest_ = 0; ///< Of those that were loaded.
-    std::uint32_t since_ = 0;   ///< Snapshots that were not.
+    std::uint64_t largest_ = 0; ///< The largest snapshot that was loaded.
+    std::uint32_t since_ = 0;   ///< Snapshots since the last one that was loaded.
 };
 
 /// Has the store load snapshots on trial, in its file jobs, unless the program says how. `Codec` is a durable_codec.

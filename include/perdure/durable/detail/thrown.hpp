@@ -13,7 +13,7 @@
 #include <new>
 #include <string>
 
-// An exception of the user's code, as a caller is told of it who gets an error code.
+// Converts exceptions of the user's code for callers that get an error code.
 
 namespace perdure::detail {
 

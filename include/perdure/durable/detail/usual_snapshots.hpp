@@ -23,8 +23,9 @@
 
 namespace perdure::detail {
 
-/// Those of a store of this library, without the templates that a program's types go through. `Codec` is a durable_codec: a template, so
-/// that who only includes it does not pay.
+/// The snapshots of this library's own store, without the templates for a program's types. `Codec`
+/// is a durable_codec. It is a template parameter, so that merely including this header costs
+/// nothing.
 template <class Codec>
 class usual_snapshots final : public durable_snapshots {
 public:

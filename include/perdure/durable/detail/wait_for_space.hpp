@@ -11,7 +11,8 @@
 
 namespace perdure::detail {
 
-/// For a state whose commands must not fail because the disk is full. Its owner is told when they begin to wait.
+/// For a state whose commands must not fail because the disk is full. Its owner gets an event when
+/// they begin to wait.
 inline void wait_for_space(durable_options& o, char const* what_waits)
 {
     o.log.waits_for_space = true;

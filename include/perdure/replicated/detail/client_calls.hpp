@@ -25,10 +25,11 @@
 
 namespace perdure::detail {
 
-/* The core of a client: which member is asked when, and how a call ends.
+/* The core of a client: decides which member to ask and when, and how a call ends.
  *
- * A command may go to several members, so each has an identity that makes it take effect once. If the caller gave none, it gets a session: a
- * client id and the next number. A session has one command at a time, so commands may overtake one another. It ends with its first error.
+ *  A command may go to several members, so each has an identity that makes it take effect once. If
+ *  the caller gave none, it gets a session: a client id and the next number. A session has one
+ *  command at a time, so commands may overtake one another. It ends with its first error.
  */
 class client_calls {
 public:
@@ -56,7 +57,7 @@ public:
         return last_number_;
     }
 
-    /// This member takes requests, and knows of that leader.
+    /// Reports that this member accepts requests, and which leader it knows.
     void welcomed(member_id who, member_id leader)
     {
         ready_.insert(who);
@@ -121,7 +122,7 @@ public:
             if (ec) {
                 end(number, in_doubt(c) ? errc::timed_out : ec);
                 at = under_way_.erase(at);
-            } else { // Those that wait came later, so their deadlines do too.
+            } else { // Queued calls came later, so their deadlines are later too.
                 until = (std::min)({until, c.deadline, c.next_try});
                 ++at;
             }
@@ -133,10 +134,10 @@ private:
     struct call {
         kind what = kind::query;
         time_point deadline{};
-        time_point next_try{}; ///< The maximum: when a member welcomes us.
+        time_point next_try{}; ///< The maximum means: when a member welcomes this client.
         std::optional<client_command> session{};
-        std::vector<member_id> asked{}; ///< They have not answered yet.
-        member_id last = 0;             ///< Was asked last.
+        std::vector<member_id> asked{}; ///< Members that have not answered yet.
+        member_id last = 0;             ///< The member that was asked last.
         unsigned tries = 0;
         bool unknown = false;   ///< An attempt may have taken effect.
         bool forgotten = false; ///< A member did not know the result.
@@ -156,7 +157,7 @@ private:
                                                         (1U << (std::min)(c.tries, 16U)) & ~3U));
     }
 
-    /// Whether the call ends with this error, which may become another one.
+    /// Whether the call ends with this error. It may replace the error.
     static bool settle(call& c, error_code& ec)
     {
         // A member that has loaded a snapshot meanwhile knows the result when it is asked again.
@@ -178,7 +179,8 @@ private:
         return true;
     }
 
-    /// The leader first, which saves a hop, and then the others in turn. 0: nobody.
+    /// Chooses the leader first, which saves a hop, and then the others in turn. 0: no member is
+    /// left.
     member_id choose(call const& c) const
     {
         if (c.last == 0 && ready_.contains(preferred_))

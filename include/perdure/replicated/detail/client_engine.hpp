@@ -22,7 +22,7 @@
 
 namespace perdure::detail {
 
-/// Runs a client behind the templates of basic_replicated_client, whose functions say what these do.
+/// The engine of basic_replicated_client, whose functions document these.
 class client_engine {
 public:
     /// Gets the result's bytes. Must not throw.

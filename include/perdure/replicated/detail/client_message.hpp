@@ -20,7 +20,8 @@
 #include <utility>
 #include <vector>
 
-// What a client and a member say to one another, as docs/formats/replicated.md describes it. Decoding starts after the first byte.
+// The messages between a client and a member, as docs/formats/replicated.md describes them.
+// Decoding starts after the first byte.
 
 namespace perdure::detail::client_message {
 
@@ -30,7 +31,7 @@ using group_message::kind;
 struct welcome {
     member_id leader = 0;
     std::vector<member_address> members{};
-    command_forms forms{}; ///< What its program reads.
+    command_forms forms{}; ///< The schema versions that its program reads.
 };
 /// A command or a query. The client has chosen its number.
 struct request {

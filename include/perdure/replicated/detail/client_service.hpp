@@ -76,7 +76,8 @@ public:
     void disconnected(member_id client) { unsent_.erase(client); }
 
 private:
-    /// As many calls as a client can have under way; see replicated_client_options::under_way_max.
+    /// The most calls that a client can have in flight; see
+    /// replicated_client_options::under_way_max.
     static constexpr std::size_t unsent_max = 4096;
 
     void welcome(member_id client, state_engine const& state)

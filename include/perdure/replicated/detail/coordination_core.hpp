@@ -33,11 +33,13 @@
 
 namespace perdure::detail {
 
-/* Renews the leases of this process, says which leases of others have expired, and tells who waits for changes.
+/* Renews the leases of this process, expires those of others, and notifies watchers of changes.
  *
- * A lease ends for its holder, by its own clock, its time after it asked for the last renewal that it got. The member that leads ends it
- * for all, by its clock, that time and the clocks' drift after it saw that renewal: later, whatever was delayed or frozen in between. The
- * command that ends it names the renewals that were seen, and has no effect if there is another one by then.
+ *  For its holder, a lease ends one time to live after the holder requested its last successful
+ *  renewal, by the holder's clock. The leader expires it one time to live plus the clock drift
+ *  after the leader saw that renewal, by the leader's clock. That is always later, despite delays
+ *  and frozen processes. The expiring command names the renewals that the leader saw, and has no
+ *  effect if another one has arrived.
  */
 template <class World>
 class coordination_core final : public coordination_engine,
@@ -168,7 +170,7 @@ private:
         waiting<coordinated_values> who;
     };
 
-    /// Who waits for a lock.
+    /// A caller that waits for a lock.
     struct queued_lease {
         std::shared_ptr<kept_lease> lease;
         std::string value;
@@ -187,7 +189,7 @@ private:
         return static_cast<state_of<coordination_state> const&>(group_.state->state()).value;
     }
 
-    /// Tells what `f` returns when the state is as new as any.
+    /// Completes with the result of `f` once the state is current (a linearizable read).
     template <class F, class Result>
     void look_up(F f, waiting<Result> who)
     {
@@ -245,7 +247,8 @@ private:
                 l->by.reset();
                 lose(*l);
             }
-        if (ec == errc::closed && !c.leases.empty()) // Nobody has to wait for them to expire.
+        // Others then need not wait for them to expire.
+        if (ec == errc::closed && !c.leases.empty())
             execute(std::move(c), [](error_code, coordination_result const&) {});
         for (auto const& [prefix, w] : std::exchange(watches_, {}))
             w.who->complete_all(ec, {});
@@ -257,7 +260,8 @@ private:
 
     // -- watches
 
-    /// Has all values under a prefix be told: one after another, since each gets a copy.
+    /// Queues a reply with all values under a prefix. Each reply is a copy, so they go out one per
+    /// turn of the loop.
     void tell(std::string prefix, waiting<coordinated_values> who)
     {
         told_next_.emplace_back(std::move(prefix), std::move(who));
@@ -267,7 +271,7 @@ private:
     void tell_next()
     {
         while (!told_next_.empty() && told_next_.front().second->empty())
-            told_next_.pop_front(); // Nobody waits any more.
+            told_next_.pop_front(); // Its wait was cancelled.
         telling_ = !told_next_.empty();
         if (!telling_)
             return;
@@ -277,7 +281,8 @@ private:
         run_on(executor_, [self = this->shared_from_this()] { self->tell_next(); });
     }
 
-    /// A key has changed: calls who watches a prefix of it, or waits for the lock in whose queue it is.
+    /// Handles a changed key. Notifies the watchers of its prefixes, and the next holder if the key
+    /// is in a lock's queue.
     void touch(std::string_view key)
     {
         for (std::size_t length = 0; length <= key.size(); ++length) {
@@ -309,7 +314,7 @@ private:
 
     // -- locks
 
-    /// Gives a lock to who heads its queue, if that waits here.
+    /// Grants a lock to the first lease in its queue, if that lease's caller waits in this process.
     void call_up(std::string const& queue)
     {
         if (queued_.empty())
@@ -318,7 +323,8 @@ private:
             at != queued_.end() && at->second.lease->held()) {
             auto const q = std::move(at->second);
             queued_.erase(at);
-            q.who->complete_all({}, coordination_lease(q.lease)); // Nobody waits: it is given back.
+            // If the wait was cancelled, this releases the lock.
+            q.who->complete_all({}, coordination_lease(q.lease));
         }
     }
 
@@ -355,13 +361,13 @@ private:
         coordination_command c;
         c.what = kind::renew;
         std::vector<std::shared_ptr<kept_lease>> renewed;
-        // With the first that is due come those that are soon, so that they are all in one command.
+        // Leases that are due soon join the first that is due, so that one command renews them all.
         auto by = at;
         for (auto id = renewals_.take(by); id != 0; id = renewals_.take(by)) {
             auto const l = kept_.at(id).lock();
             auto const q = queued_.find(id);
             if (q != queued_.end() && q->second.who->empty()) {
-                queued_.erase(q); // Nobody waits for it any more.
+                queued_.erase(q); // Its wait was cancelled.
             } else if (!l || at >= l->until) {
                 kept_.erase(id);
                 if (l)
@@ -396,7 +402,8 @@ private:
         sleep();
     }
 
-    /// A lease of this process is over. Who still waited with it queues up again.
+    /// Handles a lease of this process that has run out. If its caller still waits for a lock, it
+    /// queues up again.
     void lapse(kept_lease& l)
     {
         lose(l);
@@ -437,7 +444,8 @@ private:
         }
     }
 
-    /// Who leads counts for how long a lease has not been renewed, and puts it into `c` when that is too long.
+    /// On the leader, measures the time since a lease was last renewed, and adds the lease to `c`
+    /// once it has expired.
     void look(std::uint64_t id, coordination_state::lease const& l, time_point at, bool leads,
               coordination_command& c)
     {
@@ -451,7 +459,7 @@ private:
                 std::chrono::ceil<std::chrono::nanoseconds>(ttl * patience_for_clocks_);
             if (at >= seen.since + silence) {
                 c.leases[id] = l.renewals;
-                seen.since = at; // If that comes to nothing, once more.
+                seen.since = at; // Repeats the command later if it has no effect.
             }
             next = (std::min)(next, seen.since + silence);
         } else {
@@ -469,8 +477,8 @@ private:
 
     std::uint64_t seen_ = 0;       ///< Watches were told of changes up to this revision.
     watch_map watches_;            ///< By prefix.
-    std::size_t watches_max_ = 64; ///< With so many, those that were left are dropped.
-    /// Who is told, once its turn has come.
+    std::size_t watches_max_ = 64; ///< At this size, cancelled watches are dropped.
+    /// Replies that wait for their turn.
     std::deque<std::pair<std::string, waiting<coordinated_values>>> told_next_;
     bool telling_ = false;
 
@@ -478,8 +486,8 @@ private:
     due_times renewals_;                                      ///< Of these.
     std::map<std::uint64_t, queued_lease> queued_;
 
-    std::uint64_t newest_lease_ = 0;              ///< Of all, up to which they are looked at.
-    due_times looks_;                             ///< When at which.
+    std::uint64_t newest_lease_ = 0;              ///< The highest id that expiry has seen.
+    due_times looks_;                             ///< When to check each lease next.
     std::map<std::uint64_t, sighting> sightings_; ///< While this member leads.
 };
 

@@ -18,7 +18,7 @@
 
 namespace perdure::detail {
 
-/// Who keeps the settings and leases behind any_coordination, whose functions have the same names and say what these do.
+/// The engine behind any_coordination. The functions there have the same names, and document these.
 class coordination_service : public lease_keeper {
 public:
     virtual asio::any_io_executor executor() const = 0;
@@ -30,7 +30,7 @@ public:
     /// With a queue, completes when the lease heads it.
     virtual void lease(std::string queue, std::string value, std::chrono::nanoseconds ttl,
                        waiting<coordination_lease>) = 0;
-    /// The object is gone: ends what waits.
+    /// The public object is gone. Ends all waiting operations.
     virtual void abandon() = 0;
 };
 

@@ -14,14 +14,15 @@
 
 namespace perdure::detail {
 
-/* When something is to be done about each of many things, which have ids from 1 on. All is logarithmic in their number. */
+/* A schedule of due times for ids from 1 on. Operations on one id take logarithmic time.
+ */
 class due_times {
 public:
     std::size_t size() const { return times_.size(); }
-    /// Of the first; the maximum if there is none.
+    /// The earliest due time; the maximum if there is none.
     time_point next() const { return order_.empty() ? (time_point::max)() : order_.begin()->first; }
 
-    /// Adds it, or has it come at another time.
+    /// Adds an id, or changes its due time.
     void set(std::uint64_t id, time_point at)
     {
         erase(id);

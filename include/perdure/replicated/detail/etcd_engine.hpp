@@ -43,8 +43,8 @@ namespace perdure::detail {
 
 /* Settings, locks and elections that an etcd keeps.
  *
- * Locks and offices are as those of etcd's own clients: a key "name/" and the lease's number in hexadecimal digits, of which the one that was
- * created first holds. That revision is the epoch.
+ *  Locks and elections use the keys of etcd's own clients: "name/" and the lease's id in
+ *  hexadecimal. The key that was created first holds the lock. That revision is the epoch.
  */
 class etcd_engine final : public coordination_service,
                           public std::enable_shared_from_this<etcd_engine> {
@@ -108,7 +108,7 @@ public:
 
     void abandon() override { stop(asio::error::operation_aborted); }
 
-    /// Gives back what this process holds, and ends what waits.
+    /// Releases this process's leases, and ends all waiting operations.
     void close(waiting<> const& who)
     {
         for (auto const& [epoch, h] : held_)
@@ -117,11 +117,11 @@ public:
         start(revoke(), [who](std::exception_ptr const&) { who->complete_all({}); });
     }
 
-    /// Whoever changes something writes its mark there.
+    /// Every write also stores its writer's mark under this key.
     static constexpr std::string_view mark_key = "perdure/last-change";
 
 private:
-    // -- what runs
+    // -- running operations
 
     void start(asio::awaitable<void> work)
     {
@@ -177,7 +177,7 @@ private:
             return;
         for (auto& signal : *running)
             signal.emit(asio::cancellation_type::terminal);
-        // What that asks for may happen later, and needs the signals until then.
+        // The cancellations may finish later, and need the signals until then.
         run_on(executor(), [self = shared_from_this()] {});
     }
 
@@ -187,9 +187,10 @@ private:
     {
         return ask(path, request, now() + etcd_.patience());
     }
-    /** Asks what a majority confirms, so that its revision is none before those that were heard of.
+    /** Sends a linearizable request, whose revision cannot be lower than any seen before.
      *
-     *  Else the etcd got older files back. Epochs would repeat, and watches miss changes, until it has come to the newest revision again.
+     *  A lower one means that the etcd was restored from older files. Epochs would then repeat, and
+     *  watches would miss changes, until it has reached the newest revision again.
      */
     asio::awaitable<etcd_answer> ask(std::string_view path, json::object const& request,
                                      time_point until)
@@ -201,7 +202,7 @@ private:
         newest_ = (std::max)(newest_, answer.revision());
         co_return answer;
     }
-    /// Whether one may go on, asked by a question that whoever watches these keys may ask.
+    /// Probes the etcd with a request that any watcher of these keys is permitted to send.
     asio::awaitable<error_code> look(json::object const& keys)
     {
         auto request = keys;
@@ -259,7 +260,7 @@ private:
         }
     }
 
-    /// As etcd_gateway::next_event, for as long as it takes, or somebody waits for it.
+    /// As etcd_gateway::next_event, but retries transient errors until `left` returns true.
     template <class Left>
     asio::awaitable<etcd_answer> next_event(json::object const& keys, std::uint64_t from, Left left)
     {
@@ -269,7 +270,8 @@ private:
                 std::exchange(refused, event.ec == boost::system::errc::permission_denied);
             if ((event.ec != condition::transient && (!refused || again)) || left())
                 co_return event;
-            // Its member may be cut off from the others: one that answers this is not. Or the token is an old one.
+            // The member may be cut off from the others, or the token may be old. The probe finds a
+            // connected member, and renews the token.
             auto const ec = co_await look(keys);
             if (ec && ec != condition::transient) {
                 event.ec = ec;
@@ -288,10 +290,11 @@ private:
         co_return co_await write(c, held->second->number);
     }
 
-    /** Changes a key that was not changed since, so that it may be asked for again when nobody knows what became of it.
+    /** Writes conditionally on the key's revision, so that the request can be repeated if its
+     *  outcome is unknown.
      *
-     *  A command for any revision names the newest one that was heard of, and another one if that does not do. With each change goes a mark
-     *  that tells whose it was.
+     *  An unconditional command uses the newest known revision, and retries with a newer one if
+     *  that fails. Each change also writes a mark that identifies its writer.
      */
     eventually<std::uint64_t> write(coordination_command const& c, std::uint64_t lease)
     {
@@ -342,7 +345,8 @@ private:
         }
     }
 
-    /// The revision of a key's first change from there on if it has this mark, else 0. timed_out: nobody can tell.
+    /// The revision of a key's first change from `from` on, if it has this mark; else 0. timed_out:
+    /// the answer cannot be found.
     eventually<std::uint64_t> find_change(std::string_view key, std::uint64_t from,
                                           std::string_view mark)
     {
@@ -413,7 +417,7 @@ private:
         return {text, end};
     }
 
-    /// Waits until nobody stands before a lease in its queue. lease_expired: it does not stand there any more.
+    /// Waits until a lease is first in its queue. lease_expired: it is no longer in the queue.
     asio::awaitable<error_code> come_first(std::shared_ptr<kept_lease> l,
                                            waiting<coordination_lease> who)
     {
@@ -474,8 +478,8 @@ private:
 
     /** Renews it once.
      *
-     *  A member that was frozen may answer although another one leads by now, who did not hear of it. So it counts only if a majority confirms
-     *  a question behind it in the same term.
+     *  A member that was frozen may answer although a new leader never saw the renewal. So the
+     *  renewal counts only if a majority confirms a later read in the same term.
      */
     asio::awaitable<error_code> renew(held_lease const& h, time_point until)
     {
@@ -522,13 +526,13 @@ private:
 
     any_world world_;
     etcd_gateway etcd_;
-    std::uint64_t self_;                                        ///< In marks.
-    std::uint64_t changes_ = 0;                                 ///< The same.
-    std::uint64_t newest_ = 0;                                  ///< Revision that was heard of.
+    std::uint64_t self_;        ///< Identifies this process in marks.
+    std::uint64_t changes_ = 0; ///< Numbers its changes in marks.
+    std::uint64_t newest_ = 0;  ///< The highest revision seen.
     std::map<std::uint64_t, std::shared_ptr<held_lease>> held_; ///< By epoch.
-    std::set<std::uint64_t> ended_; ///< Numbers of leases of which etcd has not heard that.
+    std::set<std::uint64_t> ended_; ///< Ids of ended leases that are not revoked yet.
     error_code stopped_by_;
-    attached<std::list<asio::cancellation_signal>> running_; ///< One for each thing under way.
+    attached<std::list<asio::cancellation_signal>> running_; ///< One for each running coroutine.
 };
 
 } // namespace perdure::detail

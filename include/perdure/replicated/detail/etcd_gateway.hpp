@@ -30,7 +30,7 @@
 
 namespace perdure::detail {
 
-/// What etcd said, or why there is no answer.
+/// The response of etcd, or the reason why there is none.
 struct etcd_answer {
     error_code ec{};
     json::object body{};
@@ -41,8 +41,8 @@ struct etcd_answer {
 
 /* Requests to the members of an etcd: POST with JSON over HTTP/1.1, on connections that are kept.
  *
- * A member that does not answer in time, or not well, is left for the next one. So a request may take effect more than once, and late: who
- * writes sends a condition with it.
+ *  If a member answers late or wrongly, the gateway moves to the next one. So a request may take
+ *  effect late, and more than once. Writers must send a condition with it.
  */
 class etcd_gateway {
 public:
@@ -58,7 +58,7 @@ public:
     /// For a request, with its repetitions.
     std::chrono::nanoseconds patience() const noexcept { return settings_.patience; }
 
-    /// Asks until there is an answer, or it is that late. unavailable: there was none.
+    /// Retries until there is an answer, or until `until`. unavailable: there was no answer.
     asio::awaitable<etcd_answer> ask(std::string_view path, json::object const& request,
                                      time_point until)
     {
@@ -70,7 +70,7 @@ public:
             auto const round = (std::min)(attempt / settings_.members.size(), std::size_t(8));
             bool const kept = !idle_.empty();
             auto const c = kept ? take() : connection_to(member);
-            // A machine may be slow, so those that come later get more time.
+            // A machine may be slow, so later rounds get more time.
             auto const longest = settings_.patience / (1 << round);
             auto const time = (std::min)(settings_.attempt, longest) * (1 << round);
             answer.ec = {};
@@ -90,7 +90,7 @@ public:
                 co_return answer;
             }
             if (kept && !c->is_late() && !c->stream().is_open()) {
-                idle_.clear(); // Members end connections that rest, and when they begin anew.
+                idle_.clear(); // Members close idle connections, and all when they restart.
                 continue;
             }
             leave(member);
@@ -142,7 +142,7 @@ public:
         co_return answer;
     }
 
-    /// The member that is asked does not know how things are.
+    /// Moves to the next member, because the present one has stale information.
     void leave() { leave(member_); }
 
 private:
@@ -173,7 +173,7 @@ private:
     void leave(std::size_t member)
     {
         if (member != member_)
-            return; // Somebody else found out before.
+            return; // Another request has already moved on.
         member_ = (member + 1) % settings_.members.size();
         idle_.clear();
     }
@@ -183,7 +183,7 @@ private:
     {
         return ec.category().name() == std::string_view("asio.ssl");
     }
-    /// What one member says, or a proxy in front of it, and others may not.
+    /// Whether an error may be specific to one member, or to a proxy in front of it.
     static bool is_of_one(error_code ec)
     {
         return is_of_tls(ec) || ec == errc::malformed || ec == boost::system::errc::protocol_error;
@@ -194,7 +194,7 @@ private:
             return errc::timed_out;
         if (ec == http::error::body_limit)
             return errc::too_large;
-        // What the network says comes to the same; what etcd said has a meaning.
+        // All network errors become unavailable. Errors from etcd keep their meaning.
         bool const said = ec.category() == perdure::category() ||
                           ec.category() == boost::system::generic_category() || is_of_tls(ec);
         return said ? ec : errc::unavailable;
@@ -252,7 +252,8 @@ private:
             co_await post(c, path, body, answer);
     }
 
-    /// Gets a token if there is only this one. A password is slow to check, by intention, so one asks for all.
+    /// Gets a new token if the present one is `old`. Checking a password is deliberately slow, so
+    /// one request signs in for all.
     asio::awaitable<void> sign_in(connection& c, std::string_view old, etcd_answer& answer)
     {
         while (!signs_in_.expired() && !c.is_late())
@@ -300,7 +301,7 @@ private:
             answer.ec = errc::malformed;
     }
 
-    /// Whether the stream has told what it was asked for; takes what it has told.
+    /// Consumes the stream's complete lines. Returns true if they hold an event, or end the watch.
     static bool find_event(http_answer& watch, etcd_answer& answer)
     {
         auto& text = watch.body();
@@ -335,11 +336,11 @@ private:
 
     any_world world_;
     settings settings_;
-    std::size_t member_ = 0;           ///< That is asked.
+    std::size_t member_ = 0;           ///< The member that is asked.
     std::size_t turn_ = 0;             ///< Of the addresses behind a name.
     std::vector<connection_ptr> idle_; ///< To that member.
     std::string token_;
-    std::weak_ptr<bool> signs_in_; ///< As long as somebody does.
+    std::weak_ptr<bool> signs_in_; ///< Alive while a request signs in.
 };
 
 } // namespace perdure::detail

@@ -22,7 +22,8 @@
 #include <string>
 #include <string_view>
 
-// What etcd's JSON gateway says, and how it writes bytes and numbers: https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/
+// The responses of etcd's JSON gateway, and its encoding of bytes and numbers:
+// https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/
 
 namespace perdure::detail {
 
@@ -54,7 +55,7 @@ inline std::string from_base64(std::string_view text)
     return result;
 }
 
-// -- fields that may be missing, since the gateway leaves out what is 0, false or empty
+// -- fields that may be missing, because the gateway omits values that are 0, false or empty
 
 inline json::object const& object_in(json::object const& from, std::string_view name)
 {
@@ -112,17 +113,18 @@ inline json::object keys_under(std::string_view prefix)
 
 // -- errors
 
-/// Whether a refusal is of a user who was recognised, so that another token would not help.
+/// Whether a refusal concerns a recognised user, so that another token would not help.
 inline bool lacks_rights(json::object const& body)
 {
     return number_in(body, "code") == 7;
 }
 
-/// What an answer means that is not 200. condition::transient: another try, or another member, may do better.
+/// The error code for a status other than 200. With condition::transient, another try or another
+/// member may succeed.
 inline error_code error_of_etcd(unsigned status, json::object const& body)
 {
     namespace errors = boost::system::errc;
-    auto const& inner = object_in(body, "error"); // So say the endpoints of streams.
+    auto const& inner = object_in(body, "error"); // Streaming endpoints nest their errors.
     auto const& told = inner.empty() ? body : inner;
     auto const code = (std::max)(number_in(told, "code"), number_in(told, "grpc_code"));
     auto const text = text_in(told, "message");
@@ -133,7 +135,8 @@ inline error_code error_of_etcd(unsigned status, json::object const& body)
         return errc::too_large;
     if (says("space exceeded"))
         return errc::no_space;
-    // The last is of a client whose certificate has a name, which the gateway would have to take for a user's.
+    // The last case is a client certificate with a name, which the gateway would have to take for a
+    // user's.
     if (says("auth") || says("user name") || says("permission") || says("CommonName"))
         return make_error_code(errors::permission_denied);
     switch (code) { // Of gRPC.
@@ -142,9 +145,9 @@ inline error_code error_of_etcd(unsigned status, json::object const& body)
     case 7:
     case 16:
         return make_error_code(errors::permission_denied);
-    case 8: // What is left of exhausted resources is the largest message, in several wordings.
+    case 8: // Other exhausted resources mean the message size limit, in several wordings.
         return says("too many requests") ? errc::unavailable : errc::too_large;
-    case 9: // This member cannot do it now: it still learns, say.
+    case 9: // This member cannot do it now, for example as a learner.
         return errc::unavailable;
     case 11: // Of a revision that was compacted.
         return errc::position_out_of_range;

@@ -26,7 +26,9 @@
 
 namespace perdure::detail {
 
-/* What one group has of a shared_link. The first one that opens makes the link, and it ends with the last one. */
+/* One group's share of a shared_link. The first group that opens creates the link, and the last
+ *  one that leaves ends it.
+ */
 template <class World>
 class link_share final : public peer_engine {
 public:

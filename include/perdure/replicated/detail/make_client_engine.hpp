@@ -38,7 +38,7 @@
 
 namespace perdure::detail {
 
-/// Connects client_calls to the members, and to those who wait.
+/// Connects client_calls to the members, and to the waiting callers.
 template <class World>
 class client_driver final : public client_engine,
                             private peer_listener,
@@ -134,7 +134,7 @@ private:
         return make_group_peers(world_, link, *this);
     }
 
-    /// With the first call. @returns why there can be none.
+    /// Opens the link with the first call. @returns why calls are impossible.
     error_code open()
     {
         error_code ec;
@@ -189,7 +189,7 @@ private:
                                      client_message::request{.number = number, .bytes = record}));
     }
 
-    /// What both we and a member read of our state, with those beside it.
+    /// Stores the schema versions of our state that both this client and a member read.
     void agree_on_forms(member_id with, command_forms const& theirs)
     {
         auto common = forms_;
@@ -222,7 +222,7 @@ private:
         post_waiter(*r.who);
     }
 
-    /// Tells people what an error is about.
+    /// Adds an explanation for people to an error.
     error_code with_cause(error_code ec) const
     {
         if (ec == errc::unsupported_version)

@@ -17,18 +17,19 @@
 
 namespace perdure::detail {
 
-/// How far a connection has come.
+/// The stage of a connection.
 enum class peer_stage : std::uint8_t {
     connecting,
     greeting, ///< The other side's greeting is awaited.
-    welcomed, ///< It called and was welcomed. It may have given up since, so its first frame is awaited.
+    /// The caller was welcomed. It may have given up since, so this side waits for its first frame.
+    welcomed,
     open,    ///< Messages pass.
     refused, ///< Ends when the answer is written.
     leaving, ///< Ends when the other side has read everything.
     closed,
 };
 
-/// One connection, with what was read and what waits to be written.
+/// One connection, with its read buffer and its send queue.
 template <class Stream>
 struct peer_connection {
     static constexpr std::size_t read_bytes = std::size_t(128) * 1024;
@@ -43,7 +44,7 @@ struct peer_connection {
     /// Where the next bytes go: room for the rest of a frame at least.
     std::span<std::byte> room()
     {
-        // Who has not been welcomed gets little memory.
+        // A caller gets little memory until it is welcomed.
         auto const size =
             stage < peer_stage::welcomed ? peer_format::greeting_bytes_max : read_bytes;
         if (begin == end)
@@ -62,15 +63,15 @@ struct peer_connection {
     member_id peer = 0; ///< 0 until it is known.
     std::string address{};
     std::uint64_t boot = 0;              ///< The peer's; 0 until it has answered.
-    std::uint32_t message_bytes_max = 0; ///< That it takes.
+    std::uint32_t message_bytes_max = 0; ///< The longest message that the peer accepts.
     unsigned heard = 0;                  ///< The turn in which it last did something.
-    unsigned doubted = 0; ///< The turn in which another process called itself by its id.
+    unsigned doubted = 0;                ///< The turn in which another process claimed its id.
     bool reading = false;
     bool writing = false;
 
     std::vector<std::byte> read{};
-    std::size_t begin = 0; ///< Before it, what was read has been used.
-    std::size_t end = 0;   ///< Behind it, nothing was read yet.
+    std::size_t begin = 0; ///< The first unused byte in `read`.
+    std::size_t end = 0;   ///< The end of the bytes in `read`.
     peer_inbox inbox;
     peer_outbox outbox;
 };

@@ -17,33 +17,35 @@
 
 namespace perdure::detail {
 
-/** Who stands on a peer_engine and is told what comes.
+/** Receives the events and messages of a peer_engine.
  *
- *  Called on the engine's executor, from its own handlers and never inside a call of the engine. Everything may be done with
- *  the engine meanwhile, also stop().
+ *  Called on the engine's executor, from its own handlers and never inside a call of the engine. A
+ *  listener may call any function of the engine, even stop().
  */
 class peer_listener {
 public:
-    /// Messages pass. `boot` is another one when the peer was started anew.
+    /// The connection is up. `boot` differs after a restart of the peer.
     virtual void peer_connected(member_id, std::uint64_t /*boot*/) {}
-    /// What was sent and not answered may be lost.
+    /// Messages in flight may be lost.
     virtual void peer_disconnected(member_id) {}
-    /// Nobody answers where it was called, most likely because its process has ended. It is called again and again.
+    /// Dialling the peer failed, most likely because its process has ended. The engine keeps
+    /// dialling.
     virtual void peer_unreachable(member_id) {}
     /// The bytes stay until this returns.
     virtual void message_received(member_id from, std::span<std::byte const>) = 0;
-    /// Behind the last of the messages that came together: time to act on all of them.
+    /// Follows the last message of a batch, so that the listener can act on all of them.
     virtual void messages_end() {}
     /// The network has taken something: there may be room for more.
     virtual void peer_written(member_id) {}
-    /// What close() began is done.
+    /// close() has finished.
     virtual void peers_closed() {}
 
 protected:
     ~peer_listener() = default;
 };
 
-/** The connections to all peers, behind the templates of basic_peer_link, whose functions say what these do.
+/** The connections to all peers, behind the templates of basic_peer_link, whose functions document
+ *  these.
  *
  *  Everything is used from the executor, and nothing waits.
  */
@@ -58,7 +60,7 @@ public:
     virtual void open(error_code&) = 0;
     /// Where it listens, as others name it; empty if it doesn't.
     virtual std::string address() const = 0;
-    /// Writes what waits, then ends all connections, and tells so by peers_closed().
+    /// Writes the queued messages, ends all connections, and then calls peers_closed().
     virtual void close() = 0;
     /// Ends all connections. The listener is not called any more.
     virtual void stop() = 0;
@@ -69,10 +71,11 @@ public:
      *  @returns why not: not_connected, overloaded, too_large, unknown_member, closed, invalid_argument.
      */
     virtual error_code send(member_id to, std::uint8_t channel, std::span<std::byte const>) = 0;
-    /// While it is false, no message is handed out, and what comes is left to the network.
+    /// While it is false, no message is delivered, and incoming bytes stay in the network's
+    /// buffers.
     virtual void set_reading(bool) = 0;
 
-    /// `or_at`: where it may be instead, tried in turn with its address. Empty: nowhere.
+    /// `or_at` is an alternative address, which is tried in turn with the main one. Empty: none.
     virtual void put_peer(member_address const&, std::string const& or_at = {}) = 0;
     virtual void remove_peer(member_id) = 0;
     virtual std::vector<peer_link_status> status() const = 0;

@@ -15,7 +15,7 @@
 #include <span>
 #include <string_view>
 
-/* What two peers write to each other, as docs/formats/peer_link.md describes it: a greeting each, then frames.
+/* The wire format of a peer link, as docs/formats/peer_link.md describes it: a greeting each, then frames.
  *
  *     greeting   0  4  magic "pdpl"            12  4  member that speaks
  *                4  1  major version           16  4  member that is spoken to
@@ -23,9 +23,9 @@
  *                6  2  size of the greeting    24  8  boot id
  *                8  1  answer                  32  C  name of the cluster
  *                9  1  1: a guest              ..     fields of later minor versions
- *               10  2  size C                  ..  4  CRC-32C over all that stands before it
+ *               10  2  size C                  ..  4  CRC-32C over all earlier bytes
  *
- *     frame      0  4  CRC-32C over all that stands behind it
+ *     frame      0  4  CRC-32C over the rest of the frame
  *                4  2  size S of the payload
  *                6  1  kind
  *                7  1  channel
@@ -47,7 +47,7 @@ inline constexpr std::size_t frame_bytes_max = frame_header + 0xffff;
 inline constexpr std::uint32_t message_bytes_limit = 1U << 30; ///< No field may claim more.
 inline constexpr std::size_t channels = 8;
 
-/// What a greeting says to the one before it.
+/// A greeting's answer to the other side's greeting.
 enum class answer : std::uint8_t {
     welcome = 0,          ///< Also in a first greeting, which answers nothing.
     later = 1,            ///< Another connection of the two may stand; try again.
@@ -82,7 +82,7 @@ struct frame {
     std::span<std::byte const> payload{};
 };
 
-/// @returns what was written of `to`, which has greeting_bytes_max bytes.
+/// @returns the written part of `to`, which has greeting_bytes_max bytes.
 inline std::span<std::byte const> encode(greeting const& g, std::span<std::byte> to)
 {
     assert(g.cluster.size() <= cluster_bytes_max);
@@ -105,8 +105,9 @@ inline std::span<std::byte const> encode(greeting const& g, std::span<std::byte>
 
 /** Reads the greeting at the front of `bytes`, which `to` then views.
  *
- *  @returns its size; 0 if more bytes are needed or it cannot be believed: bad_magic, unsupported_version, malformed,
- *           checksum_mismatch. What is no greeting is refused by its first four bytes.
+ *  @returns its size; 0 if more bytes are needed or it cannot be believed: bad_magic,
+ *  unsupported_version, malformed, checksum_mismatch. Other data is refused after its first four
+ *  bytes.
  */
 inline std::size_t decode(std::span<std::byte const> bytes, greeting& to, error_code& ec)
 {

@@ -23,14 +23,15 @@ namespace perdure {
 
 /// A message as it was received.
 struct peer_message {
-    member_id from = 0;             ///< Who sent it.
-    std::vector<std::byte> bytes{}; ///< As they were sent.
+    member_id from = 0;             ///< The sender.
+    std::vector<std::byte> bytes{}; ///< The bytes, as they were sent.
     friend bool operator==(peer_message const&, peer_message const&) = default;
 };
 
 namespace detail {
 
-/// Stands between the connections and who waits: for a message, for room, or for the end.
+/// Connects the peer engine to the callers that wait for a message, for room to send, or for the
+/// close.
 class peer_mailbox final : public peer_listener {
     using message_view = std::span<std::byte const>;
 
@@ -74,7 +75,7 @@ public:
 
     // -- sending
 
-    /// Nobody overtakes those who wait.
+    /// A new message never overtakes senders that wait.
     error_code try_send(member_id to, std::uint8_t channel, message_view message)
     {
         auto const row = senders_.find({to, channel});
@@ -183,14 +184,15 @@ private:
     static std::size_t cost(peer_message const& m) { return sizeof m + m.bytes.size(); }
 
     std::shared_ptr<peer_engine> engine_;
-    std::map<std::pair<member_id, std::uint8_t>, sender_queue> senders_; ///< Who wait for room.
-    sender_queue sent_; ///< Who need not wait, for a moment.
+    /// Senders that wait for room.
+    std::map<std::pair<member_id, std::uint8_t>, sender_queue> senders_;
+    sender_queue sent_; ///< Completes the senders that need not wait.
     std::deque<peer_message> unread_;
     std::size_t unread_bytes_ = 0;
     waiter_queue<void(error_code, peer_message)> receivers_;
     waiter_queue<void(error_code)> closers_;
     bool closing_ = false;
-    error_code ended_; ///< What is said from now on.
+    error_code ended_; ///< The error that later receives and closes get.
 };
 
 } // namespace detail

@@ -31,13 +31,14 @@
 
 namespace perdure::detail {
 
-/** Connections between peers: one for each two, whoever called.
+/** Keeps one connection between each two peers, whichever of them dialled.
  *
- *  Who knows a peer's address calls it until a connection stands. When both call at once, the call of the higher member
- *  counts, unless it has got nowhere yet. And a call counts only when the caller speaks again after it was welcomed, since it
- *  may have given up before.
+ *  A peer that knows another's address dials it until they are connected. If both dial at once, the
+ *  higher member's call wins, unless it has not connected yet. A call counts only when the caller
+ *  sends a frame after its welcome, because it may have given up before.
  *
- *  Silence is counted in turns of a timer, not in time: who stood still itself has lost one turn, and blames nobody.
+ *  Silence is counted in turns of a timer, not in time. So a process that was frozen has lost only
+ *  one turn, and does not blame its peers.
  */
 template <class World>
 class peer_network final : public peer_engine,
@@ -51,7 +52,7 @@ class peer_network final : public peer_engine,
     using event = peer_link_event_kind;
 
     static constexpr unsigned silent_turns_max = 4;
-    /// Who has not been welcomed yet. Others wait in the system's queue.
+    /// The most callers whose handshake is unfinished. Others wait in the system's queue.
     static constexpr std::size_t strangers_max = 64;
     static constexpr std::size_t told_max = 64;
 
@@ -59,9 +60,9 @@ class peer_network final : public peer_engine,
         explicit peer(World const& w) : retry(w), since(w.now()) {}
 
         std::string address{};
-        std::string or_at{};   ///< Where it may be instead.
-        connection_ptr link{}; ///< Messages pass over it.
-        connection_ptr call{}; ///< It has not come so far.
+        std::string or_at{};   ///< An alternative address.
+        connection_ptr link{}; ///< The established connection.
+        connection_ptr call{}; ///< An outgoing call that is not established yet.
         typename World::timer retry;
         bool waiting = false; ///< For `retry`.
         unsigned tries = 0;   ///< Since the last connection that lasted.
@@ -134,7 +135,7 @@ public:
             p.link->stage = stage::leaving;
             p.link->heard = turn_;
             write(p.link);
-            read(p.link); // To its end, or what was written could be lost.
+            read(p.link); // Reads to the end, or written bytes could be lost.
         }
         run_on(executor_, [self = this->shared_from_this()] { self->finish_closing(); });
     }
@@ -273,7 +274,8 @@ private:
         if (p.address.empty() || p.link || p.call || std::exchange(p.waiting, true))
             return;
         std::chrono::nanoseconds const longest = options_.retry_max;
-        // At once after a connection that lasted: the first call shows whether anybody is still there.
+        // No pause after a connection that lasted, because the first call shows whether the peer is
+        // still there.
         auto const pause =
             p.tries == 0
                 ? std::chrono::nanoseconds(0)
@@ -387,7 +389,8 @@ private:
             return answer::unknown_member;
         peer& p = found->second;
         if (p.link && p.link->boot != g.boot) {
-            // Either it was started anew and the old connection does not know, or there are two: then the other one speaks on.
+            // Either the peer has restarted and the old connection has not noticed, or two
+            // processes have this id. In that case the old connection stays active.
             auto& known = *p.link;
             bool const lives = known.doubted != 0 && known.heard > known.doubted + 1;
             if (known.doubted == 0 || lives)
@@ -424,7 +427,7 @@ private:
         if (auto const old = peers_.find(c->peer)->second.link)
             lose(old, asio::error::connection_reset);
         if (c->stage == stage::closed)
-            return; // By who was told of it.
+            return; // The listener has closed it.
         peer& p = peers_.find(c->peer)->second;
         if (p.call != c)
             give_up_call(p);
@@ -462,14 +465,14 @@ private:
             });
     }
 
-    /// Acts on what was read, and reads on.
+    /// Processes the bytes that were read, and continues reading.
     void use(connection_ptr const& c)
     {
         bool any = false;
         error_code ec;
         while (c->stage != stage::closed) {
             if (c->stage > stage::open)
-                c->begin = c->end; // Nobody is there for it any more.
+                c->begin = c->end; // Nothing receives these bytes any more.
             if (c->stage > stage::open || (c->stage == stage::open && !reads_) ||
                 (c->stage < stage::welcomed && !greeted(c)))
                 break;
@@ -568,7 +571,7 @@ private:
         if (state_ == state::closing)
             return finish_closing();
         retry(c->peer, p);
-        // At one of two addresses there may well be nobody.
+        // The other of two addresses may well be unused.
         bool const nowhere =
             called && c->boot == 0 && c->address == (p.or_at.empty() ? p.address : p.or_at);
         if (linked || (called && c->address == p.address && cause != asio::error::try_again &&
@@ -630,7 +633,7 @@ private:
         });
     }
 
-    // -- what is told
+    // -- events
 
     void tell(event kind, member_id peer, std::string const& address, error_code cause = {},
               std::string detail = {})
@@ -639,7 +642,7 @@ private:
             options_.on_event({kind, peer, address, cause, std::move(detail)});
     }
 
-    /// Who is refused comes again and again.
+    /// Reports a refusal at most once a minute, because refused callers keep coming back.
     void tell_refused(peer_format::greeting const& g, std::string const& address, error_code ec)
     {
         auto const now = world_.now();
@@ -658,7 +661,7 @@ private:
             tell(event::refused, g.from, address, ec, detail);
     }
 
-    /// What the other side says of itself, where that is what is wrong.
+    /// The identity that the other side claims, if that is the problem.
     std::string whois(peer_format::greeting const& g, error_code ec) const
     {
         if (ec == errc::wrong_cluster)
@@ -700,7 +703,7 @@ private:
         return c;
     }
 
-    /// All, so that those who are told may do what they want meanwhile.
+    /// A copy of all connections, because listeners may change them during a loop.
     std::vector<connection_ptr> connections() const
     {
         auto all = strangers_;
@@ -724,7 +727,7 @@ private:
 
     World world_;
     peer_link_options options_;
-    peer_listener* listener_; ///< Null when it wants to hear nothing more.
+    peer_listener* listener_; ///< Null after stop().
     asio::any_io_executor executor_;
     typename World::timer timer_;
     typename World::acceptor acceptor_;
@@ -737,9 +740,8 @@ private:
     unsigned turn_ = 1;
 
     std::map<member_id, peer> peers_;
-    std::vector<connection_ptr>
-        strangers_;              ///< Who called and has not come so far that messages pass.
-    std::set<std::string> told_; ///< Who was refused lately.
+    std::vector<connection_ptr> strangers_; ///< Incoming connections that are not established yet.
+    std::set<std::string> told_;            ///< Callers whose refusal was reported recently.
     time_point forget_at_{};
 };
 

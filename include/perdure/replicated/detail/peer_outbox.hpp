@@ -19,11 +19,12 @@
 
 namespace perdure::detail {
 
-/** What waits to be written to one connection.
+/** The send queue of one connection.
  *
- *  Messages are put as frames into blocks, a row of them for each channel. The channels take turns, a block each: so a
- *  message waits behind one block of every other channel at most, besides what the network holds already. A block that was
- *  written in part comes first, since a frame goes on where it was cut.
+ *  Messages are framed into blocks, with one row of blocks for each channel. The channels take
+ *  turns, one block each. So a message waits for at most one block of every other channel, besides
+ *  the bytes that the network already holds. A partly written block comes first, because a frame
+ *  must continue where it was cut.
  */
 class peer_outbox {
 public:
@@ -74,8 +75,8 @@ public:
         }
     }
 
-    /// Sets what is to be written next, and returns how many spans that are. They stay until written(), whatever is put
-    /// meanwhile.
+    /// Fills `to` with the next spans to write, and returns their number. They stay valid until
+    /// written(), even if messages are added.
     std::size_t gather(std::span<bytes> to)
     {
         planned_.clear();
@@ -97,7 +98,7 @@ public:
         return planned_.size();
     }
 
-    /// So many bytes of what was gathered are written.
+    /// Reports that `n` of the gathered bytes were written.
     void written(std::size_t n)
     {
         for (auto const& [channel, size] : planned_) {
@@ -116,7 +117,7 @@ public:
     }
 
 private:
-    /// Below that it is not worth while to cut a message.
+    /// Smaller messages are not worth splitting.
     static constexpr std::size_t small = 4096;
 
     struct block {
@@ -133,7 +134,7 @@ private:
 
         void pop()
         {
-            // The last block is kept for what comes next.
+            // The last block is kept for later messages.
             if (blocks.size() == 1)
                 blocks.front().begin = blocks.front().end = 0;
             else
@@ -145,7 +146,7 @@ private:
         std::size_t size;
     };
 
-    /// What the channel's last block has room for.
+    /// The free bytes in the channel's last block.
     std::size_t left(std::uint8_t channel) const
     {
         auto const& blocks = rows_[channel].blocks;
@@ -176,7 +177,7 @@ private:
 
     std::size_t waiting_bytes_max_;
     std::array<row, peer_format::channels> rows_{};
-    std::vector<part> planned_; ///< What is being written, in order.
+    std::vector<part> planned_; ///< The blocks being written, in order.
     std::uint8_t turn_ = 0;     ///< The channel whose turn was last.
     bool cut_ = false;          ///< Its first block was written in part.
 };

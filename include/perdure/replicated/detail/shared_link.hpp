@@ -31,16 +31,17 @@ namespace perdure::detail {
 /// A group on a shared_link.
 struct linked_group {
     std::string name;
-    peer_listener* listener = nullptr; ///< Null when it wants to hear nothing more.
+    peer_listener* listener = nullptr; ///< Null after the group has stopped.
     std::function<void(peer_link_event const&)> on_event{};
     /// Address, and where it may be instead; see peer_engine::put_peer.
     std::map<member_id, std::pair<std::string, std::string>> peers{};
-    std::uint32_t number = 0; ///< By which others send to it; 0 while it does not listen.
+    /// The number under which others send to it; 0 while it does not listen.
+    std::uint32_t number = 0;
 
     struct numbers {
         std::uint32_t here, there;
     };
-    std::map<member_id, numbers> connected{}; ///< As it was told.
+    std::map<member_id, numbers> connected{}; ///< As reported to the listener.
 };
 
 /* One peer_engine for several groups.
@@ -85,7 +86,7 @@ public:
             find_address(id, *g);
         listen(g, true);
     }
-    /// `closes`: it is told peers_closed(), and what it has sent is written.
+    /// With `closes`, the group's queued messages are written, and it gets peers_closed().
     void leave(group_ptr const& g, bool closes)
     {
         if (g == last_ && !closes)
@@ -117,7 +118,7 @@ public:
         look_soon();
     }
 
-    /// A process is called while any group names it. What `newest` says is tried first.
+    /// A process is dialled while any group names it. The addresses of `newest` are tried first.
     void find_address(member_id id, linked_group const& newest)
     {
         std::vector<std::string> places;
@@ -159,9 +160,9 @@ private:
     /// A process that is connected.
     struct peer {
         std::uint64_t boot = 0;
-        bool knows_list = false;                           ///< Ours, as it is now.
+        bool knows_list = false;                           ///< It has our present list of groups.
         std::uint32_t told_up_to = 0;                      ///< The newest number that it was sent.
-        std::optional<group_message::group_list> groups{}; ///< Once it has told them.
+        std::optional<group_message::group_list> groups{}; ///< Its groups, once it has sent them.
         /// The numbers of our groups that found its connection full. Only they hear peer_written().
         std::set<std::uint32_t> without_room{};
     };
@@ -172,7 +173,8 @@ private:
         return at != groups_.end() && at->second.get() == &g;
     }
 
-    /// Groups are not told anything inside their own calls, and many that open send one list. A timer may outlive its loop.
+    /// Defers look(), so that no group is notified inside its own call, and groups that open
+    /// together send one list. It uses a timer, which may outlive its loop.
     void look_soon()
     {
         if (std::exchange(looks_soon_, true))
@@ -197,7 +199,7 @@ private:
         }
     }
 
-    /// Sends ours if that is due, and tells each group what has changed for it.
+    /// Sends our list if that is due, and notifies each group of its changes.
     void compare_lists(member_id id)
     {
         auto& p = peers_.at(id);
@@ -233,7 +235,8 @@ private:
         }
     }
 
-    /// Whoever is told may open, close and destroy groups.
+    /// Calls `f` for each group. It works on a copy, because a listener may open, close and destroy
+    /// groups.
     template <class F>
     void tell_all(F f)
     {

@@ -57,7 +57,7 @@ public:
             return who->complete_all(errc::closed);
         phase_ = phase::opening;
         opening_ = std::move(who);
-        // What is there while we look stays there.
+        // The hold keeps the log from being trimmed during the opening.
         error_code ec;
         hold_ = log->hold(log->first_position(), "backup", ec);
         if (ec)
@@ -76,7 +76,7 @@ public:
                 last_ = from - 1;
                 hold_.move_to(from);
                 follower_.emplace(*there, from, "backup reads");
-                // What was logged since the last part was sent is as old as that.
+                // Records that the backup lacks count as being as old as its last part.
                 auto const now = options_.unix_time_ms();
                 missing_.push_back(
                     {there->next_position() - 1,
@@ -137,7 +137,8 @@ private:
         return log ? log->wal() : nullptr;
     }
 
-    /// Runs `work(mirror, files, ec)` beside the state's own jobs, and then `f(*this, ec, result)` if we are still there.
+    /// Runs `work(mirror, files, ec)` beside the state's own jobs, and then `f(ec, result)` if this
+    /// object still exists.
     template <class Work, class F>
     void job(Work work, F f)
     {
@@ -161,7 +162,7 @@ private:
             who->complete_all(why);
     }
 
-    /// Much at once, and not each group as it comes: the log writes with the same thread.
+    /// Reads in large batches instead of group by group, because the log writes on the same thread.
     void read()
     {
         if (reading_ || pending_.size() > 1 || read_ >= wanted_)
@@ -188,7 +189,7 @@ private:
 
     void take(position at, std::span<std::byte const> record)
     {
-        // What a recovery has given up is in no part.
+        // Positions that a recovery has given up are in no part.
         if (pending_.empty() || pending_.back().positions.last + 1 != at ||
             pending_.back().bytes.size() >= options_.part_bytes) {
             pending_.push_back({std::exchange(spare_, {}), {at, at - 1}});
@@ -198,7 +199,7 @@ private:
         pending_.back().positions.last = read_ = at;
     }
 
-    /// What was read need not wait for the next tick.
+    /// Whether the pending records should be sent before the next tick.
     bool due() const
     {
         return pending_.size() > 1 ||
@@ -307,13 +308,13 @@ private:
     std::optional<basic_log_follower<World>> follower_;
     basic_log_hold<World> hold_;
 
-    std::deque<part> pending_;       ///< What was read.
-    std::shared_ptr<part> outgoing_; ///< What is being sent.
+    std::deque<part> pending_;       ///< Parts that were read and not sent yet.
+    std::shared_ptr<part> outgoing_; ///< The part being sent.
     std::vector<std::byte>
         spare_; ///< Memory of one that was sent: new memory costs the loop milliseconds.
-    std::deque<note> missing_;       ///< Since when.
-    position last_ = 0;              ///< What the storage has, or does not need.
-    position read_ = 0, wanted_ = 0; ///< Up to where it was read, and is to be.
+    std::deque<note> missing_;       ///< How long records have been missing from the backup.
+    position last_ = 0;              ///< The last position that the storage has, or does not need.
+    position read_ = 0, wanted_ = 0; ///< The last position that was read, and the last to read.
     std::uint64_t bytes_ = 0;
     std::uint64_t failures_ = 0;
     error_code cause_{};

@@ -85,7 +85,7 @@ private:
     std::optional<typename Backend::upload> file_;
 };
 
-/// Behind basic_backup, whose functions have the same names and say what these do.
+/// The engine of basic_backup, whose functions have the same names and document these.
 class backup_engine {
 public:
     virtual ~backup_engine() = default;

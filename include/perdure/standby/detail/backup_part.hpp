@@ -32,7 +32,7 @@ inline constexpr std::uint16_t major_version = 1;
 inline constexpr std::size_t header_bytes = 40;
 inline constexpr std::size_t group_bytes = 12;
 
-/// What records came together, and when they were sent.
+/// A batch of records, and when it was sent.
 struct group {
     std::uint32_t count = 0;
     std::uint64_t unix_ms = 0;
@@ -112,7 +112,8 @@ inline std::map<position, log_part> parts_in(std::vector<stored_object> const& o
     return parts;
 }
 
-/// Completes a part of one group, whose records were appended behind room for header and group, each by sized_bytes().
+/// Completes a part of one group, whose records were appended after room for header and group, each
+/// by sized_bytes().
 inline void finish(std::vector<std::byte>& bytes, wal_format::log_id log, position first, group g)
 {
     auto front = header_of(1, log, first);

@@ -28,7 +28,7 @@ class damaged_log final : public driver<damaged_log<World>, World> {
     using base::file_job;
 
 public:
-    /// What jobs work on, one after the other.
+    /// The data that file jobs work on, one job at a time.
     struct on_disk {
         on_disk(any_files const& files, wal_options const& options, std::uint64_t salt,
                 error_code& ec)
@@ -37,7 +37,7 @@ public:
         }
         closed_log_copy<any_files> log;
         recovery_report report;
-        std::optional<repair> missing{}; ///< What the primary is asked for.
+        std::optional<repair> missing{}; ///< The records to request from the primary.
         std::uint64_t found = 0;
     };
     using ask_function = std::function<void(standby_format::repair_ask)>;
@@ -60,7 +60,8 @@ public:
     /// How many records the primary has given.
     std::uint64_t found() const noexcept { return disk_->found; }
 
-    /// What stands behind the position that both share is not asked for: it is put aside, as it is.
+    /// Requests the lost records up to `common`. Later records are not repaired, but put aside as
+    /// they are.
     void mend(position common)
     {
         common_ = common;
@@ -98,7 +99,7 @@ private:
     {
         if (auto const question = disk_->missing->next())
             return ask_({.bytes = *question});
-        // Else the primary has trimmed some of it, or what is here may not be its.
+        // If not, the primary has trimmed some records, or the local ones may not be its own.
         bool const whole = disk_->log.lost().empty() && !disk_->log.uncertain();
         if (!whole && last() <= common_)
             return mended_({}, whole); // A copy takes its place.

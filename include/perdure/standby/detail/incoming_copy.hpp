@@ -23,9 +23,10 @@
 
 namespace perdure::detail {
 
-/* A newer copy of the primary's state that is made beside the older one: the files of a snapshot, then the log behind it.
+/* A newer copy of the primary's state that is made beside the older one: the files of a snapshot,
+ *  then the log after it.
  *
- * Dropping it ends it. What it leaves on the disk goes when the next one begins.
+ *  Dropping it ends it. The next copy removes its leftover files.
  */
 template <class World>
 class incoming_copy final : public driver<incoming_copy<World>, World> {
@@ -139,7 +140,7 @@ private:
         });
     }
 
-    /// For the part that comes next; those that were asked for behind it are not waited for any more.
+    /// Requests the next part, and stops waiting for the later parts that were requested.
     void ask()
     {
         asked_up_to_ = offset_;
@@ -172,7 +173,7 @@ private:
 
     std::string directory_; ///< Of the state.
     wal_options log_options_;
-    standby_format::welcome primary_; ///< Whose copy it is.
+    standby_format::welcome primary_; ///< The primary that it copies.
     ask_function ask_;
     ready_function ready_;
     std::uint32_t file_ = 0; ///< The part that comes next.

@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-// What a primary and a standby say to each other over a peer_link: docs/formats/standby.md.
+// The messages between a primary and a standby, over a peer_link: docs/formats/standby.md.
 //
 //   standby                    primary
 //   hello: my log, epochs  ->
@@ -58,7 +58,7 @@ struct hello {
     static void fields(auto& io, auto& m) { io(m.session, m.log.high, m.log.low, m.last); }
 };
 
-/// What a standby needs to decide how it can follow.
+/// The facts from which a standby decides how to follow.
 struct welcome {
     static constexpr kind type = kind::welcome;
     std::uint64_t session = 0;
@@ -90,7 +90,7 @@ struct copy_part {
     std::uint32_t files = 0; ///< How many there are.
     std::uint64_t offset = 0;
     std::uint64_t size = 0;     ///< Of the file.
-    position from = 1;          ///< The log goes on behind the snapshot with this position.
+    position from = 1;          ///< The position at which the log continues after the snapshot.
     position whole = 0;         ///< The state is whole once the log up to here was applied.
     std::uint64_t snapshot = 0; ///< Its id; `snapshot-<id>.snap`, or a pack that it needs
     bool pack = false;
@@ -115,8 +115,9 @@ struct records {
     static constexpr kind type = kind::records;
     std::uint64_t session = 0;
     position first = 1;
-    std::int64_t asked = 0; ///< What the standby said when it wrote last.
-    position known = 0;     ///< Whoever has this applied knows all that was acknowledged then.
+    std::int64_t asked = 0; ///< The clock value of the standby's last message.
+    /// A standby that has applied this has all that was acknowledged at that time.
+    position known = 0;
     std::uint32_t count = 0;
     std::span<std::byte const> bytes{}; ///< For each 4 bytes for its size, and the record. A view.
     static void fields(auto& io, auto& m) { io(m.session, m.first, m.asked, m.known, m.count); }
@@ -132,7 +133,7 @@ struct progress {
     static void fields(auto& io, auto& m) { io(m.session, m.taken, m.last, m.asked); }
 };
 
-/// The other side does not count as what it says, because somebody was promoted later.
+/// Refuses the other side's claim, because another member was promoted later.
 struct refusal {
     static constexpr kind type = kind::refusal;
     std::uint64_t session = 0;
@@ -157,7 +158,7 @@ struct repair_answer {
     static void fields(auto& io, auto& m) { io(m.session); }
 };
 
-/// The message's bytes. What `bytes` views may be appended behind it instead.
+/// The message's bytes. A caller may leave `bytes` empty, and append that data instead.
 template <class Message>
 std::vector<std::byte> encode(Message const& m)
 {
@@ -210,7 +211,8 @@ bool for_each_record(records const& m, F&& f)
     return true;
 }
 
-/// Calls f(std::vector<std::span<std::byte const>>) for those behind `last`, as groups that a log takes: of `bytes_max` at most, unless one record has more.
+/// Calls f(std::vector<std::span<std::byte const>>) for the records after `last`, as groups that a
+/// log takes: of `bytes_max` at most, unless one record has more.
 template <class F>
 bool for_each_group(records const& m, position last, std::size_t bytes_max, F&& f)
 {

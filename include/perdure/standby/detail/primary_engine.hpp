@@ -15,7 +15,7 @@
 
 namespace perdure::detail {
 
-/// Behind basic_primary, whose functions have the same names and say what these do.
+/// The engine of basic_primary, whose functions have the same names and document these.
 class primary_engine {
 public:
     using opening = waiting<primary_epoch>;

@@ -151,7 +151,7 @@ private:
     bool reports_ = false;
     struct {
         std::int64_t asked = 0; ///< Our clock when the primary was asked; 0: none.
-        position known = 0;     ///< What it had acknowledged then.
+        position known = 0;     ///< The last position that it had acknowledged then.
     } mark_;
     std::int64_t fresh_ =
         0; ///< The state is at least as new as the primary's was then, by our clock.

@@ -15,7 +15,7 @@
 
 namespace perdure::detail {
 
-/// Behind basic_standby, whose functions have the same names and say what these do.
+/// The engine of basic_standby, whose functions have the same names and document these.
 class standby_engine {
 public:
     virtual ~standby_engine() = default;

@@ -14,7 +14,7 @@
 
 namespace perdure::detail {
 
-/// Of the state that holds the decisions, unless the program names another.
+/// The type name of the state that holds the decisions, unless the program names another.
 inline constexpr char const* decisions_type = "perdure transactions/1";
 
 /* Where transactions are decided: on the disk of their coordinator, or on those of a group. Destroying it ends its operations. */
@@ -28,7 +28,7 @@ public:
     /// Whether other coordinators decide there, too: then `state()` may be behind.
     virtual bool shared() const noexcept = 0;
     virtual commit_log const& state() const = 0;
-    /// What runs that state.
+    /// The engine of that state.
     virtual state_engine const& engine() const noexcept = 0;
     virtual void open(std::function<void(error_code, durable_report)>) = 0;
     virtual void execute(commit_command, std::function<void(error_code, commit_answer)>) = 0;

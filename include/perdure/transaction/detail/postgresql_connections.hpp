@@ -34,20 +34,20 @@
 
 namespace perdure::detail {
 
-/// With a value for each $1, $2 in it.
+/// A statement, with a value for each $1, $2 in it.
 struct sql_statement {
     std::string text;
     std::vector<std::optional<std::string>> values{}; ///< None: NULL.
-    std::string key{}; ///< Of a prepared transaction, which is named behind the text.
+    std::string key{}; ///< The key of a prepared transaction, whose name is appended to the text.
 };
 
-/// What a database says to some statements.
+/// A database's response to a batch of statements.
 struct sql_answer {
     std::vector<std::string> rows{}; ///< Their first column.
     std::size_t idle = 0;            ///< Statements that found nothing to change.
-    std::string last{};  ///< What the last one did, in PostgreSQL's words: "PREPARE TRANSACTION".
+    std::string last{};              ///< The command tag of the last one: "PREPARE TRANSACTION".
     std::string state{}; ///< The SQLSTATE of the one that failed; the others had no effect either.
-    std::string error{}; ///< What it said.
+    std::string error{}; ///< Its error message.
 };
 
 /// The SQLSTATE of a server that takes no changes: it is a standby, or became one.
@@ -70,27 +70,30 @@ public:
         start(nullptr);
     }
 
-    /// From now on all that is waited for ends by then.
+    /// Sets a deadline, `d` from now, for all further waits.
     void limit(std::chrono::nanoseconds d)
     {
         silence_.expires_after(std::chrono::duration_cast<clock::duration>(d));
         limit_until(silence_.expiry());
     }
-    /// Nothing is waited for.
+    /// Marks the connection as idle, and cancels the deadline.
     void rest()
     {
         silence_.cancel();
         rests_since_ = clock::now();
     }
-    /// Whether it may have ended without a sign: a server takes longer than this to begin anew.
+    /// Whether it was idle long enough to have ended unnoticed. A server takes longer than this to
+    /// restart.
     bool has_rested() const
     {
         return is_open() && clock::now() - rests_since_ > std::chrono::milliseconds(100);
     }
 
-    /** Connects to the first host that takes it, each of which gets its part of the time, or `connect_timeout`.
+    /** Connects to the first host that accepts. Each host gets its share of the time, at most
+     *  `connect_timeout`.
      *
-     *  Libpq leaves that limit to who calls it like this, and knows no way to the next host from one that is silent.
+     *  In non-blocking mode, libpq leaves that timeout to its caller, and cannot move on from a
+     *  silent host.
      */
     asio::awaitable<error_code> open(std::string const& where, std::string& why)
     {
@@ -117,18 +120,19 @@ public:
         if (ec)
             co_return ec;
         why.clear();
+        // Otherwise libpq prints notices.
         PQsetNoticeReceiver(
-            pg_, [](void*, PGresult const*) {}, nullptr); // Or it prints them.
+            pg_, [](void*, PGresult const*) {}, nullptr);
         PQsetnonblocking(pg_, 1);
         PQenterPipelineMode(pg_);
         co_return error_code();
     }
 
-    /// Sends them in one go. An error says that nobody knows what they did.
+    /// Sends the statements as one batch. After an error their outcome is unknown.
     asio::awaitable<error_code> ask(std::vector<sql_statement> const& all, sql_answer& answer)
     {
         for (auto const& s : all)
-            if (has_nul(s)) { // Libpq would send what stands before it.
+            if (has_nul(s)) { // Libpq would cut the text at the NUL.
                 answer.state = "22021";
                 answer.error = "a text has a NUL, which PostgreSQL cannot store: in '" +
                                s.text.substr(0, s.text.find('\0')) + "' or its values";
@@ -207,7 +211,7 @@ private:
         auto const list = addresses.empty() ? value_of(options, "host") : addresses;
         return 1 + static_cast<std::size_t>(std::ranges::count(list, ','));
     }
-    /// Until when to wait for one, if so many are left.
+    /// The deadline for one host, if `hosts` are left to try.
     static clock::time_point end_of_host(PQconninfoOption const* options, clock::time_point end,
                                          std::size_t hosts)
     {
@@ -308,7 +312,8 @@ private:
         co_await socket_.async_wait(what, asio::redirect_error(asio::use_awaitable, ec));
         co_return late_ ? make_error_code(errc::timed_out) : ec;
     }
-    /// Reads meanwhile: a server that is sending may take nothing before that is read.
+    /// Waits until the socket is writable, and reads meanwhile. A server may accept nothing until
+    /// its output is read.
     asio::awaitable<error_code> wait_to_send()
     {
         sends_ = true;
@@ -320,7 +325,7 @@ private:
         sends_ = false;
         if (!pg_ || (ec && ec != asio::error::operation_aborted))
             co_return ec;
-        wake(); // The other one that waits.
+        wake(); // Ends the other wait.
         co_return PQconsumeInput(pg_) == 0 ? asio::error::connection_reset : error_code();
     }
     void wake()
@@ -337,7 +342,7 @@ private:
     bool sends_ = false;
 };
 
-/// Some connections to one database, and what waits for them.
+/// A pool of connections to one database, and the jobs that wait for it.
 class postgresql_connections : public std::enable_shared_from_this<postgresql_connections> {
 public:
     using handler = std::function<void(error_code, sql_answer const&)>;
@@ -410,7 +415,7 @@ private:
                 ++self->changing_;
             static std::vector<sql_statement> const nothing, rollback{{"ROLLBACK"}};
             sql_answer answer, ignored;
-            if (c->has_rested()) { // Only a sign of life says that it has not ended meanwhile.
+            if (c->has_rested()) { // Checks that the connection is still alive.
                 c->limit(self->silence_max_ / 4);
                 if (co_await c->ask(nothing, ignored))
                     c->close();

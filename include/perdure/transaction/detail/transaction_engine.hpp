@@ -34,8 +34,8 @@ namespace perdure::detail {
 
 struct transaction_access; // metrics.hpp
 
-/* Asks participants for their votes, writes down what is committed, and tells them; behind basic_transactions, whose functions have the same names
- * and say what these do.
+/* The two-phase commit coordinator: collects votes, records commits, and sends the decisions. The
+ *  functions of basic_transactions have the same names, and document these.
  */
 class transaction_engine : public driver<transaction_engine, any_world> {
 public:
@@ -103,7 +103,8 @@ public:
         std::vector<std::string> names;
         names.reserve(changes.size());
         for (auto const& [name, unused] : changes) {
-            if (may_decide(name) && !heard_.contains(name)) { // It may have made this before.
+            // It may have made this change before a crash.
+            if (may_decide(name) && !heard_.contains(name)) {
                 ++counters_.aborted;
                 return who->complete_all({}, {.refused_by = name, .reason = errc::timed_out});
             }
@@ -115,7 +116,7 @@ public:
             world_, decisions().key(id, life_, ++last_number_, single), std::move(names), who);
         t->began = log_->shared() ? decisions().decisions() : commit_log::alone;
         running_.emplace(std::move(id), t);
-        if (!single) // Else there is nothing that could be done.
+        if (!single) // A single participant decides alone, so a timeout could not abort it.
             limit_silence(t);
         for (auto& [name, all] : changes)
             participants_[name]->prepare(
@@ -125,7 +126,7 @@ public:
                 });
     }
 
-    /// Ends what is in doubt and has no transaction that is under way.
+    /// Resolves the in-doubt changes whose transaction is not running.
     void settle(waiting<transaction_report> const& who)
     {
         if (!open_)
@@ -134,7 +135,8 @@ public:
             return settling_->who->take_all(*who);
         settling_ = std::make_shared<settlement>(world_, who);
         settling_->before = std::exchange(doubts_, {});
-        // A transaction that becomes untold from here on may have been passed over.
+        // A transaction that is committed from here on may be missing from the participants'
+        // answers.
         for (auto const& [key, unused] : decisions().untold())
             if (!runs(key))
                 settling_->untold.push_back(key);
@@ -228,7 +230,8 @@ private:
 
     commit_log const& decisions() const { return log_->state(); }
 
-    /// Others could be given the same id, and not know that it was made.
+    /// Whether one-phase commit is allowed. In a group, another member could get the same id and
+    /// not know that the change was made.
     bool may_decide(std::string const& participant) const
     {
         return !log_->shared() && participants_.at(participant)->decides_alone();
@@ -255,7 +258,7 @@ private:
                       });
     }
 
-    /// What others leave behind is not for the program to think of.
+    /// Settles periodically, so that the program need not clean up after other members.
     void settle_again()
     {
         set(again_, options_.silence_max, [this] {
@@ -264,7 +267,8 @@ private:
         });
     }
 
-    /// Whether to end a promise: nobody counts the votes, or for too long.
+    /// Whether to resolve a prepared change: no coordinator counts its votes, or one has done so
+    /// for too long.
     bool due(settlement const& s, std::string const& key)
     {
         if (!log_->shared() || decisions().decided_to_commit(key) ||
@@ -299,7 +303,7 @@ private:
         settling_.reset();
     }
 
-    /// Nobody waits for ever: for votes, then for confirmations.
+    /// Limits the wait for votes, and later the wait for confirmations.
     void limit_silence(transaction_ptr const& t)
     {
         set(t->silence, options_.silence_max, [this, t] {
@@ -309,7 +313,7 @@ private:
                 return finish(t);
             }
             if (t->at == transaction::being_written)
-                return; // The disk has the word.
+                return; // The write decides.
             t->result.refused_by = t->votes.waiting().front();
             t->result.reason = errc::timed_out;
             abort(t);
@@ -320,13 +324,13 @@ private:
     {
         if (!open_)
             return;
-        if (t->at ==
-            transaction::decided) { // It was aborted, which may have passed the promise on the way.
+        // It was aborted, and the abort may have overtaken the prepare.
+        if (t->at == transaction::decided) {
             if (ec || v == vote::yes)
                 participants_[name]->decide(t->key, false, [](error_code, bool) {});
             return;
         }
-        if (!ec) // Else it may have promised, so it stays among those who hear of it.
+        if (!ec) // After an error it may be prepared, so it must still hear the decision.
             t->votes.handle(name, v);
         if (t->at == transaction::being_written)
             return;
@@ -342,20 +346,20 @@ private:
     void abort(transaction_ptr const& t)
     {
         t->votes.give_up();
-        if (log_->shared()) // Else it is aborted as long as nobody writes that it is not.
+        if (log_->shared()) // A single coordinator presumes abort, and writes nothing.
             return write(t, {commit_command::kind::abort, t->key, {}, options_.ids_kept});
         tell(t);
     }
 
     void commit(transaction_ptr const& t)
     {
-        if (commit_log::is_single(t->key)) { // It is made; the rest is to remember the id.
+        if (commit_log::is_single(t->key)) { // The change is made. The rest only remembers the id.
             t->result.committed = true;
             t->who->complete_all({}, t->result);
         }
         if (!t->votes.prepared().empty())
             return write(t, {commit_command::kind::commit, t->key, t->votes.prepared(), t->began});
-        t->result.committed = true; // Nobody changes anything.
+        t->result.committed = true; // All participants are read-only.
         tell(t);
     }
 
@@ -371,7 +375,8 @@ private:
                 t->result.reason = ec;
                 return self->abort(t);
             }
-            // Perhaps it is written, and nobody is told anything before that is known: by the next settlement, or the next opening.
+            // The decision may be on disk. No participant is told until the next settlement or
+            // opening finds out.
             if (ec && !self->log_->shared())
                 return self->stop(ec);
             if (ec)
@@ -428,7 +433,8 @@ private:
         ++(t.result.committed ? counters_.committed : ec ? counters_.unknown : counters_.aborted);
     }
 
-    /// Nobody waits for this: without it participants are only asked once more.
+    /// Records that all participants know. No caller waits for it, because without it they are only
+    /// asked once more.
     void forget(std::string const& key)
     {
         if (!decisions().decided_to_commit(key))
@@ -461,7 +467,8 @@ private:
             });
     }
 
-    /// An id that is too large for the group would keep its promises for ever. A fence needs only what stands before the id.
+    /// An id that is too large for the group would stay prepared for ever. A fence needs only the
+    /// key's prefix.
     void fence_without_id(std::shared_ptr<settlement> const& s, std::string const& name,
                           std::string const& key)
     {
@@ -533,10 +540,11 @@ private:
     std::string name_;
     std::map<std::string, transaction_participant*> participants_;
     std::map<std::string, transaction_ptr> running_; // by their ids
-    std::set<std::string> heard_;  // participants that have told what was in doubt
-    std::set<std::string> ending_; // keys that everybody knows, which is not on disk yet
+    std::set<std::string> heard_; // participants that have reported their in-doubt changes
+    // keys that all participants have confirmed, whose end is not on disk yet
+    std::set<std::string> ending_;
     std::shared_ptr<settlement> settling_;
-    /// Promises to transactions of others, with the time when they were first seen.
+    /// Prepared changes of other members' transactions, with the time when each was first seen.
     std::map<std::string, time_point> doubts_;
     alarm<any_world> again_;
     std::uint64_t life_ = 0, last_number_ = 0;

@@ -38,7 +38,8 @@ public:
         engine_->abandon();
     }
 
-    /// Whether who opens them runs the workflows. Else on_change() tells when something is new, and leads() who runs them.
+    /// Whether the process that opens the journals runs the workflows. If not, on_change() reports
+    /// new entries, and leads() says whether this member runs them.
     bool alone() const noexcept { return !group_; }
     void on_change(std::function<void(error_code)> f) { engine_->on_change(std::move(f)); }
     void when_current(std::function<void(error_code)> f) { engine_->when_current(std::move(f)); }

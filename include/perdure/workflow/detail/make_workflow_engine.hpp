@@ -22,7 +22,7 @@ std::shared_ptr<workflow_engine> make_workflow_engine(World world, workflow_opti
     storage.directory = options.directory;
     if (storage.type.empty())
         storage.type = journal_type;
-    wait_for_space(storage, "workflows"); // What a step has come to is not lost.
+    wait_for_space(storage, "workflows"); // A full disk must not lose a step's result.
     return std::make_shared<workflow_core<World>>(
         world, std::move(options), [&](durable_types const& types) {
             return std::make_unique<journal_store>(

@@ -34,7 +34,8 @@ public:
     virtual ~own_state() = default;
     virtual void const* value() const noexcept = 0;
     virtual std::uint64_t digest() const = 0; ///< See any_state.
-    /// An archive of what it came to; `digest` is equal for equal results, see plain_result. May throw.
+    /// Applies a change, and returns an archive of its result. `digest` is equal for equal results;
+    /// see plain_result. May throw.
     virtual std::vector<std::byte> apply(workflow_change const&, std::uint64_t& digest) = 0;
     virtual void save(portable_oarchive&) const = 0;
     virtual void load(portable_iarchive&) = 0;
@@ -43,12 +44,12 @@ public:
 /// A type of commands that change one.
 struct own_command_type {
     std::type_index type;
-    command_forms (*forms)() = nullptr; ///< What this program reads of them.
+    command_forms (*forms)() = nullptr; ///< The schema versions that this program reads.
     /// Encodes a change of this program again, for programs that read these forms. Throws as archive_command_codec::encode.
     void (*write_for)(workflow_change&, command_forms const&) = nullptr;
 };
 
-/// What the program said of one.
+/// A kept state, as the program declared it.
 struct own_state_type {
     std::string name;
     std::type_index type;

@@ -26,7 +26,8 @@ public:
     using place = attempt_map::iterator;
 
     place add(attempt_ptr const& a) { return attempts_.emplace(a->info.key, a); }
-    /// Its function has returned. Resumes what waited for the last attempt of its step.
+    /// Call it when the attempt's function has returned. After a step's last attempt, it calls the
+    /// function given to after().
     void remove(place at)
     {
         auto const removed = attempts_.extract(at);
@@ -36,7 +37,8 @@ public:
     }
 
     bool has(std::string const& key) const { return attempts_.contains(key); }
-    /// Calls `f` when no attempt of this step runs any more. Replaces what waited for that before.
+    /// Calls `f` when no attempt of this step runs any more. Replaces any earlier function for this
+    /// step.
     void after(std::string const& key, std::function<void()> f) { waiting_[key] = std::move(f); }
 
     /// See workflow_status::obstacles.

@@ -57,14 +57,14 @@ auto call_step(step_info const& info, F const& f, Args const&... args)
         return f(args...);
 }
 
-/// What a function takes last.
+/// The type of a function's last parameter.
 template <class... Args>
 using last_of = std::decay_t<std::tuple_element_t<sizeof...(Args) - 1, std::tuple<Args...>>>;
 
 template <class F>
 concept function_pointer = std::is_function_v<std::remove_pointer_t<F>>;
 
-/// What a worker can run.
+/// A function that a worker can run.
 template <class F, class... Params>
 concept task_function = sizeof...(Params) != 0 && step_function<F, last_of<Params...>>;
 
@@ -98,7 +98,7 @@ std::vector<std::byte> arguments_for([[maybe_unused]] Args&&... args)
 template <class State, class Command>
 concept applies = requires(State& s, Command const& c) { s.apply(c); };
 
-/// What `State::apply` returns.
+/// The return type of `State::apply`.
 template <class State, class Command>
 struct change_result {
     static_assert(applies<State, Command>,
@@ -112,7 +112,7 @@ struct change_result<State, Command> {
         std::decay_t<decltype(std::declval<State&>().apply(std::declval<Command const&>()))>;
 };
 
-/// Other than a copy.
+/// `Command{args...}` is valid, and is not a copy.
 template <class Command, class... Args>
 concept made_from = requires(Args&&... args) { Command{std::forward<Args>(args)...}; } &&
                     !(sizeof...(Args) == 1 && (... && std::same_as<std::decay_t<Args>, Command>));

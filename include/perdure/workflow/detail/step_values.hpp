@@ -19,7 +19,7 @@
 // How arguments, results and signals become the bytes of a journal.
 namespace perdure::detail {
 
-/// The program does not do what the journal says that it did.
+/// The program's behaviour differs from the journal (non-determinism).
 struct workflow_diverged : std::logic_error {
     using std::logic_error::logic_error;
 };

@@ -36,8 +36,8 @@ struct workflow_function {
     workflow_maker make;
 };
 
-/* Journals on disk and the coroutines that live by them, behind the templates of basic_workflows, whose functions have the same names and say
- * what these do.
+/* The engine behind basic_workflows: it keeps the journals and runs the coroutines. The functions
+ *  of basic_workflows have the same names, and document these.
  */
 class workflow_engine {
 public:
@@ -53,9 +53,9 @@ public:
     using changed_handler = std::function<void(error_code, std::vector<std::byte> result)>;
     virtual void change(workflow_change, changed_handler) = 0;
     virtual step_home const& home() const noexcept = 0;
-    /// What keeps the journals; null once it is closed.
+    /// The engine that keeps the journals; null once it is closed.
     virtual state_engine const* journals() const noexcept = 0;
-    /// Of journals in a group. @throws std::invalid_argument once it is closed.
+    /// The group that keeps the journals. @throws std::invalid_argument once it is closed.
     virtual replicated_engine group() const = 0;
     virtual void open(waiting<workflow_report>) = 0;
     virtual void start(std::string id, void (*function)(), std::vector<std::byte> arguments,

@@ -23,7 +23,8 @@ struct prepared_event {
     bool undo = false;
 };
 
-/* Counts what workflows do, and reports it to workflow_options::on_event. */
+/* Counts the events of workflows, and reports them to workflow_options::on_event.
+ */
 class workflow_observer {
 public:
     explicit workflow_observer(std::function<void(workflow_event const&)> on_event)

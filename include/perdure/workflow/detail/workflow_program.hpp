@@ -21,7 +21,9 @@
 
 namespace perdure::detail {
 
-/* What a program knows of workflows: their functions, and the states that it keeps beside them. Another member's may know others. */
+/* A program's workflow functions, and the states that it keeps beside them. Another member's
+ *  program may have others.
+ */
 struct workflow_program {
     std::shared_ptr<step_home> home = std::make_shared<step_home>();
     std::vector<workflow_function> functions;
@@ -38,7 +40,7 @@ struct workflow_program {
         };
     }
 
-    /// Where a workflow stands by its journal. Nothing begins.
+    /// Replays a workflow from its journal, without starting any step.
     std::shared_ptr<workflow_run> replayed(std::string const& id, workflow_journal const& j) const
     {
         auto run = std::make_shared<workflow_run>(id, j, home);
@@ -58,7 +60,7 @@ struct workflow_program {
                                               "' beside them that this program does not keep");
     }
 
-    /// Of the changes that it reads.
+    /// The schema versions of the changes that it reads.
     std::vector<command_forms> forms() const
     {
         std::vector<command_forms> all;

@@ -26,7 +26,8 @@ namespace perdure::detail {
 using workflow_codec = archive_command_codec<workflow_command>;
 using journal_command = command_of<workflow_journals, workflow_command, workflow_codec>;
 
-/* What workflows keep on disk: their journals, and beside them the program's own states. */
+/* The stored state of workflows: their journals, and the program's own states.
+ */
 class workflow_state final : public any_state {
 public:
     explicit workflow_state(std::shared_ptr<workflow_program const> p) : program_(std::move(p)) {}
@@ -143,7 +144,7 @@ private:
     mutable std::map<std::string, std::unique_ptr<own_state>> unchanged_;
 };
 
-/// A command of the journals, which its type alone would apply to journals alone.
+/// Extends a command of the journals, so that it also applies to the program's own states.
 template <class Command>
 class of_workflows : public Command {
 public:
@@ -164,7 +165,8 @@ public:
     }
     plain_result plain() const override { return {.number = digest_}; }
 
-    workflow_program const* program = nullptr; ///< That gives it; needed to encode it.
+    /// The submitting program, which is needed to encode the command.
+    workflow_program const* program = nullptr;
 
 private:
     std::uint64_t digest_ = 0;
