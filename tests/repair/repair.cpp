@@ -252,6 +252,28 @@ TEST_CASE("repair: an answer to another question is refused, and the question st
     CHECK(refused > rounds(300) / 3);
 }
 
+TEST_CASE("repair: an answer is refused while no question is open", "[repair][core]")
+{
+    map_copy a, b;
+    b.all["key"] = {1, "value"};
+    repair r(a);
+    auto const keep = [&](repair_item const& i) { a.keep(i); };
+    auto const refuses = [&](std::vector<std::byte> const& answer) {
+        error_code ec;
+        r.take(answer, keep, ec);
+        return ec == errc::malformed;
+    };
+    std::vector<std::byte> answer;
+    while (auto const question = r.next()) {
+        error_code ec;
+        answer = answer_repair(b, *question, ec);
+        CHECK(!refuses(answer));
+        CHECK(refuses(answer)); // The transport delivers it twice.
+    }
+    CHECK(refuses(answer)); // It arrives once more after the end.
+    CHECK(a.all == b.all);
+}
+
 TEST_CASE("repair: the bytes are those of docs/formats/repair.md", "[repair][format]")
 {
     map_copy a, b;

@@ -45,7 +45,8 @@ struct restored {
     std::uint64_t calls = 0; ///< Of the storage.
 };
 
-restored restore(objects const& from, restore_point to = {}, backend_faults faults = {})
+restored restore(objects const& from, restore_point to = {}, backend_faults faults = {},
+                 std::string const& name = "state")
 {
     restored r;
     temporary_directory const place;
@@ -53,7 +54,7 @@ restored restore(objects const& from, restore_point to = {}, backend_faults faul
     copy->locked = false; // The machine may still run.
     auto const counted = std::make_shared<backend_faults>(faults);
     faulty_backend backend(memory_backend(copy), counted);
-    auto const directory = place.path() + "/state";
+    auto const directory = place.path() + "/" + name;
     r.report = restore_backup(backend, directory, to, 7, r.error);
     r.calls = counted->calls;
     if (r.error)
@@ -236,6 +237,17 @@ TEST_CASE("backup: what it says is there can be restored, whatever fails", "[sta
     }
     CHECK(commands > seeds.size() * 100);
     CHECK((seeds.size() < 25 || snapshots > seeds.size()));
+}
+
+TEST_CASE("backup: the directory's name may end with a slash, as shells complete it",
+          "[standby][sim]")
+{
+    machine m(1, 0);
+    m.run_for(200ms);
+    auto const r = restore(m.objects_, {}, {}, "state/");
+    REQUIRE_FALSE(r.error);
+    CHECK(!r.values.empty());
+    CHECK(r.values == restore(m.objects_).values);
 }
 
 TEST_CASE("backup: a state is taken back to a position and to a time", "[standby][sim]")

@@ -215,12 +215,14 @@ public:
 
     /** Takes the answer to the last question, and calls `keep` for each item that this copy should have.
      *
-     *  @par Errors  unsupported_version, malformed: not an answer to that question; this copy's
-     *               read errors. Then nothing was kept, and the question is still open.
+     *  @par Errors  unsupported_version, malformed: not an answer to that question, or no question is
+     *               open; this copy's read errors. Then nothing was kept, and an open question stays open.
      */
     void take(std::span<std::byte const> answer, keeper const& keep, error_code& ec)
     {
         auto const a = repair_format::decode_answer(answer, ec);
+        if (!ec && asked_ == 0)
+            ec = errc::malformed;
         if (ec)
             return;
         std::vector<key_range> const ranges(
@@ -238,6 +240,7 @@ public:
         (a.has == repair_format::kind::items ? report_.item_bytes : report_.digest_bytes) +=
             answer.size();
         moved_ += answer.size();
+        asked_ = 0;
         // Unanswered ranges stay in the list, and are requested again.
         auto& all = wanted_[stage_];
         auto const done = std::find_if(ranges.begin(), ranges.end(), [&](key_range const& r) {
@@ -398,7 +401,7 @@ private:
     repair_options options_;
     /// The ranges that each stage must request, in ascending order.
     std::array<std::vector<key_range>, stages> wanted_;
-    std::size_t stage_ = 0, asked_ = 0; ///< The last question's stage and number of ranges.
+    std::size_t stage_ = 0, asked_ = 0; ///< The open question's stage and ranges; 0 ranges if none.
     std::uint64_t moved_ = 0;
     repair_report report_;
 };

@@ -46,20 +46,21 @@ restored_backup restore_backup(Backend& from, std::string const& directory, rest
         ec = make_error_code(boost::system::errc::file_exists);
     if (ec == boost::system::errc::no_such_file_or_directory)
         ec = {};
-    auto const draft = directory + ".unfinished";
+    // Without a closing slash, so that the draft lies beside the directory and not in it.
+    auto const target = directory.substr(0, directory.find_last_not_of('/') + 1);
+    auto const draft = target + ".unfinished";
     restored_backup done;
     if (!ec)
         done = detail::restorer(from, files, draft, to).run(objects, salt, ec);
     if (!ec)
         files.sync_directory(draft, ec);
     if (!ec)
-        files.rename(draft, directory, rename_mode::replace, ec);
+        files.rename(draft, target, rename_mode::replace, ec);
     if (!ec)
-        files.sync_directory(
-            directory.find('/') == directory.npos
-                ? "."
-                : directory.substr(0, (std::max)(directory.rfind('/'), std::size_t{1})),
-            ec);
+        files.sync_directory(target.find('/') == target.npos
+                                 ? "."
+                                 : target.substr(0, (std::max)(target.rfind('/'), std::size_t{1})),
+                             ec);
     return done;
 }
 
