@@ -9,6 +9,7 @@
 #include <perdure/availability.hpp>
 #include <perdure/detector.hpp>
 #include <perdure/durable.hpp>
+#include <perdure/durable/checkpointer.hpp>
 #include <perdure/error.hpp>
 #include <perdure/metrics.hpp>
 #include <perdure/placement.hpp>

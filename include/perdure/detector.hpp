@@ -16,6 +16,7 @@
 #include <perdure/detector/event.hpp>
 #include <perdure/detector/exponential.hpp>
 #include <perdure/detector/fixed_timeout.hpp>
+#include <perdure/detector/follow_event.hpp>
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/detector/heartbeat_codec.hpp>
 #include <perdure/detector/heartbeat_listener.hpp>

@@ -10,6 +10,7 @@ perdure_test(first_calls.cpp PARTS durable LABELS asio threads)
 perdure_test(keys.cpp PARTS durable simulation LABELS sim search)
 perdure_test(versions.cpp PARTS durable LABELS asio threads)
 perdure_test(golden.cpp PARTS durable LABELS asio format)
+perdure_test(checkpointer.cpp PARTS durable simulation LABELS asio sim)
 perdure_test(exactly_once_simulated.cpp PARTS durable simulation LABELS sim search)
 
 # What must not compile, and the first error that says why.

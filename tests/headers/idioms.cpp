@@ -279,6 +279,12 @@ void participant_operations(transactional<account, long>& state)
     TRY(state.async_close(token));
 }
 
+// Tries durable/checkpointer.hpp
+void checkpoint_operations(checkpointer<account>& checkpoints, account const& state)
+{
+    TRY(checkpoints.async_save(state, 1, token));
+}
+
 // Tries transaction/transactions.hpp
 void transaction_operations(transactions& money, transaction_part const& part)
 {

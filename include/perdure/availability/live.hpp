@@ -16,6 +16,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <numeric>
 #include <span>
 #include <stdexcept>
@@ -40,7 +41,8 @@ struct live_unit {
  *  the availability of the whole, with the uncertainty that the evidence leaves. Evidence can be
  *  saved and loaded, so that it survives restarts.
  *
- *  @tparam Model       unavailabilities of the parts, in the order given, to that of the whole
+ *  @tparam Model       unavailabilities of the parts, in the order given, to that of the whole.
+ *                      `live<>` takes any such function or lambda, which suits a member of a class.
  *  @par Model          parts fail and are repaired independently and without memory. Check both:
  *                      check_exponential() and, for bursts, the events themselves.
  *  @par Complexity     an event: O(1), no allocation. value(): one evaluation of the model.
@@ -49,7 +51,8 @@ struct live_unit {
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  *  @par Determinism    equal events and seeds give equal reports.
  */
-template <system_model Model, class TimePoint = std::chrono::steady_clock::time_point>
+template <system_model Model = std::function<unavailability(std::span<unavailability const>)>,
+          class TimePoint = std::chrono::steady_clock::time_point>
 class live {
 public:
     using time_point = TimePoint; ///< when events happen; any std::chrono time_point

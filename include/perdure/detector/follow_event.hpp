@@ -1,0 +1,74 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DETECTOR_FOLLOW_EVENT_HPP
+#define PERDURE_DETECTOR_FOLLOW_EVENT_HPP
+
+#include <perdure/detector/event.hpp>
+
+#include <cstddef>
+#include <utility>
+
+// The detector depends on neither the ring nor the availability calculator, so these functions are templates. Include those parts yourself.
+namespace perdure {
+
+template <class T>
+class published;
+
+/** Makes a ring follow a detector: removes a node that is down, and adds one that is up or has restarted.
+ *
+ *  A suspect node stays, because most suspicions are short, and each change moves keys. The ring becomes empty if all its nodes are down.
+ *  `heartbeats` never reports its own node, so put that one into the ring yourself.
+ *
+ *  @param ring    a `basic_hash_ring<node_id>`, or another hash with its `contains`, `add` and `remove`.
+ *  @param weight  of the node, if it is added.
+ *  @returns whether the ring has changed.
+ *  @throws what the ring's `add` and `remove` throw, such as std::invalid_argument for a wrong weight. The ring is unchanged then.
+ *  @par Thread safety  As a change of the ring.
+ */
+template <class Ring>
+bool follow_event(Ring& ring, peer_event const& event, double weight = 1)
+{
+    if (event.change == peer_change::down)
+        return ring.remove(event.node);
+    if (event.change == peer_change::suspect || ring.contains(event.node))
+        return false;
+    ring.add(event.node, weight);
+    return true;
+}
+
+/** The same for a ring that other threads read. It publishes a new version only if the ring changes.
+ *
+ *  @par Thread safety  Call it from the one thread or strand that publishes. Readers may run concurrently.
+ */
+template <class Ring>
+bool follow_event(published<Ring>& shared, peer_event const& event, double weight = 1)
+{
+    auto ring = shared.latest();
+    bool const changed = follow_event(ring, event, weight);
+    if (changed)
+        shared.publish(std::move(ring));
+    return changed;
+}
+
+/** Makes live availability follow a detector: a unit fails when its node is down, and is repaired when it is up or has restarted.
+ *
+ *  A suspicion counts as no failure. Neither does a restart that the detector notices before it reports the node as down.
+ *
+ *  @param seen  an availability::live.
+ *  @param unit  the index of the event's node among the units of `seen`, from 0.
+ *  @throws std::out_of_range, without effect, if the event would change a unit that does not exist.
+ *  @par Thread safety  As a change of `seen`.
+ */
+template <class Live>
+void follow_event(Live& seen, std::size_t unit, peer_event const& event)
+{
+    if (event.change == peer_change::down)
+        seen.handle_down(unit, event.at);
+    else if (event.change != peer_change::suspect)
+        seen.handle_up(unit, event.at);
+}
+
+} // namespace perdure
+
+#endif

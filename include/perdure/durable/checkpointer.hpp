@@ -1,0 +1,122 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_CHECKPOINTER_HPP
+#define PERDURE_DURABLE_CHECKPOINTER_HPP
+
+#include <perdure/durable/detail/checkpoint_engine.hpp>
+#include <perdure/snapshot/store.hpp>
+#include <perdure/wal/basic_wal.hpp>
+#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/owned_engine.hpp>
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/async_result.hpp>
+#include <boost/asio/deferred.hpp>
+
+#include <concepts>
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <utility>
+
+namespace perdure {
+
+/** Joins your log with snapshots of your state: recovers the state, saves checkpoints, and trims the log.
+ *
+ *      log.open();
+ *      perdure::checkpointer<bank> checkpoints(log, "snapshots");
+ *      checkpoints.recover(accounts, [&](perdure::position, std::span<std::byte const> record) { accounts.apply(record); });
+ *      co_await checkpoints.async_save(accounts, last_applied);
+ *
+ *  You append and apply the records yourself; basic_durable does that too. Do not trim or truncate the log, and give it no `retention`.
+ *
+ *  @tparam State  has the `serialize` function of Boost.Serialization, and a default constructor.
+ *  @par Invariants
+ *  1. A snapshot is written only when all records in it are durable.
+ *  2. The log reaches back to the oldest of the snapshot_options::generations newest snapshots. While there are fewer, it reaches back to
+ *     its first record.
+ *  @par Object lifetimes  This object, the log and the loop may be destroyed in any order.
+ *  @par Thread safety     Distinct objects: safe. One object: use it from the log's executor, or before the loop runs.
+ */
+template <class State>
+class checkpointer {
+    using engine = detail::checkpoint_engine<State>;
+
+public:
+    /// The type of the log's executor.
+    using executor_type = asio::any_io_executor;
+
+    /** Touches no file. The log need not be open yet.
+     *
+     *  @param directory  holds the snapshots.
+     *  @param options    of the snapshots. Their `log_id` is filled in.
+     *  @throws std::invalid_argument naming field, value and rule.
+     */
+    template <class World>
+    checkpointer(basic_wal<World>& log, std::string directory, snapshot_options options = {})
+        : engine_(std::make_shared<engine>(detail::log_access::engine(log), std::move(directory),
+                                           std::move(options)))
+    {
+    }
+
+    /// The log's executor.
+    executor_type get_executor() const noexcept { return engine_->executor(); }
+
+    /** Loads the newest good snapshot into `state`, and calls `apply(position, record)` for each later record of the log. It blocks.
+     *
+     *  Call it once, after you open the log and before you append. If no snapshot can be loaded, as on the first start, `state` keeps its
+     *  value and the whole log is replayed. Positions that the log's modes `point_in_time` and `salvage` gave up are skipped; the log's
+     *  recovery_report lists them.
+     *
+     *  @returns which snapshots were passed over.
+     *  @throws boost::system::system_error with errc::acknowledged_data_lost if records are missing between the snapshot and the log;
+     *          errc::wrong_log if the snapshots belong to another log; errc::closed if the log is not open; errc::already_open after an
+     *          earlier success; or another error of basic_snapshot_store::load_newest or basic_wal::replay. Exceptions of `apply` pass
+     *          through. After an exception, discard `state`; the files are unchanged, except that damaged snapshots were renamed.
+     */
+    template <std::invocable<position, std::span<std::byte const>> Apply>
+    snapshot_report recover(State& state, Apply&& apply)
+    {
+        detail::record_visitor_of<Apply&> visitor(apply);
+        return engine_->recover(state, visitor);
+    }
+
+    /** Takes a checkpoint: waits until the log is durable up to `last`, saves `state`, and trims the records that no kept snapshot needs.
+     *
+     *  The state is encoded when the operation starts, so it may change afterwards. The positions of snapshots older than the recovered one
+     *  are unknown, so trimming resumes with checkpoint number `generations - 1` after a restart.
+     *
+     *  @param last  `state` has applied all records up to this position, and no later one. Right after recover(), it is
+     *               `log.next_position() - 1`.
+     *  @par Completion signature        void(error_code, snapshot_info)
+     *  @par Errors                      errc::closed: recover() has not succeeded, or the log is gone. errc::overloaded: another checkpoint is
+     *                                   under way. errc::position_out_of_range: the log has not given out `last`, or the previous snapshot has
+     *                                   later records. Otherwise those of basic_wal::async_wait_durable and basic_snapshot_store::async_save;
+     *                                   nothing was trimmed. If only the trim fails, the snapshot_info has the id of the saved snapshot.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and the checkpoint continues.
+     *  @par Executor                    the handler's associated executor, else get_executor(); never inline.
+     */
+    template <asio::completion_token_for<void(error_code, snapshot_info)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_save(State const& state, position last, Token&& token = {})
+    {
+        return asio::async_initiate<Token, void(error_code, snapshot_info)>(
+            detail::initiation(
+                engine_.shared(),
+                [last](auto handler, std::shared_ptr<engine> const& e, State const& value) {
+                    auto caller = std::make_unique<typename engine::waiters>(e->executor());
+                    caller->push(std::move(handler));
+                    e->save(value, last, std::move(caller));
+                }),
+            token, std::cref(state));
+    }
+
+private:
+    detail::owned_engine<engine> engine_;
+};
+
+} // namespace perdure
+
+#endif

@@ -1,0 +1,170 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_CHECKPOINT_ENGINE_HPP
+#define PERDURE_DURABLE_DETAIL_CHECKPOINT_ENGINE_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/snapshot/store.hpp>
+#include <perdure/wal/detail/log_engine.hpp>
+#include <perdure/wal/detail/log_view.hpp>
+#include <perdure/world/any_world.hpp>
+#include <perdure/world/waiter_queue.hpp>
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/system/system_error.hpp>
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// Stores bytes that portable_codec has already encoded, under that codec's id.
+struct encoded_portable_codec : bytes_codec {
+    static constexpr auto id() noexcept { return portable_codec::id(); }
+    static constexpr auto version() noexcept { return portable_codec::version(); }
+};
+
+/// Implements checkpointer, whose comments describe these functions.
+template <class State>
+class checkpoint_engine : public std::enable_shared_from_this<checkpoint_engine<State>> {
+public:
+    using waiters = waiter_queue<void(error_code, snapshot_info)>;
+
+    checkpoint_engine(std::shared_ptr<log_engine> const& log, std::string directory,
+                      snapshot_options options)
+        : world_(log_view<any_world>{*log}.world()),
+          executor_(log->executor()),
+          log_(log),
+          directory_(std::move(directory)),
+          options_(std::move(options))
+    {
+        check(options_);
+    }
+
+    asio::any_io_executor const& executor() const noexcept { return executor_; }
+
+    void abandon()
+    {
+        store_.reset();
+        caller_.reset();
+    }
+
+    snapshot_report recover(State& state, record_visitor& visitor)
+    {
+        auto const log = log_.lock();
+        if (store_)
+            refuse(errc::already_open, "the state was recovered before");
+        if (!log || !log->is_open())
+            refuse(errc::closed, "open the log first");
+
+        options_.log_id = log->id();
+        basic_snapshot_store<any_world> store(world_, directory_, options_);
+        error_code ec;
+        auto loaded = store.load_newest<State>(ec);
+        // The log alone may still have everything. But an empty one cannot be the log that these snapshots were taken of.
+        if (ec == errc::no_good_snapshot && log->next() == 1)
+            refuse(errc::acknowledged_data_lost, "no snapshot can be loaded, and the log is empty");
+        if (ec && ec != errc::no_snapshot && ec != errc::no_good_snapshot)
+            refuse(ec, "the newest snapshot cannot be loaded");
+
+        position const from = loaded.value ? loaded.info.position : 1;
+        if (from < log->front() || from > log->next())
+            refuse(errc::acknowledged_data_lost,
+                   "the replay must start at position " + std::to_string(from) +
+                       ", but the log starts at " + std::to_string(log->front()) +
+                       " and ends before " + std::to_string(log->next()));
+        if (loaded.value)
+            state = std::move(*loaded.value);
+        auto const next = log_calls<any_world>{*log}.replay(from, visitor, ec);
+        if (ec)
+            refuse(ec, "the replay stopped at position " + std::to_string(next));
+
+        kept_ = {from};
+        store_.emplace(std::move(store));
+        return std::move(loaded.report);
+    }
+
+    void save(State const& state, position last, std::unique_ptr<waiters> caller)
+    {
+        auto const log = log_.lock();
+        if (!log || !store_)
+            return caller->complete_all(errc::closed, snapshot_info());
+        // Concurrent saves could finish in any order, and the trim relies on theirs.
+        if (caller_)
+            return caller->complete_all(errc::overloaded, snapshot_info());
+        if (last >= log->next() || last + 1 < kept_.back())
+            return caller->complete_all(errc::position_out_of_range, snapshot_info());
+
+        // The state may change while the log syncs, so it is encoded first.
+        memory_sink sink;
+        snapshot_info failed;
+        error_code ec;
+        translate_encode([&] { portable_codec().encode(state, sink); }, ec, &failed.detail);
+        if (ec)
+            return caller->complete_all(ec, failed);
+
+        log_waiter durable;
+        durable.at = last;
+        durable.handler = [self = this->shared_from_this(), bytes = sink.release(),
+                           last](error_code ec, position) { self->write(ec, bytes, last + 1); };
+        log_calls<any_world>{*log}.wait_durable(std::move(durable));
+        caller_ = std::move(caller);
+    }
+
+private:
+    void write(error_code ec, std::vector<std::byte> const& bytes, position next)
+    {
+        if (ec || !store_)
+            return finish(ec, {});
+        store_->async_save(bytes, next, encoded_portable_codec(),
+                           [self = this->shared_from_this()](
+                               error_code ec, snapshot_info const& info) { self->trim(ec, info); });
+    }
+
+    void trim(error_code ec, snapshot_info const& info)
+    {
+        if (ec || !store_)
+            return finish(ec, info);
+        // A save that failed may have left a snapshot too. Not counting it only keeps more records.
+        kept_.push_back(info.position);
+        if (kept_.size() > options_.generations)
+            kept_.erase(kept_.begin());
+        auto const log = log_.lock();
+        if (!log || kept_.size() < options_.generations)
+            return finish({}, info);
+        log->trim(
+            kept_.front() - 1,
+            [self = this->shared_from_this(), info](error_code ec) { self->finish(ec, info); },
+            executor_);
+    }
+
+    void finish(error_code ec, snapshot_info const& info)
+    {
+        if (auto const caller = std::move(caller_))
+            caller->complete_all(ec, info);
+    }
+
+    [[noreturn]] void refuse(error_code ec, std::string const& why) const
+    {
+        throw boost::system::system_error(ec, "recovery from " + directory_ + ": " + why);
+    }
+
+    any_world world_;
+    asio::any_io_executor executor_;
+    std::weak_ptr<log_engine> log_;
+    std::string directory_;
+    snapshot_options options_;
+    std::optional<basic_snapshot_store<any_world>> store_; ///< Set by a successful recovery.
+    /// Where the replay starts for each of the newest snapshots, oldest first. Position 1 stands for the initial state.
+    std::vector<position> kept_;
+    std::unique_ptr<waiters> caller_; ///< Of the checkpoint that is under way.
+};
+
+} // namespace perdure::detail
+
+#endif

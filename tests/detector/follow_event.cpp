@@ -1,0 +1,80 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "support/catch.hpp"
+#include <perdure/availability/composition.hpp>
+#include <perdure/availability/live.hpp>
+#include <perdure/detector/follow_event.hpp>
+#include <perdure/ring/hash_ring.hpp>
+#include <perdure/ring/published.hpp>
+
+#include <chrono>
+#include <stdexcept>
+
+namespace {
+
+using namespace perdure;
+using namespace std::chrono_literals;
+using followed_ring = basic_hash_ring<node_id>;
+
+TEST_CASE("follow_event: a ring loses nodes that are down, and keeps suspects", "[detector]")
+{
+    followed_ring ring{1, 2, 3};
+    auto const whole = ring.fingerprint();
+    CHECK(!follow_event(ring, {3, peer_change::up}));
+    CHECK(!follow_event(ring, {3, peer_change::suspect}));
+    CHECK(!follow_event(ring, {3, peer_change::restarted}));
+    CHECK(ring.fingerprint() == whole);
+
+    for (auto const back : {peer_change::up, peer_change::restarted}) {
+        CHECK(follow_event(ring, {3, peer_change::down}));
+        CHECK(!follow_event(ring, {3, peer_change::down}));
+        CHECK(!follow_event(ring, {3, peer_change::suspect})); // It replaced an unfetched "up".
+        CHECK(ring.fingerprint() == followed_ring{1, 2}.fingerprint());
+        CHECK(follow_event(ring, {3, back}));
+        CHECK(ring.fingerprint() == whole);
+    }
+
+    CHECK_THROWS_AS(follow_event(ring, {4, peer_change::up}, 0), std::invalid_argument);
+    CHECK(ring.fingerprint() == whole);
+    CHECK(follow_event(ring, {4, peer_change::up}, 2));
+    CHECK(ring.points_of(ring.index_of(node_id{4})) == 200);
+}
+
+TEST_CASE("follow_event: readers get a new ring only if it has changed", "[detector]")
+{
+    published<followed_ring> shared(followed_ring{1, 2, 3});
+    published<followed_ring>::reader view(shared);
+    auto const* const first = &view.get();
+    CHECK(!follow_event(shared, {2, peer_change::suspect}));
+    CHECK(&view.get() == first);
+
+    CHECK(follow_event(shared, {2, peer_change::down}));
+    CHECK(first->size() == 3);
+    CHECK(view.get().fingerprint() == followed_ring{1, 3}.fingerprint());
+    CHECK(follow_event(shared, {2, peer_change::up}, 2));
+    CHECK(view.get().points_count() == 400);
+}
+
+TEST_CASE("follow_event: live availability counts the time from down to up", "[detector]")
+{
+    namespace av = perdure::availability;
+    av::assumption const plan{av::two_state(av::mtbf(100s), av::mttr(1s))};
+    time_point const begin{};
+    av::live<> seen([](auto parts) { return av::series(parts); }, {{"a", plan}, {"b", plan}},
+                    begin);
+
+    follow_event(seen, 1, {7, peer_change::suspect, begin + 1s});
+    CHECK(seen.works_now());
+    follow_event(seen, 1, {7, peer_change::down, begin + 2s});
+    follow_event(seen, 1, {7, peer_change::suspect, begin + 3s});
+    CHECK(!seen.works_now());
+    follow_event(seen, 1, {7, peer_change::restarted, begin + 5s});
+    follow_event(seen, 1, {7, peer_change::down, begin + 6s});
+    follow_event(seen, 1, {7, peer_change::up, begin + 7s});
+    CHECK(seen.seen(1, begin + 10s) == av::evidence(2, 2, 6s, 4s));
+    CHECK(seen.seen(0, begin + 10s) == av::evidence(0, 0, 10s, 0s));
+    CHECK_THROWS_AS(follow_event(seen, 2, {8, peer_change::down, begin + 11s}), std::out_of_range);
+}
+
+} // namespace

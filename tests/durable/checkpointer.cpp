@@ -1,0 +1,420 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "support/catch.hpp"
+#include "support/depth.hpp"
+#include "support/temporary_directory.hpp"
+#include <perdure/durable/checkpointer.hpp>
+#include <perdure/simulation/crash_search.hpp>
+#include <perdure/simulation/disk_world.hpp>
+
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/error.hpp>
+#include <boost/asio/io_context.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace {
+
+using namespace perdure;
+using simulation::disk;
+using simulation::disk_files;
+
+/// The positions of the records that were applied.
+struct applied_positions {
+    std::vector<position> all;
+    bool refuses = false;
+
+    void serialize(auto& archive, unsigned)
+    {
+        if (refuses)
+            throw std::runtime_error("not now");
+        archive& all;
+    }
+};
+
+/// One life of a process that keeps its state with a checkpointer.
+struct service {
+    using world = simulation::basic_disk_world<disk_files>;
+
+    explicit service(disk_files files, std::uint32_t generations = 2,
+                     std::string const& log_directory = "log", std::uint64_t seed = 1)
+        : where(io, std::move(files), seed),
+          log(std::in_place, where,
+              wal_options{.directory = log_directory,
+                          .segment_bytes = 8192,
+                          .idle_seal_after = std::chrono::milliseconds(0)}),
+          checkpoints(std::in_place, *log, "snapshots",
+                      snapshot_options{.generations = generations})
+    {
+    }
+
+    error_code recover()
+    try {
+        if (!log->is_open())
+            log->open();
+        report = checkpoints->recover(state, [&](position at, std::span<std::byte const>) {
+            state.all.push_back(at);
+            ++replayed;
+        });
+        return {};
+    } catch (boost::system::system_error const& e) {
+        return e.code();
+    }
+
+    /// Applies a record before it is durable. Records are long, so that trims remove segments.
+    void begin_append(durability how)
+    {
+        state.all.push_back(log->next_position());
+        log->async_append(std::string(900, 'x'), how, [](error_code, position) {});
+    }
+    void append(int count, durability how = durability::disk)
+    {
+        for (int i = 0; i != count; ++i) {
+            begin_append(how);
+            run();
+        }
+    }
+
+    void begin_save(position last, std::optional<error_code>& result)
+    {
+        checkpoints->async_save(state, last, [&](error_code ec, snapshot_info const& info) {
+            result = ec;
+            saved = info;
+        });
+    }
+    error_code save(position last)
+    {
+        std::optional<error_code> result;
+        begin_save(last, result);
+        CHECK(!result); // never inline
+        run();
+        return result.value();
+    }
+    /// Appends ten records, and takes a checkpoint. Returns the log's first position.
+    position advance()
+    {
+        append(10);
+        CHECK(!save(state.all.size()));
+        return log->first_position();
+    }
+
+    void run()
+    {
+        io.restart();
+        io.run();
+    }
+    void close()
+    {
+        log->async_close([](error_code ec) { CHECK(!ec); });
+        run();
+    }
+    /// Whether the state has exactly the records from 1 to `last`.
+    bool has(position last) const
+    {
+        for (std::size_t i = 0; i != state.all.size(); ++i)
+            if (state.all[i] != i + 1)
+                return false;
+        return state.all.size() == last;
+    }
+
+    boost::asio::io_context io;
+    world where;
+    std::optional<basic_wal<world>> log;
+    std::optional<checkpointer<applied_positions>> checkpoints;
+    applied_positions state;
+    snapshot_report report;
+    snapshot_info saved;
+    int replayed = 0;
+};
+
+std::string snapshot_path(std::uint64_t id)
+{
+    auto const digits = std::to_string(id);
+    return "snapshots/snapshot-" + std::string(20 - digits.size(), '0') + digits + ".snap";
+}
+
+void damage_snapshot(disk& d, std::uint64_t id)
+{
+    error_code ec;
+    auto file = disk_files(d).open(snapshot_path(id), open_mode::read_write, ec);
+    REQUIRE(!ec);
+    file.write_at(file.size(ec) / 2, std::as_bytes(std::span("damage")), ec);
+    REQUIRE(!ec);
+}
+
+/// Leaves `count` checkpoints of ten records each, and three more records.
+void leave_checkpoints(disk& d, int count, std::uint32_t generations = 2)
+{
+    service s(disk_files(d), generations);
+    REQUIRE(!s.recover());
+    for (int i = 0; i != count; ++i)
+        s.advance();
+    s.append(3);
+    s.close();
+}
+
+TEST_CASE("checkpointer: recovery loads the newest snapshot, and replays the rest", "[durable]")
+{
+    disk d;
+    int const count = GENERATE(0, 1, 4);
+    leave_checkpoints(d, count);
+    service s{disk_files(d)};
+    REQUIRE(!s.recover());
+    CHECK(s.has(10 * count + 3));
+    CHECK(s.replayed == 3);
+    CHECK(s.recover() == errc::already_open);
+}
+
+TEST_CASE("checkpointer: the log is trimmed up to the oldest snapshot that is kept", "[durable]")
+{
+    disk d;
+    SECTION("with two generations, and after a restart")
+    {
+        {
+            service s{disk_files(d)};
+            REQUIRE(!s.recover());
+            CHECK(s.advance() == 1);
+            CHECK(s.advance() == 11);
+            CHECK(s.advance() == 21);
+            CHECK(s.saved.position == 31);
+            CHECK(s.saved.log_id == snapshot_options{.log_id = s.log->id()}.log_id);
+            CHECK(s.saved.log_id == hash128{s.log->id().high, s.log->id().low});
+            s.close();
+        }
+        service s{disk_files(d)};
+        REQUIRE(!s.recover());
+        CHECK(s.advance() == 31);
+    }
+    SECTION("with three generations, and after a restart")
+    {
+        leave_checkpoints(d, 4, 3);
+        service s(disk_files(d), 3);
+        REQUIRE(!s.recover());
+        CHECK(s.advance() == 21); // The snapshot at 31 is kept, but its position is unknown.
+        CHECK(s.advance() == 41);
+        CHECK(s.advance() == 54);
+    }
+}
+
+TEST_CASE("checkpointer: nothing is lost while one kept snapshot is good", "[durable]")
+{
+    std::uint32_t const generations = GENERATE(2u, 3u);
+    int const count = GENERATE(1, 2, 3, 5);
+    disk d;
+    leave_checkpoints(d, count, generations);
+    position records = 10 * count + 3;
+    // The second round damages the snapshot that was taken after a fallback.
+    for (int const newest : {count, count + 1}) {
+        for (int id = newest; id > 0 && id > count + 1 - static_cast<int>(generations); --id)
+            if (newest == count || id == newest)
+                damage_snapshot(d, id);
+        service s(disk_files(d), generations);
+        REQUIRE(!s.recover());
+        CHECK(s.report.fell_back());
+        CHECK(s.has(records));
+        s.advance();
+        records += 10;
+        s.close();
+    }
+}
+
+TEST_CASE("checkpointer: a gap between snapshot and log is an error", "[durable]")
+{
+    disk d;
+    leave_checkpoints(d, 3);
+    SECTION("all snapshots are damaged")
+    {
+        damage_snapshot(d, 2);
+        damage_snapshot(d, 3);
+        for (int start = 0; start != 2; ++start) {
+            service s{disk_files(d)};
+            CHECK(s.recover() == errc::acknowledged_data_lost);
+            CHECK(s.has(0));
+            CHECK(s.save(0) == errc::closed);
+            s.close();
+        }
+        CHECK(service(disk_files(d), 2, "new log", 2).recover() == errc::acknowledged_data_lost);
+    }
+    SECTION("somebody has trimmed one record too many")
+    {
+        service s{disk_files(d)};
+        s.log->open();
+        s.log->async_trim(31, [](error_code ec) { CHECK(!ec); });
+        s.run();
+        CHECK(s.recover() == errc::acknowledged_data_lost);
+        CHECK(s.has(0));
+    }
+    SECTION("the log is an old copy that ends before the snapshot")
+    {
+        service s(disk_files(d), 2, "old log"); // The same seed gives it the same id.
+        s.log->open();
+        s.append(29);
+        CHECK(s.recover() == errc::acknowledged_data_lost);
+    }
+    SECTION("the log is another one")
+    {
+        service s(disk_files(d), 2, "other log", 2);
+        s.log->open();
+        s.append(40);
+        CHECK(s.recover() == errc::wrong_log);
+    }
+}
+
+TEST_CASE("checkpointer: a snapshot has the state of the call, and waits for the log", "[durable]")
+{
+    disk d;
+    {
+        service s{disk_files(d)};
+        REQUIRE(!s.recover());
+        s.append(2, durability::os);
+        REQUIRE(s.log->durable_position() < 2);
+        std::optional<error_code> result;
+        s.begin_save(2, result);
+        s.begin_append(durability::os);
+        s.run();
+        CHECK(!result.value());
+        CHECK(s.log->durable_position() >= 2);
+        s.close();
+    }
+    service s{disk_files(d)};
+    REQUIRE(!s.recover());
+    CHECK(s.has(3));
+}
+
+TEST_CASE("checkpointer: no power cut leaves a snapshot without its records", "[durable][sim]")
+{
+    disk d;
+    position durable = 0;
+    auto const check = [&](disk& left) -> std::string {
+        service s(disk_files(left), 2, "log", 77);
+        if (auto const ec = s.recover())
+            return ec.message();
+        position const last = s.log->next_position() - 1;
+        return last >= durable && s.has(last) ? "" : "the state is not that of the log";
+    };
+    simulation::crash_search search(d, check, {by_depth(1000u, 10u, 1u), by_depth(50u, 3u, 2u), 1});
+    service s(search.files());
+    REQUIRE(!s.recover());
+    for (int i = 0; i != 4; ++i) {
+        s.append(3, durability::os);
+        CHECK(!s.save(s.state.all.size()));
+        durable = s.state.all.size();
+    }
+    search.cut();
+    INFO(search.report());
+    CHECK(search.report().ok());
+    CHECK(search.report().cuts > 40);
+}
+
+TEST_CASE("checkpointer: a checkpoint that is refused or fails trims nothing", "[durable]")
+{
+    disk d;
+    service s{disk_files(d)};
+    CHECK_THROWS_WITH(s.checkpoints->recover(s.state, [](auto, auto) {}),
+                      Catch::Contains("open the log first"));
+    REQUIRE(!s.recover());
+    s.advance();
+    s.append(1);
+    CHECK(s.save(12) == errc::position_out_of_range);
+    CHECK(s.save(9) == errc::position_out_of_range);
+    s.state.refuses = true;
+    CHECK(s.save(11) == errc::cannot_encode);
+    CHECK(s.saved.detail == "not now");
+    s.state.refuses = false;
+    CHECK(s.log->first_position() == 1);
+
+    std::optional<error_code> first, second;
+    s.begin_save(11, first);
+    s.begin_save(11, second);
+    s.run();
+    CHECK(!first.value());
+    CHECK(second.value() == errc::overloaded);
+}
+
+TEST_CASE("checkpointer: a snapshot that cannot be written trims nothing", "[durable]")
+{
+    disk d;
+    service s{disk_files(d)};
+    REQUIRE(!s.recover());
+    s.advance();
+    s.append(10);
+    error_code ec;
+    disk_files(d).open(snapshot_path(2), open_mode::create, ec); // Its name is taken.
+    REQUIRE(!ec);
+    CHECK(s.save(20));
+    CHECK(s.log->first_position() == 1);
+}
+
+TEST_CASE("checkpointer: it and its log may be destroyed at any step", "[durable]")
+{
+    bool const log_first = GENERATE(false, true);
+    for (int steps = 0;; ++steps) {
+        disk d;
+        service s{disk_files(d)};
+        REQUIRE(!s.recover());
+        s.advance();
+        s.append(1, durability::os);
+        std::optional<error_code> result;
+        s.begin_save(11, result);
+        s.io.restart();
+        for (int i = 0; i != steps; ++i)
+            s.io.poll_one();
+        if (result)
+            break;
+        log_first ? s.log.reset() : s.checkpoints.reset();
+        s.run();
+        REQUIRE(result);
+        if (steps == 0)
+            CHECK(*result == boost::asio::error::operation_aborted);
+        if (log_first)
+            CHECK(s.save(11) == errc::closed);
+    }
+}
+
+TEST_CASE("checkpointer: cancelling ends the wait, and the checkpoint continues", "[durable]")
+{
+    disk d;
+    service s{disk_files(d)};
+    REQUIRE(!s.recover());
+    s.advance();
+    boost::asio::cancellation_signal signal;
+    error_code result;
+    s.checkpoints->async_save(
+        s.state, 10,
+        boost::asio::bind_cancellation_slot(
+            signal.slot(), [&](error_code ec, snapshot_info const&) { result = ec; }));
+    signal.emit(boost::asio::cancellation_type::total);
+    s.run();
+    CHECK(result == boost::asio::error::operation_aborted);
+    CHECK(s.log->first_position() == 11);
+}
+
+TEST_CASE("checkpointer: a loop that is destroyed first destroys the handler", "[durable]")
+{
+    temporary_directory directory;
+    auto io = std::make_unique<boost::asio::io_context>();
+    wal log(*io, {.directory = directory / "log"});
+    checkpointer<applied_positions> checkpoints(log, directory / "snapshots");
+    applied_positions state;
+    log.open();
+    checkpoints.recover(state, [](auto, auto) {});
+    auto const calls = std::make_shared<int>(0);
+    checkpoints.async_save(state, 0, [calls](error_code, snapshot_info const&) { ++*calls; });
+    CHECK(calls.use_count() == 2);
+    io.reset();
+    CHECK(calls.use_count() == 1);
+    CHECK(*calls == 0);
+}
+
+} // namespace
