@@ -115,7 +115,7 @@ struct server {
         auto const report = checkpoints.recover(data, [&](auto at, auto r) { data.apply(at, r); });
         say("  node ", self, " recovered ", data.values.size(), " keys; ", report);
     }
-    asio::awaitable<void> put(std::string record) // Appends complete in order.
+    asio::awaitable<void> put(std::string record) // Synced appends complete in order.
     {
         auto const at = co_await log.async_append(record);
         data.apply(at, std::as_bytes(std::span(record)));
