@@ -59,8 +59,13 @@ elseif(PERDURE_SANITIZER)
   message(FATAL_ERROR "PERDURE_SANITIZER is '${PERDURE_SANITIZER}'; allowed are address, thread, or nothing")
 endif()
 if(PERDURE_SANITIZER)
-  if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
-    set(CMAKE_CXX_FLAGS_RELEASE "-O0 -g1") # Clang's -Og is -O1, which takes longer to compile than the tests save by it.
+  if(CMAKE_CXX_COMPILER_ID MATCHES "Clang" AND PERDURE_SANITIZER STREQUAL "thread")
+    set(CMAKE_CXX_FLAGS_RELEASE "-O0 -g1") # These few tests take longer to compile than to run.
+  elseif(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+    # Without inlining the tests run four times as long. Little inlining and the code generator of -O0 save a third of -O1's compile time.
+    set(CMAKE_CXX_FLAGS_RELEASE "-O1 -g1")
+    target_compile_options(perdure_develop INTERFACE
+      "SHELL:-mllvm -inline-threshold=10 -mllvm -fast-isel -mllvm -regalloc=fast -mllvm -optimize-regalloc=0")
   else()
     set(CMAKE_CXX_FLAGS_RELEASE "-Og -g1") # A quarter less time to compile than -O1.
   endif()

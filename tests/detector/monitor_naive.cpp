@@ -5,6 +5,7 @@
 
 #include "detector/monitor_script.hpp"
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include <perdure/detector/chen.hpp>
 #include <perdure/detector/fixed_timeout.hpp>
 #include <perdure/detector/monitor.hpp>
@@ -261,7 +262,7 @@ TEST_CASE("monitor: agrees with a naive one that looks at every peer at every st
           "[detector][core]")
 {
     auto const first = Catch::rngSeed();
-    for (unsigned i = 0; i != 60; ++i) {
+    for (unsigned i = 0; i != by_depth(60u, 60u, 6u); ++i) {
         CAPTURE(first + i);
         compare<fixed_timeout>({std::chrono::milliseconds(100 + 10 * (i % 30))}, first + i);
         phi_accrual_options o;

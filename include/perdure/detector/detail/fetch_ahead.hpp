@@ -15,7 +15,7 @@ inline void fetch_ahead([[maybe_unused]] void const* begin, [[maybe_unused]] std
     auto const* const bytes = static_cast<char const*>(begin);
     for (std::size_t at = 0; at < size; at += 64)
         __builtin_prefetch(bytes + at, 1);
-    __builtin_prefetch(bytes + size - 1, 1);
+    __builtin_prefetch(bytes + (size - 1), 1);
 #endif
 }
 
