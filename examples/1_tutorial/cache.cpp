@@ -3,10 +3,9 @@
 
 /* A cache server that joins the five components, on four threads. Without arguments, the program starts three servers on 127.0.0.1,
  * writes to them, kills one, and starts it again. Its exit status is 1 if an acknowledged write is lost.
- *
  * A server answers one line on each connection:
  *
- *   put KEY VALUE   "ok" once the value is on disk, or "moved NODE" if another node owns the key
+ *   put KEY VALUE   "ok" once the value is on disk, "exists" if the key has another, or "moved NODE" if another node owns the key
  *   get KEY         the value, or an empty line
  *   metrics         the metrics, in Prometheus's format
  *
@@ -115,10 +114,12 @@ struct server {
         auto const report = checkpoints.recover(data, [&](auto at, auto r) { data.apply(at, r); });
         say("  node ", self, " recovered ", data.values.size(), " keys; ", report);
     }
-    asio::awaitable<void> put(std::string record) // Synced appends complete in order.
+    asio::awaitable<std::string> put(std::string key, std::string value)
     {
-        auto const at = co_await log.async_append(record);
+        auto const record = key + ' ' + value;
+        auto const at = co_await log.async_append(record); // Synced appends complete in order.
         data.apply(at, std::as_bytes(std::span(record)));
+        co_return data.values.at(key) == value ? "ok" : "exists";
     }
     asio::awaitable<void> save_checkpoints()
     {
@@ -185,7 +186,7 @@ struct server {
         std::string line, verb, key, value, answer = "unknown request";
         auto const buffer = asio::dynamic_buffer(line, 65536);
         co_await asio::async_read_until(client, buffer, '\n', use_awaitable);
-        std::istringstream(line) >> verb >> key >> value;
+        std::getline(std::istringstream(line) >> verb >> key >> std::ws, value);
         //[ reader
         perdure::published<node_ring>::reader view(ring); // one for each thread or strand
         node_id const owner = view.get().node_for(key);
@@ -193,8 +194,7 @@ struct server {
         if (verb == "put" && owner != self) {
             answer = "moved " + std::to_string(owner);
         } else if (verb == "put") {
-            co_await asio::co_spawn(log.get_executor(), put(key + ' ' + value), use_awaitable);
-            answer = "ok";
+            answer = co_await asio::co_spawn(log.get_executor(), put(key, value), use_awaitable);
         } else if (verb == "get") {
             answer = co_await asio::co_spawn(log.get_executor(), get(key), use_awaitable);
         } else if (verb == "metrics") {

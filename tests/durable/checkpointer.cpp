@@ -34,12 +34,15 @@ using simulation::disk_files;
 struct applied_positions {
     std::vector<position> all;
     bool refuses = false;
+    bool saves_more = false; ///< Than a new object loads.
 
     void serialize(auto& archive, unsigned)
     {
         if (refuses)
             throw std::runtime_error("not now");
         archive& all;
+        if (saves_more)
+            archive& saves_more;
     }
 };
 
@@ -188,7 +191,6 @@ TEST_CASE("checkpointer: the log is trimmed up to the oldest snapshot that is ke
             CHECK(s.advance() == 11);
             CHECK(s.advance() == 21);
             CHECK(s.saved.position == 31);
-            CHECK(s.saved.log_id == snapshot_options{.log_id = s.log->id()}.log_id);
             CHECK(s.saved.log_id == hash128{s.log->id().high, s.log->id().low});
             s.close();
         }
@@ -418,3 +420,64 @@ TEST_CASE("checkpointer: a loop that is destroyed first destroys the handler", "
 }
 
 } // namespace
+
+TEST_CASE("checkpointer: the log is not trimmed behind a snapshot that cannot be loaded",
+          "[durable][sim]")
+{
+    disk d;
+    {
+        service s{disk_files(d)};
+        REQUIRE(!s.recover());
+        s.state.saves_more = true;
+        for (int i = 0; i != 2; ++i) {
+            s.append(10);
+            CHECK(s.save(s.state.all.size()) == errc::cannot_decode);
+        }
+        s.close();
+    }
+    service s{disk_files(d)};
+    REQUIRE(!s.recover());
+    CHECK(s.has(20));
+}
+
+TEST_CASE("checkpointer: a deferred checkpoint saves the state as it was at the call",
+          "[durable][sim]")
+{
+    disk d;
+    {
+        service s{disk_files(d)};
+        REQUIRE(!s.recover());
+        s.append(10);
+        auto checkpoint = s.checkpoints->async_save(s.state, 10);
+        s.append(1);
+        std::move(checkpoint)([](error_code ec, snapshot_info const&) { CHECK(!ec); });
+        s.run();
+        s.close();
+    }
+    service s{disk_files(d)};
+    REQUIRE(!s.recover());
+    CHECK(s.replayed == 1);
+    CHECK(s.has(11));
+}
+
+TEST_CASE("checkpointer: a gap within the log, or at its end, is an error", "[durable][sim]")
+{
+    disk d;
+    {
+        service s{disk_files(d)};
+        REQUIRE(!s.recover());
+        s.append(5);
+        s.log->async_truncate(3, [](error_code ec) { CHECK(!ec); });
+        s.run();
+        s.append(GENERATE(0, 1));
+        s.close();
+    }
+    CHECK(service(disk_files(d)).recover() == errc::acknowledged_data_lost);
+}
+
+TEST_CASE("checkpointer: a log that trims itself is refused", "[durable]")
+{
+    boost::asio::io_context io;
+    wal log(io, {.directory = "never opened", .retention = {.records_max = 10}});
+    CHECK_THROWS_AS(checkpointer<applied_positions>(log, "snapshots"), std::invalid_argument);
+}

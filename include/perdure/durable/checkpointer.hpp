@@ -16,7 +16,6 @@
 
 #include <concepts>
 #include <cstddef>
-#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -31,7 +30,7 @@ namespace perdure {
  *      checkpoints.recover(accounts, [&](perdure::position, std::span<std::byte const> record) { accounts.apply(record); });
  *      co_await checkpoints.async_save(accounts, last_applied);
  *
- *  You append and apply the records yourself; basic_durable does that too. Do not trim or truncate the log, and give it no `retention`.
+ *  You append and apply the records yourself; basic_durable does that too. Do not trim or truncate the log.
  *
  *  @tparam State  has the `serialize` function of Boost.Serialization, and a default constructor.
  *  @par Invariants
@@ -52,8 +51,9 @@ public:
     /** Touches no file. The log need not be open yet.
      *
      *  @param directory  holds the snapshots.
-     *  @param options    of the snapshots. Their `log_id` is filled in.
-     *  @throws std::invalid_argument naming field, value and rule.
+     *  @param options    of the snapshots. Their `log_id` is filled in, and so is an empty `trial_load`: each checkpoint is
+     *                    loaded once, off the loop, before the log is trimmed.
+     *  @throws std::invalid_argument naming field, value and rule; also if the log has a `retention`.
      */
     template <class World>
     checkpointer(basic_wal<World>& log, std::string directory, snapshot_options options = {})
@@ -68,11 +68,11 @@ public:
     /** Loads the newest good snapshot into `state`, and calls `apply(position, record)` for each later record of the log. It blocks.
      *
      *  Call it once, after you open the log and before you append. If no snapshot can be loaded, as on the first start, `state` keeps its
-     *  value and the whole log is replayed. Positions that the log's modes `point_in_time` and `salvage` gave up are skipped; the log's
-     *  recovery_report lists them.
+     *  value and the whole log is replayed. Missing positions are skipped only while the log is open in the mode
+     *  `point_in_time` or `salvage`. Take a checkpoint then, before you return to another mode.
      *
      *  @returns which snapshots were passed over.
-     *  @throws boost::system::system_error with errc::acknowledged_data_lost if records are missing between the snapshot and the log;
+     *  @throws boost::system::system_error with errc::acknowledged_data_lost if records after the snapshot are missing;
      *          errc::wrong_log if the snapshots belong to another log; errc::closed if the log is not open; errc::already_open after an
      *          earlier success; or another error of basic_snapshot_store::load_newest or basic_wal::replay. Exceptions of `apply` pass
      *          through. After an exception, discard `state`; the files are unchanged, except that damaged snapshots were renamed.
@@ -86,7 +86,7 @@ public:
 
     /** Takes a checkpoint: waits until the log is durable up to `last`, saves `state`, and trims the records that no kept snapshot needs.
      *
-     *  The state is encoded when the operation starts, so it may change afterwards. The positions of snapshots older than the recovered one
+     *  The state is encoded before this function returns, so it may change afterwards. The positions of snapshots older than the recovered one
      *  are unknown, so trimming resumes with checkpoint number `generations - 1` after a restart.
      *
      *  @param last  `state` has applied all records up to this position, and no later one. Right after recover(), it is
@@ -103,14 +103,15 @@ public:
     [[nodiscard]] auto async_save(State const& state, position last, Token&& token = {})
     {
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
-            detail::initiation(
-                engine_.shared(),
-                [last](auto handler, std::shared_ptr<engine> const& e, State const& value) {
-                    auto caller = std::make_unique<typename engine::waiters>(e->executor());
-                    caller->push(std::move(handler));
-                    e->save(value, last, std::move(caller));
-                }),
-            token, std::cref(state));
+            detail::initiation(engine_.shared(),
+                               [last](auto handler, std::shared_ptr<engine> const& e,
+                                      typename engine::encoded value) {
+                                   auto caller =
+                                       std::make_unique<typename engine::waiters>(e->executor());
+                                   caller->push(std::move(handler));
+                                   e->save(std::move(value), last, std::move(caller));
+                               }),
+            token, engine::encode(state));
     }
 
 private:

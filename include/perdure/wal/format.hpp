@@ -6,7 +6,6 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
-#include <perdure/bytes/hash128.hpp>
 #include <perdure/config.hpp>
 #if PERDURE_BODIES
 #include <perdure/bytes/hash.hpp>
@@ -104,8 +103,6 @@ PERDURE_DECL std::uint32_t payload_checksum(checksum_kind kind,
 struct log_id {
     std::uint64_t high = 0; ///< The first eight bytes.
     std::uint64_t low = 0; ///< The last eight bytes.
-    /// As snapshots record it: `snapshot_options{.log_id = log.id()}`.
-    constexpr operator hash128() const noexcept { return {high, low}; }
     friend bool operator==(log_id const&, log_id const&) = default;
 };
 

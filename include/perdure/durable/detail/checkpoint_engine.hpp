@@ -17,6 +17,8 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <span>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -44,6 +46,29 @@ public:
           options_(std::move(options))
     {
         check(options_);
+        if (!log_view<any_world>{*log}.options().retention.empty())
+            throw std::invalid_argument(
+                "wal_options::retention is set; a log with a checkpointer allows none, "
+                "because it would remove records that snapshots need");
+        // The trim removes the only other copy, and a type may save what it cannot load.
+        if (!options_.trial_load)
+            options_.trial_load = trial_load_of<State>();
+    }
+
+    /// The bytes of a state, or the reason why there are none.
+    struct encoded {
+        std::vector<std::byte> bytes;
+        error_code error;
+        snapshot_info failure;
+    };
+    static encoded encode(State const& state)
+    {
+        encoded result;
+        memory_sink sink;
+        translate_encode([&] { portable_codec().encode(state, sink); }, result.error,
+                         &result.failure.detail);
+        result.bytes = sink.release();
+        return result;
     }
 
     asio::any_io_executor const& executor() const noexcept { return executor_; }
@@ -62,7 +87,7 @@ public:
         if (!log || !log->is_open())
             refuse(errc::closed, "open the log first");
 
-        options_.log_id = log->id();
+        options_.log_id = hash128{log->id().high, log->id().low};
         basic_snapshot_store<any_world> store(world_, directory_, options_);
         error_code ec;
         auto loaded = store.load_newest<State>(ec);
@@ -80,16 +105,14 @@ public:
                        " and ends before " + std::to_string(log->next()));
         if (loaded.value)
             state = std::move(*loaded.value);
-        auto const next = log_calls<any_world>{*log}.replay(from, visitor, ec);
-        if (ec)
-            refuse(ec, "the replay stopped at position " + std::to_string(next));
+        replay(*log, from, visitor);
 
         kept_ = {from};
         store_.emplace(std::move(store));
         return std::move(loaded.report);
     }
 
-    void save(State const& state, position last, std::unique_ptr<waiters> caller)
+    void save(encoded state, position last, std::unique_ptr<waiters> caller)
     {
         auto const log = log_.lock();
         if (!log || !store_)
@@ -99,24 +122,42 @@ public:
             return caller->complete_all(errc::overloaded, snapshot_info());
         if (last >= log->next() || last + 1 < kept_.back())
             return caller->complete_all(errc::position_out_of_range, snapshot_info());
-
-        // The state may change while the log syncs, so it is encoded first.
-        memory_sink sink;
-        snapshot_info failed;
-        error_code ec;
-        translate_encode([&] { portable_codec().encode(state, sink); }, ec, &failed.detail);
-        if (ec)
-            return caller->complete_all(ec, failed);
+        if (state.error)
+            return caller->complete_all(state.error, state.failure);
 
         log_waiter durable;
         durable.at = last;
-        durable.handler = [self = this->shared_from_this(), bytes = sink.release(),
+        durable.handler = [self = this->shared_from_this(), bytes = std::move(state.bytes),
                            last](error_code ec, position) { self->write(ec, bytes, last + 1); };
         log_calls<any_world>{*log}.wait_durable(std::move(durable));
         caller_ = std::move(caller);
     }
 
 private:
+    /// Only the opening that finds damage reports the positions that it gave up. A later replay must not skip them unasked.
+    void replay(log_engine& log, position from, record_visitor& visitor) const
+    {
+        auto const mode = log_view<any_world>{log}.options().mode;
+        bool const may_skip =
+            mode == recovery_mode::point_in_time || mode == recovery_mode::salvage;
+        position expected = from;
+        auto const reach = [&](position at) {
+            if (at != expected && !may_skip)
+                refuse(errc::acknowledged_data_lost,
+                       "the log lacks " + counted(position_range{expected, at - 1}));
+            expected = at + 1;
+        };
+        record_visitor_of checked([&](position at, std::span<std::byte const> record) {
+            reach(at);
+            visitor.visit(at, record);
+        });
+        error_code ec;
+        auto const next = log_calls<any_world>{log}.replay(from, checked, ec);
+        if (ec)
+            refuse(ec, "the replay stopped at position " + std::to_string(next));
+        reach(log.next());
+    }
+
     void write(error_code ec, std::vector<std::byte> const& bytes, position next)
     {
         if (ec || !store_)

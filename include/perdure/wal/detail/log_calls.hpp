@@ -176,6 +176,11 @@ World const& log_view<World>::world() const noexcept
     return log_state<World>::of(engine).world();
 }
 template <class World>
+wal_options const& log_view<World>::options() const noexcept
+{
+    return log_state<World>::of(engine).options;
+}
+template <class World>
 log_directories log_view<World>::directories() const
 {
     return log_state<World>::of(engine).directories();

@@ -7,6 +7,7 @@
 #include <perdure/wal/chain.hpp>
 #include <perdure/wal/detail/log_directories.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
+#include <perdure/wal/options.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 // Released programs may count on these.
@@ -26,6 +27,7 @@ struct log_view {
     log_engine& engine;
 
     World const& world() const noexcept;
+    wal_options const& options() const noexcept;
     log_directories directories() const;
     log_packing const& packing() const noexcept;
     std::vector<chain_segment> chain() const;
