@@ -9,11 +9,10 @@ endif()
 
 # Another checkout finds what this one compiled. GCC never writes the same precompiled header twice, so ccache looks at a .sum file instead.
 # It takes the included files from the compiler's own list (CCACHE_DEPEND), which saves a run of the preprocessor.
-# With huge pages for malloc, GCC has fewer page faults.
 find_program(PERDURE_CCACHE ccache)
 if(PERDURE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} CCACHE_NOHASHDIR=1
-    CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_PCH_EXTSUM=1 CCACHE_DEPEND=1 GLIBC_TUNABLES=glibc.malloc.hugetlb=1 ${PERDURE_CCACHE})
+    CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_PCH_EXTSUM=1 CCACHE_DEPEND=1 ${PERDURE_CCACHE})
 endif()
 
 set(perdure_missing "")

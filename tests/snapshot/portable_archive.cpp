@@ -285,9 +285,11 @@ TEST_CASE(
     CHECK(error_of<std::deque<int>>(huge) == errc::too_large);
     CHECK(error_of<std::unordered_map<int, int>>(huge) == errc::too_large);
     CHECK(error_of<std::set<int>>(huge) == errc::too_large);
+#if BOOST_VERSION < 108400 // Later ones write their count as an ordinary number.
     bytes versioned = hex({0, 0, 0, 0}); // Boost's containers have a class version.
     versioned.insert(versioned.end(), huge.begin(), huge.end());
     CHECK(error_of<boost::unordered_map<int, int>>(versioned) == errc::too_large);
+#endif
     // 3 numbers fit into the bytes, 4 do not.
     bytes four = hex({4, 0, 0, 0, 0, 0, 0, 0});
     four.resize(8 + 3 * 8);

@@ -8,6 +8,7 @@
 // offsets and pairs is tried, in each shape of log (idle, busy, closed, reopened after a trim).
 
 #include "support/depth.hpp"
+#include "support/sanitized.hpp"
 #include "wal/damage_search.hpp"
 #include <perdure/wal/recovery.hpp>
 
@@ -65,7 +66,7 @@ void finish(damage_search const& search, char const* what, std::uint64_t least, 
         INFO(what << ", " << to_string(mode) << ": " << tally);
         std::cout << what << ", " << to_string(mode) << ": " << tally << '\n';
         CHECK(tally.opened >= least);
-        if (tally.opened < 5) // The few that a sanitizer leaves may all be alike.
+        if (sanitized && !thorough()) // The few openings of that run may all be alike.
             continue;
         CHECK(tally.intact > 0);
         if (mode != recovery_mode::strict) // Of whole pages none is left that strict mode may not refuse.

@@ -17,6 +17,7 @@
 #include <boost/archive/detail/basic_pointer_iserializer.hpp>
 #include <boost/archive/detail/common_iarchive.hpp>
 #include <boost/archive/detail/register_archive.hpp>
+#include <boost/optional/optional_fwd.hpp>
 #include <boost/serialization/array_wrapper.hpp>
 #include <boost/serialization/collection_size_type.hpp>
 #include <boost/serialization/item_version_type.hpp>
@@ -93,6 +94,23 @@ public:
     void reset_object_address(void const*, void const*) noexcept {}
 
 private:
+    // Boost 1.91 loads the value into a local variable and copies it, so later pointers to it would dangle. The bytes are Boost's.
+    template <class T>
+    friend void serialize(portable_iarchive& ar, boost::optional<T>& o, unsigned version)
+    {
+        bool has_value = false;
+        ar >> has_value;
+        if (!has_value)
+            return o.reset();
+        if (version == 0) {
+            boost::serialization::item_version_type unused(0);
+            ar >> unused;
+        }
+        if (!o)
+            o.emplace();
+        ar >> *o;
+    }
+
     template <class T>
     void load_override(T& t)
     {
