@@ -60,7 +60,7 @@ function(perdure_test source)
     return()
   endif()
   # Pure arithmetic has little for the address sanitizer and takes long to build with it; tests/full.sh does.
-  if(PERDURE_SANITIZER STREQUAL "address" AND folder STREQUAL "availability" AND NOT PERDURE_SANITIZE_ALL)
+  if(PERDURE_SANITIZER STREQUAL "address" AND folder MATCHES "^(availability|placement|ring)$" AND NOT PERDURE_SANITIZE_ALL)
     return()
   endif()
   perdure_program(${target} SOURCES ${source} PARTS ${arg_PARTS} LINK perdure_test_main ${arg_LINK})

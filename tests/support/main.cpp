@@ -55,6 +55,11 @@ int main(int argc, char* argv[])
         arguments.erase(arguments.begin() + 2);
     }
     Catch::Session session;
+#ifndef CATCH_CONFIG_RUNNER
+    // Catch2 3 would draw the seed and the order of cases anew for each run.
+    session.configData().rngSeed = 0;
+    session.configData().runOrder = Catch::TestRunOrder::Declared;
+#endif
     if (int const wrong = session.applyCommandLine(static_cast<int>(arguments.size()), arguments.data()); wrong != 0)
         return wrong;
 #ifdef CATCH_CONFIG_RUNNER

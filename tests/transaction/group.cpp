@@ -369,7 +369,7 @@ TEST_CASE("transaction group: who ends a transaction without a fence does harm",
     if (!thorough())
         SKIP("a long search, which runs with PERDURE_THOROUGH=1");
     // One seed in hundreds shows it, and any change of the schedule moves that seed. shared_log.cpp explores other mistakes.
-    auto const known = 2392;
+    auto const known = 2987;
     auto seed = std::uint64_t(known);
     while (seed != known + 2'000 &&
            search(seed, mistake::no_fence) != "half of a transaction was made")
