@@ -41,7 +41,7 @@ def declared(node: ElementTree.Element, name: str, address: str) -> Name:
     assert location is not None and brief is not None
     members = [m.findtext("name", "") for m in node.findall("sectiondef/memberdef") + node.findall("enumvalue") if m.get("prot") == "public"]
     members = [m for m in dict.fromkeys(members) if re.fullmatch(r"\w+", m) and m != name.split("::")[-1]]
-    header = location.get("declfile") or location.get("file", "")
+    header = location.get("declfile", "") or location.get("file", "")
     return Name(name, header, "api/" + address, " ".join("".join(brief.itertext()).split()), tuple(members))
 
 
