@@ -131,6 +131,11 @@ enum class errc {
     standby_away = 72,
     /// This primary may not go on: another one was promoted, or its lease ended. The command may have taken effect; the new primary knows.
     deposed = 73,
+
+    // -- perdure itself ---------------------------------------------------------------------------
+
+    /// A check inside perdure failed, which is a bug; `what()` names the line. The object has stopped and keeps its files. The operation may have happened.
+    broken_invariant = 90,
 };
 
 /// What a caller can decide on: `if (ec == condition::corruption) ...`.
@@ -218,6 +223,7 @@ public:
         case errc::circuit_open: return "most calls fail, so none is made for now";
         case errc::standby_away: return "the standbys that should have the command are away";
         case errc::deposed: return "this primary was deposed";
+        case errc::broken_invariant: return "a check inside perdure failed; please report this bug";
         }
         return "unknown error of perdure";
     }

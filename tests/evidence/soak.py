@@ -121,7 +121,7 @@ def main() -> int:
     parser.add_argument("hours", type=float, help="such as 8 or 0.1; every row runs at least once")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6, 10**9), help="the first seed; a new one without")
     parser.add_argument("--only", default="", metavar="REGEX", help="only the rows whose names match")
-    parser.add_argument("--jobs", type=int, default=os.cpu_count() or 1, help="processes at a time")
+    parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)), help="processes at a time")
     given = parser.parse_args()
     rows = [row for row in ROWS if re.search(given.only, row.name)]
     if not (given.hours >= 0 and given.seed > 0 and given.jobs > 0 and rows):

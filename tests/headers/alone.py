@@ -22,7 +22,7 @@ def check(header):
 
 
 failed = 0
-with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
     for header, status, errors in pool.map(check, headers):
         if status:
             failed += 1

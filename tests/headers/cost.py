@@ -200,7 +200,7 @@ def main():
     version = subprocess.run([options.compiler, "-dumpversion"], capture_output=True, text=True).stdout.strip()
     absolute = version.split(".")[0] == "12"
     breaches, rows = separation_breaches(options.compiler, every) if options.check else [], []
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         results = list(pool.map(lambda h: preprocess(options.compiler, h), headers))
     for header, ours, others, foreign, errors in results:
         if errors is not None:

@@ -170,7 +170,7 @@ def main() -> int:
     parser.add_argument("runner", help="the program run_libraries")
     parser.add_argument("build", type=pathlib.Path, help="a directory for the compiled examples; later runs use them again")
     parser.add_argument("--only", default="", help="a regular expression: only cases with such an example")
-    parser.add_argument("--jobs", type=int, default=os.cpu_count())
+    parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)))
     options = parser.parse_args()
     build = options.build.resolve()
     build.mkdir(parents=True, exist_ok=True)

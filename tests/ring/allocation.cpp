@@ -9,6 +9,7 @@
 #include "support/depth.hpp"
 #include <perdure/ring/bounded_loads.hpp>
 
+#include <cstdlib>
 #include <new>
 #include <string>
 #include <vector>
