@@ -95,9 +95,9 @@ run_tests() {
 main=$(objects -O1 <<<tests/support/main.cpp)
 for part in "${parts[@]}"; do
     say "$part"
-    flags=(-O1)
+    flags=(-O1) linked=()
     # Compiled faster, where less is calculated.
-    if [[ $part =~ ^(retry|detector|wal|snapshot|durable)$ ]]; then flags=(-O0 -DPERDURE_SEPARATE_COMPILATION); fi
+    if [[ $part =~ ^(retry|detector|wal|snapshot|durable)$ ]]; then flags=(-O0 -DPERDURE_SEPARATE_COMPILATION) linked=("${engines[@]}"); fi
     if [[ $part == wal ]]; then flags+=(-DEDQUOT=ENOSPC); fi # The tests know of quotas.
 
     mapfile -t tests < <(grep -LE "$left_out" "tests/$part"/*.cpp || true)
@@ -126,7 +126,7 @@ for part in "${parts[@]}"; do
     objects -O0 <<<"$build/behind_$part.cpp" >/dev/null || failed=1
 
     mapfile -t made < <(objects "${flags[@]}" <"$build/$part.list")
-    if ! link "$build/$part.exe" "${made[@]}" "$main" "${engines[@]}" "${library[@]}" 2>"$build/$part.log"; then
+    if ! link "$build/$part.exe" "${made[@]}" "$main" "${linked[@]}" "${library[@]}" 2>"$build/$part.log"; then
         echo "$part does not link:"; head -5 "$build/$part.log"; failed=1
         continue
     fi
