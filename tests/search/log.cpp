@@ -1,0 +1,236 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// A log on one machine, with all levels of durability, trims, holds and retention.
+
+#include "search/search.hpp"
+#include "search/storage_options.hpp"
+#include "search/storage_service.hpp"
+#include <perdure/wal.hpp>
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <span>
+#include <string>
+
+namespace {
+
+using namespace search;
+using perdure::durability;
+using perdure::position;
+
+class log_service final : storage_service {
+    using log = perdure::basic_wal<world>;
+
+public:
+    explicit log_service(run const& r) : storage_service(r)
+    {
+        draw(r, cluster_, options_);
+        r.draw("record_bytes", record_bytes_, {0, 3'000, 20'000}, 3);
+        if (options_.retention.empty() && r.has("log.retention", 2))
+            options_.retention = r.random_for("retention").chance(0.5)
+                                     ? perdure::retention_limits{.records_max = 5}
+                                     : perdure::retention_limits{.age_max = 1h};
+    }
+
+    void run_all()
+    {
+        add_actions();
+        play(100);
+        machine_.post([this] { release(); });
+        must_work("an append", [this](auto done) { append(100, durability::disk, done); });
+        check_age_limit();
+        machine_.cut_power();
+        machine_.start();
+        must_work("an append", [this](auto done) { append(100, durability::disk, done); });
+        must_work("a trim", [this](auto done) { trim(state().durable_position(), done); });
+        cluster_.finish(60s);
+    }
+
+private:
+    log& state() { return *static_cast<log*>(object_.get()); }
+    perdure::wal_options& log_options() override { return options_; }
+    void move() override { object_ = std::make_shared<log>(std::move(state())); }
+    void close(std::function<void(error_code)> done) override
+    {
+        state().async_close(machine_.handler<>("close", std::move(done)));
+    }
+    void check_closed() override
+    {
+        append(1, durability::disk, [](error_code ec) { require(!!ec, "a closed log takes records"); });
+    }
+
+    void open() override
+    {
+        object_ = std::make_shared<log>(machine_.world(), options_);
+        renew_hold();
+        state().async_open(machine_.handler<perdure::recovery_report>(
+            "open", [this, of = generation()](error_code ec, perdure::recovery_report const& report) {
+                if (!opened(of, ec, text(report)) || !is_open_)
+                    return;
+                note("  opened: ", report);
+                renew_hold();
+                using enum perdure::recovery_outcome;
+                check_records(is_damaged_ && (report.outcome == damaged || report.outcome == torn_tail));
+            }));
+    }
+
+    void renew_hold()
+    {
+        error_code ec;
+        if (held_from_ != 0)
+            if (auto renewed = state().hold(held_from_, "reader", ec); !ec)
+                hold_ = std::move(renewed);
+    }
+    void release()
+    {
+        held_from_ = 0;
+        hold_.release();
+    }
+
+    /// Compares the whole log with the model, and settles the records whose fate was unknown.
+    void check_records(bool has_reported_loss)
+    {
+        std::map<position, std::string> found;
+        error_code ec;
+        state().replay([&](position at, std::span<std::byte const> bytes) { found.emplace(at, perdure::as_text(bytes)); }, ec);
+        for (auto const& [at, record] : found) {
+            require(given_.contains(record), "a record appeared from nowhere, or a refused one came back; at ", at);
+            require(!durable_.contains(at) || durable_[at] == record, "a record has changed; at ", at);
+        }
+        if (has_reported_loss || (ec && is_damaged_)) {
+            std::erase_if(durable_, [&](auto const& entry) { return !found.contains(entry.first); });
+            return release();
+        }
+        if (ec)
+            return require(ec.category() != perdure::category(), "an intact log cannot be read: ", ec);
+        auto const first = state().first_position();
+        require(held_from_ == 0 || first <= held_from_, "held records are lost; the log begins at ", first);
+        for (auto const& [at, record] : durable_)
+            require(found.contains(at) || (at < first && (at <= trimmed_ || !options_.retention.empty())),
+                    "acknowledged records are lost; at ", at);
+        std::erase_if(durable_, [&](auto const& entry) { return entry.first < first; });
+    }
+
+    void append(std::uint64_t bytes, durability how, std::function<void(error_code)> const& done)
+    {
+        auto const id = ++last_id_;
+        auto const record = text(id, ' ') + std::string(bytes, char('a' + id % 26));
+        given_.insert(record);
+        state().async_append(
+            record, how,
+            machine_.handler<position>(text("record ", id), [=, this, of = generation()](error_code ec, position at) {
+                if (ec && at == 0)
+                    given_.erase(record);
+                if (!ec && how == durability::disk) {
+                    reached("acknowledged");
+                    require(durable_.emplace(at, record).second, "a position is given twice; ", at);
+                }
+                done(ec);
+                write_failed(of, ec);
+            }));
+    }
+
+    void trim(position up_to, std::function<void(error_code)> const& done)
+    {
+        trimmed_ = std::max(trimmed_, up_to);
+        state().async_trim(up_to, machine_.handler<>("trim", [=, this, of = generation()](error_code ec) {
+            done(ec);
+            write_failed(of, ec);
+        }));
+    }
+
+    void replay()
+    {
+        auto const each = [this, of = generation()](position at, std::span<std::byte const> bytes) {
+            require(of == generation(), "a destroyed log calls its program");
+            auto const known = durable_.find(at);
+            require(known == durable_.end() || known->second == perdure::as_text(bytes), "a record has changed; at ", at);
+            machine_.interrupt();
+        };
+        state().async_replay(state().first_position(), each, machine_.handler<position>("replay"));
+    }
+
+    /// A full disk is the usual reason for a trim, so a trim must give back space without needing any.
+    void trim_everything()
+    {
+        if (held_from_ != 0 || has_random_errors())
+            return;
+        trim(state().durable_position(), [this, of = generation()](error_code ec) {
+            require(ec != errc::no_space, "a trim needs space");
+            if (of != generation() || !is_open_ || held_from_ != 0 || machine_.faults.read_only.empty())
+                return;
+            auto const left = machine_.files("disk2/").size();
+            require(left <= 6 + (state().next_position() - trimmed_) * 2, "trimmed segments stay on the second disk; ", left);
+        });
+    }
+
+    void check_age_limit()
+    {
+        if (options_.retention.age_max == 0ms || has_random_errors())
+            return;
+        for (int day = 0; day != 3; ++day) {
+            cluster_.simulator().run_for(24h);
+            must_work("an append", [this](auto done) { append(1, durability::disk, done); });
+        }
+        cluster_.simulator().run_for(1min);
+        auto const segments = machine_.paths(perdure::wal_format::segment_suffix).size();
+        require(segments <= 5, "records outlive their age limit; ", segments, " segments");
+    }
+
+    void add_actions()
+    {
+        auto const when_open = [this](std::function<void(random_stream&)> f) {
+            return [this, f = std::move(f)](random_stream& random) {
+                machine_.post([this, f, random]() mutable {
+                    if (is_open_)
+                        f(random);
+                });
+            };
+        };
+        auto const appends = [=, this](durability how) {
+            return when_open([this, how](random_stream& random) {
+                for (auto n = one_of(random, {1, 1, 3, 10}); n != 0; --n)
+                    append(random.below(record_bytes_ + 1), how, [](error_code) {});
+            });
+        };
+        cluster_.work("append", 20, appends(durability::disk));
+        cluster_.fault("append_to_system", 8, appends(durability::os));
+        cluster_.fault("append_to_memory", 8, appends(durability::memory));
+        cluster_.fault("replay", 5, when_open([this](random_stream&) { replay(); }));
+        cluster_.fault("trim", 3, when_open([this](random_stream& random) {
+                           trim(random.below(state().durable_position() + 1), [](error_code) {});
+                       }));
+        cluster_.fault("trim_everything", 3, when_open([this](random_stream&) { trim_everything(); }));
+        cluster_.fault("hold", 2, when_open([this](random_stream& random) {
+                           release();
+                           if (random.chance(0.3) || state().durable_position() == 0)
+                               return;
+                           error_code ec;
+                           hold_ = state().hold(state().durable_position(), "reader", ec);
+                           held_from_ = ec ? 0 : state().durable_position();
+                       }));
+    }
+
+    perdure::wal_options options_{.directory = "disk1/log"};
+    std::uint64_t record_bytes_ = 400, last_id_ = 0;
+    std::set<std::string> given_; ///< Without the records that were refused.
+    std::map<position, std::string> durable_;
+    position trimmed_ = 0, held_from_ = 0;
+    perdure::basic_log_hold<world> hold_;
+};
+
+void one_log(run const& r)
+{
+    log_service(r).run_all();
+}
+
+} // namespace
+
+TEST_CASE("search: a log")
+{
+    search::seed_search("log", one_log)(2000);
+}
