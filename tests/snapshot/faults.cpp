@@ -258,3 +258,18 @@ TEST_CASE("snapshots: the device begins with a large one while it is written, an
     upload.commit(ec);
     CHECK(!ec);
 }
+
+TEST_CASE("snapshot: a catalogue stops before it removes a snapshot that nothing replaces",
+          "[snapshot][core]")
+{
+    disk const d;
+    auto c = d.open();
+    REQUIRE(!save(c, 1));
+    // No call can do this. It stands for a bug in counting the snapshots that stay.
+    // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast)
+    const_cast<perdure::snapshot_options&>(c.options()).generations = 0;
+    CHECK(!save(c, 2)); // It is published before old ones are removed.
+    CHECK(save(c, 3) == perdure::errc::broken_invariant);
+    error_code ec;
+    CHECK(d.open().ids(ec) == std::vector<std::uint64_t>{1, 2});
+}

@@ -231,6 +231,36 @@ TEST_CASE("wal: what becomes of a group that was not written", "[wal][core]")
     }
 }
 
+TEST_CASE("wal: a group that breaks an invariant is not acknowledged, and stops the log",
+          "[wal][core]")
+{
+    struct {
+        char const* bug;
+        void (*plant)(detail::log_flight&, detail::write_result&);
+    } const table[] = {
+        {"the sync is left out", [](auto&, auto& r) { r.synced = false; }},
+        {"a position is skipped", [](auto& flight, auto&) { ++flight.first; }},
+        {"a position has no record", [](auto& flight, auto&) { ++flight.last; }},
+        {"the front passes a hold", [](auto& flight, auto&) { ++flight.front; }},
+    };
+    for (auto const& row : table) {
+        INFO(row.bug);
+        fixture f;
+        f.open();
+        f.core.hold(10, "a reader");
+        CHECK(!f.core.trim(20));
+        auto p = f.plan({10});
+        auto r = f.done(p);
+        row.plant(f.core.flight(), r);
+        REQUIRE(f.core.written({}, r, start) == outcome::failed);
+        f.core.fail({}); // As the pump does, with the job's result.
+        CHECK(f.core.cause() == errc::broken_invariant);
+        CHECK(f.core.answer(31, 32) == errc::log_failed);
+        CHECK(f.core.writing().durable() == 30);
+        CHECK(!f.core.wants_removal());
+    }
+}
+
 TEST_CASE("wal: a group that goes on elsewhere takes along what was not synced", "[wal][core]")
 {
     wal_options o;

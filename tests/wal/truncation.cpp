@@ -212,3 +212,16 @@ TEST_CASE("truncation: the search finds a sync that is left out", "[wal][sim]")
         CHECK(found.violation != "");
     }
 }
+
+TEST_CASE("wal: a cut outside the log is a broken invariant, and removes nothing", "[wal][core]")
+{
+    simulation::disk disk;
+    crash_log log(disk_files(disk), small());
+    log.open();
+    auto const all = fill(log);
+    log.front = 10;
+    log.truncate(GENERATE(position{8}, position{25}));
+    CHECK(log.error == errc::broken_invariant);
+    log.front = 1;
+    CHECK(read(log) == all);
+}

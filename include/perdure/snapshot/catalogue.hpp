@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_CATALOGUE_HPP
 #define PERDURE_SNAPSHOT_CATALOGUE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/detail/chunk_sharing.hpp>
 #include <perdure/snapshot/incremental_writer.hpp>
@@ -89,8 +90,8 @@ public:
     /// Makes the back end ready. Every function does it first; again: no effect.
     void open(error_code& ec)
     {
-        ec = {};
-        if (opened_)
+        ec = broken_;
+        if (opened_ || ec)
             return;
         backend_.open(ec);
         if (!ec)
@@ -145,6 +146,7 @@ public:
      */
     snapshot_info commit(writer& w, error_code& ec)
     {
+        BOOST_ASSERT(w.whole_.has_value() != w.shared_.has_value());
         auto info = w.whole_ ? w.whole_->commit(ec) : w.shared_->commit(ec);
         if (ec)
             return info;
@@ -157,6 +159,7 @@ public:
             counters_.bytes_written += info.size;
             counters_.chunks_written += info.chunks;
         }
+        BOOST_ASSERT(info.id != 0);
         ++counters_.snapshots;
         error_code ignored;
         if (options_.trial_load) {
@@ -462,6 +465,8 @@ private:
         if (ec)
             return std::nullopt;
         h.id = next_id_++;
+        BOOST_ASSERT(!all.ids.contains(h.id) && !all.packs.contains(h.id));
+        BOOST_ASSERT(h.id > all.newest_aside);
         auto const every = options_.incremental.full_every;
         auto base = std::exchange(share_nothing_, false) || (every != 0 && h.id % every == 0)
                         ? nullptr
@@ -487,6 +492,7 @@ private:
     void pass(snapshot_report& report, std::uint64_t id, error_code reason, bool aside,
               bool crashed)
     {
+        BOOST_ASSERT(reason);
         error_code failed;
         if (aside)
             put_aside(id, failed);
@@ -519,11 +525,23 @@ private:
             backend_.remove(mark_of(id, *at), ignored);
     }
 
+    // Invariant 2, checked in every build before a snapshot is removed.
+    bool is_replaced(everything const& all, std::uint64_t id) const
+    {
+        auto wanted = std::max<std::uint32_t>(options_.generations, 1);
+        for (auto at = all.ids.rbegin(); wanted != 0 && at->first > id; ++at)
+            if (at->second.exists && !passed_over_.contains(at->first) &&
+                !on_trial_.contains(at->first))
+                --wanted;
+        return wanted == 0;
+    }
+
     void remove_old(error_code& ec)
     {
         auto const all = scan(ec);
         if (ec)
             return;
+        BOOST_ASSERT(all.ids.empty() || all.ids.rbegin()->first < next_id_);
         std::uint32_t kept = 0; // good ones
         for (auto at = all.ids.rbegin(); at != all.ids.rend(); ++at) {
             if (on_trial_.contains(at->first))
@@ -534,6 +552,10 @@ private:
                 continue;
             }
             if (at->second.exists) {
+                if (!is_replaced(all, at->first)) {
+                    ec = broken_ = PERDURE_BROKEN_INVARIANT;
+                    return;
+                }
                 backend_.remove(name_of(at->first), ec);
                 if (ec)
                     return; // It may still be there, and needs its packs.
@@ -552,6 +574,7 @@ private:
         if (ec)
             return;
         for (auto const pack : sharing_.garbage(all, chunks_reader())) {
+            BOOST_ASSERT(pack > all.newest_aside);
             backend_.remove(pack_of(pack), ec);
             if (!ec)
                 ++counters_.packs_removed;
@@ -571,6 +594,7 @@ private:
     std::set<std::uint64_t> passed_over_; // by loads, and still there
     std::set<std::uint64_t> on_trial_;    // between commit and settle
     snapshot_counters counters_;
+    error_code broken_; // Once a check has failed, open() returns it.
     std::uint64_t next_id_ = 1;
     bool share_nothing_ = false; // in the next snapshot
     bool opened_ = false;

@@ -13,6 +13,8 @@
 #include <perdure/snapshot/incremental_options.hpp>
 #include <perdure/snapshot/report.hpp>
 
+#include <boost/assert.hpp>
+
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -179,6 +181,7 @@ private:
             write(raw, c);
             ++counters_.chunks_written;
         }
+        BOOST_ASSERT(moved_ <= fresh_);
         c.partition = partition;
         next_->add(c);
         chunks_.push_back(c);
@@ -211,6 +214,7 @@ private:
         if (failed_ || buffer_.empty())
             return;
         std::array<std::span<std::byte const>, 1> const parts{buffer_};
+        BOOST_ASSERT(pack_);
         pack_->append(parts, failed_);
         buffer_.clear();
     }

@@ -12,6 +12,7 @@
 #include <perdure/snapshot/report.hpp>
 #include <perdure/snapshot/writer.hpp>
 
+#include <boost/assert.hpp>
 #include <boost/system/system_error.hpp>
 
 #include <algorithm>
@@ -112,6 +113,8 @@ public:
     // Fills `raw`, which has the chunk's raw size.
     void read(std::uint32_t number, std::span<std::byte> raw, error_code& ec)
     {
+        BOOST_ASSERT(number < frame_->chunks.size());
+        BOOST_ASSERT(raw.size() == frame_->chunks[number].raw_size);
         snapshot_chunk const& c = frame_->chunks[number];
         compressor const* how = nullptr;
         if (c.compression != chunk_compression::none) {
@@ -143,11 +146,13 @@ public:
     // Fills `stored`, which has the chunk's stored size. That needs no compressor.
     void read_stored(std::uint32_t number, std::span<std::byte> stored, error_code& ec)
     {
+        BOOST_ASSERT(number < frame_->chunks.size());
         namespace format = snapshot_format;
         snapshot_chunk const& c = frame_->chunks[number];
         auto* const pack = c.pack != 0 ? (*find_)(c.pack, ec) : nullptr;
         if (ec)
             return;
+        BOOST_ASSERT(c.pack == 0 || pack != nullptr);
         auto const read = [&](std::uint64_t offset, std::span<std::byte> out) {
             if (c.pack == 0)
                 read_exactly(*object_, offset, out, ec);
@@ -197,6 +202,7 @@ public:
         chunks_->read(at_++, buffer_, error_);
         if (error_)
             throw boost::system::system_error(error_);
+        BOOST_ASSERT(buffer_.size() <= rest_);
         rest_ -= buffer_.size();
         return buffer_;
     }

@@ -16,8 +16,8 @@
 
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/deferred.hpp>
+#include <boost/assert.hpp>
 
-#include <cassert>
 #include <functional>
 #include <memory>
 #include <string>
@@ -201,7 +201,7 @@ public:
     [[nodiscard]] auto async_save_partitions(std::vector<Generator> parts, std::uint64_t position,
                                              Executor elsewhere, Token&& token = {})
     {
-        assert(!parts.empty() && parts.size() <= snapshot_format::partitions_max);
+        BOOST_ASSERT(!parts.empty() && parts.size() <= snapshot_format::partitions_max);
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
             initiation<start_slices>(engine_, {}), token, std::move(parts), std::uint64_t(position),
             slice_options{},

@@ -12,6 +12,8 @@
 #include <perdure/snapshot/format.hpp>
 #include <perdure/snapshot/report.hpp>
 
+#include <boost/assert.hpp>
+
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -54,6 +56,7 @@ public:
             auto const stored = compressor_.store(raw, c);
             auto const frame = snapshot_format::encode_frame(
                 c, static_cast<std::uint32_t>(chunks_.size()), header_.id);
+            BOOST_ASSERT(c.offset != 0 && stored.size() == c.stored_size);
             write(frame, stored);
             chunks_.push_back(c);
         }
@@ -75,6 +78,8 @@ public:
             footer = snapshot_format::decode_footer(
                 std::span<std::byte const>(end).last<snapshot_format::footer_size>(),
                 size_ + end.size(), failed_);
+            BOOST_ASSERT(failed_ || footer.chunk_count == chunks_.size());
+            BOOST_ASSERT(failed_ || footer.index_offset == size_);
             write(end, {});
         }
         if (!failed_)
@@ -155,6 +160,7 @@ public:
 private:
     void emit()
     {
+        BOOST_ASSERT(current_.size != 0);
         current_ = take_(std::move(current_));
         current_.size = 0;
     }

@@ -12,10 +12,11 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
+#include <boost/assert.hpp>
+
 #include <algorithm>
 #include <array>
 #include <atomic>
-#include <cassert>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -59,7 +60,7 @@ public:
     void add(std::uint32_t id, key const& k)
     {
         std::lock_guard lock(mutex_);
-        assert(!keys_.contains(id) || keys_[id] == k);
+        BOOST_ASSERT(!keys_.contains(id) || keys_[id] == k);
         keys_[id] = k;
     }
     /// Adds a key, and has segments made from now on use it. One made ahead keeps the older one.
@@ -108,7 +109,7 @@ private:
         w.u64(segment.log.low);
         w.u64(segment.sequence);
         w.u64(segment.salt);
-        assert(w.ok());
+        BOOST_ASSERT(w.ok());
         unsigned size = 0;
         return HMAC(EVP_sha256(), from.data(), static_cast<int>(from.size()), uc(what.data()),
                     what.size(), uc(to.data()), &size) != nullptr &&

@@ -6,7 +6,8 @@
 
 #include <perdure/wal/format.hpp>
 
-#include <cassert>
+#include <boost/assert.hpp>
+
 #include <cstring>
 #include <memory>
 #include <utility>
@@ -18,6 +19,8 @@ namespace perdure {
  *  begin(); then add_link(), add_gap() and add_record() in any number; then finish(). The records
  *  exist for a reader all together or not at all. The group may be moved to another segment by
  *  rebind(), which takes its seal off again.
+ *
+ *  Invariants: 1. The buffer holds whole frames. 2. No frame follows the seal.
  *
  *  The buffer grows and is kept over begin(), so a builder that is re-used does not allocate.
  *  Thread safety: distinct objects are independent.
@@ -40,7 +43,7 @@ public:
     /// Precondition: nothing was added.
     void add_link(wal_format::link const& l)
     {
-        assert(size_ == 0);
+        BOOST_ASSERT(size_ == 0);
         std::byte payload[wal_format::link_bytes];
         encode(l, payload);
         add(wal_format::frame_type::link, l.last, payload);
@@ -50,7 +53,7 @@ public:
     /// Precondition: the gap begins with the next position.
     void add_gap(position_range lost)
     {
-        assert(lost.first == next_ && !lost.empty());
+        BOOST_ASSERT(lost.first == next_ && !lost.empty());
         std::byte payload[wal_format::gap_bytes];
         wal_format::encode_gap(lost, payload);
         add(wal_format::frame_type::gap, lost.last, payload);
@@ -93,7 +96,7 @@ public:
     /// Puts one packed frame in place of the records. Precondition: there is nothing else.
     void replace_records(std::span<std::byte const> packed)
     {
-        assert(records_ == count_ && records_ != 0);
+        BOOST_ASSERT(records_ == count_ && records_ != 0);
         size_ = 0;
         count_ = 0;
         headers_crc_ = 0;
@@ -106,8 +109,9 @@ public:
      */
     void rebind(wal_format::segment_header const& segment) noexcept
     {
-        assert(segment.checksum == checksum_);
+        BOOST_ASSERT(segment.checksum == checksum_);
         if (std::exchange(sealed_, false)) {
+            BOOST_ASSERT(size_ >= seal_size && count_ != 0);
             size_ -= seal_size;
             --count_;
         } else if (epoch_ == segment.epoch()) {
@@ -117,6 +121,7 @@ public:
         headers_crc_ = 0;
         for (std::size_t at = 0; at != size_;) {
             auto h = *wal_format::decode_frame(data_.get() + at);
+            BOOST_ASSERT(h.frame_size() <= size_ - at);
             h.epoch = epoch_;
             encode(h, data_.get() + at);
             headers_crc_ = wal_format::chain_header(headers_crc_, data_.get() + at);
@@ -178,6 +183,7 @@ private:
     void add(wal_format::frame_type type, position at, std::span<std::byte const> payload,
              std::uint32_t checksum)
     {
+        BOOST_ASSERT(!sealed_);
         wal_format::frame_header const h{
             static_cast<std::uint32_t>(payload.size()), type, at, epoch_, checksum, count_++};
         auto* const to = grow(h.frame_size());
@@ -194,6 +200,7 @@ private:
     {
         if (capacity_ - size_ < n)
             enlarge((std::max)(2 * capacity_, padded_capacity(size_ + n)));
+        BOOST_ASSERT(data_ && size_ + n <= capacity_);
         fetch_ahead(n);
         return data_.get() + std::exchange(size_, size_ + n);
     }

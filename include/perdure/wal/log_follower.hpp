@@ -15,8 +15,8 @@
 
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/assert.hpp>
 
-#include <cassert>
 #include <memory>
 #include <string>
 #include <utility>
@@ -57,7 +57,7 @@ public:
     {
         error_code ec;
         me_->hold = log.hold(from, std::move(who), ec);
-        assert(!ec && "the log is not open, or the position is not in it");
+        BOOST_ASSERT(!ec && "the log is not open, or the position is not in it");
     }
     basic_log_follower(basic_log_follower&&) noexcept = default;
     basic_log_follower& operator=(basic_log_follower&&) noexcept = default;
@@ -83,7 +83,7 @@ public:
             detail::initiation(
                 me_.shared(),
                 [](auto handler, std::shared_ptr<core> me) {
-                    assert(!me->busy && "one wait at a time");
+                    BOOST_ASSERT(!me->busy && "one wait at a time");
                     me->busy = true;
                     auto ex = basic_wal<World>::executor_of(handler, *me->log);
                     auto const pump = me->log->executor();

@@ -20,8 +20,8 @@
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/cancellation_type.hpp>
 #include <boost/asio/post.hpp>
+#include <boost/assert.hpp>
 
-#include <cassert>
 #include <chrono>
 #include <memory>
 #include <utility>
@@ -83,7 +83,7 @@ public:
             detail::initiation(
                 me_.shared(),
                 [](auto handler, std::shared_ptr<core> me) {
-                    assert(!me->busy && "one pass at a time");
+                    BOOST_ASSERT(!me->busy && "one pass at a time");
                     me->busy = true;
                     me->pass = scrub_pass();
                     me->cancelled = false;

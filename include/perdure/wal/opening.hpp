@@ -7,6 +7,8 @@
 #include <perdure/wal/group_builder.hpp>
 #include <perdure/wal/recovery.hpp>
 
+#include <boost/assert.hpp>
+
 namespace perdure {
 
 /** Writes the groups of the segment that a log goes on in after it was opened or cut: its link, and
@@ -53,7 +55,8 @@ chain_segment write_opening(Rewriter& rewriter, recovered_log const& log,
     finish();
     error_code read_ec;
     rewriter.for_each_rewritten(
-        [&](position, std::span<std::byte const> bytes) {
+        [&]([[maybe_unused]] position p, std::span<std::byte const> bytes) {
+            BOOST_ASSERT(p == group.last() + 1);
             if (group.size() + bytes.size() + wal_format::frame_bytes + 8 > group_bytes)
                 finish();
             group.add_record(bytes);

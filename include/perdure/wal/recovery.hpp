@@ -10,6 +10,8 @@
 #include <perdure/wal/segment_survey.hpp>
 #include <perdure/wal/wreck.hpp>
 
+#include <boost/assert.hpp>
+
 #include <algorithm>
 #include <cstdint>
 #include <optional>
@@ -30,6 +32,8 @@ namespace perdure {
  *
  *  Sans-I/O but for the source. Files must have been synced before they are read.
  *
+ *  @par Invariants  1. No segment of the chain is obsolete.
+ *                   2. A log that is refused has nothing to remove or to set aside.
  *  @par Complexity  reads the newest segment, or only its footer after a clean close; everything if
  *                   asked to or if there is damage. Memory: two windows, and 100 bytes a segment.
  *
@@ -158,7 +162,11 @@ private:
     using mark = log_mark;
     std::vector<item> const& items() const { return survey_.all(); }
     bool has_head() const { return head_ != npos; }
-    item const& head() const { return items()[head_]; }
+    item const& head() const
+    {
+        BOOST_ASSERT(head_ < items().size());
+        return items()[head_];
+    }
     static std::string name_of(std::uint64_t sequence)
     {
         return wal_format::segment_name(sequence);
@@ -252,6 +260,7 @@ private:
 
     void verify_path()
     {
+        BOOST_ASSERT(!path_.empty() && path_.back().of == &head());
         auto verdict =
             detail::verify(survey_, path_, head_scan_, out_.front,
                            options_.verify_everything || options_.mode != recovery_mode::tail);
@@ -268,6 +277,7 @@ private:
 
     void judge_end()
     {
+        BOOST_ASSERT(out_.chain.size() == path_.size());
         auto const verdict =
             detail::log_end<Source>(*source_, survey_, unpacker_).judge(head_, head_scan_);
         damage_at_ = head_scan_.end;
@@ -300,6 +310,7 @@ private:
     // What the mode makes of it.
     void settle()
     {
+        BOOST_ASSERT(!out_.error && damage_step_ <= path_.size());
         auto& report = out_.report;
         auto const mode = options_.mode;
         bool const proven = damage_step_ != path_.size();
@@ -418,6 +429,7 @@ private:
     // Keeps the newest segment up to `cut`, and has the rest up to `end` written again.
     void keep_up_to(mark const& cut, mark const& end)
     {
+        BOOST_ASSERT(has_head() && !out_.chain.empty());
         out_.readable = out_.chain;
         out_.proven = cut;
         auto& newest = out_.chain.back();
@@ -493,6 +505,7 @@ private:
 
     void collect_leftovers()
     {
+        BOOST_ASSERT(!out_.error && out_.obsolete.empty());
         for (item const& i : items()) {
             auto const sequence = i.file.sequence;
             if (!in_chain(sequence) &&
@@ -506,6 +519,7 @@ private:
     void search(std::size_t from_step, std::uint64_t from_offset, wreck_findings* findings, F& f,
                 error_code& ec, position_range wanted = {0, ~position{}})
     {
+        BOOST_ASSERT(from_step < path_.size());
         wreck_findings own;
         wreck_findings& found = findings ? *findings : own;
         ec = {};

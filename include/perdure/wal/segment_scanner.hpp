@@ -7,8 +7,9 @@
 #include <perdure/wal/damage.hpp>
 #include <perdure/wal/format.hpp>
 
+#include <boost/assert.hpp>
+
 #include <algorithm>
-#include <cassert>
 #include <utility>
 
 namespace perdure {
@@ -64,7 +65,7 @@ void for_each_record(group_view const& group, F&& f)
             f(load_little<std::uint64_t>(rest.data() + 8),
               rest.subspan(wal_format::frame_bytes, size));
         else if (static_cast<wal_format::frame_type>(rest[4]) == wal_format::frame_type::packed) {
-            assert(!group.unpacked.empty() && "the group was not unpacked");
+            BOOST_ASSERT(!group.unpacked.empty() && "the group was not unpacked");
             for_each_unpacked(load_little<std::uint64_t>(rest.data() + wal_format::frame_bytes),
                               group.unpacked, f);
         }
@@ -139,6 +140,7 @@ public:
             return s;
         };
         for (;; ++index) {
+            BOOST_ASSERT(at <= window.size());
             if (window.size() - at < frame_bytes) {
                 wanted_ = at + frame_bytes;
                 return short_here();
@@ -227,6 +229,7 @@ public:
                 next_ = next;
                 digest_ = group_.seal.digest;
                 offset_ += at + h->frame_size();
+                BOOST_ASSERT(group_.end() == offset_ && group_.last + 1 == next_);
                 return status::group;
             default:
                 if (!h->ignorable())
@@ -278,12 +281,14 @@ private:
 
     status damaged(wal_damage d) noexcept
     {
+        BOOST_ASSERT(d != wal_damage::none);
         damage_ = d;
         return status::damaged;
     }
 
     status short_of(std::span<std::byte const> window, bool at_end) noexcept
     {
+        BOOST_ASSERT(wanted_ > window.size() && "else the caller would offer this window for ever");
         if (!at_end)
             return status::more;
         return all_zero(window) ? status::end : damaged(wal_damage::ends_inside);
@@ -377,6 +382,7 @@ public:
                 return status::frame;
             }
         }
+        BOOST_ASSERT(at <= window.size());
         offset_ += at;
         if (!at_end)
             return status::more;

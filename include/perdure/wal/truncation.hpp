@@ -6,8 +6,9 @@
 
 #include <perdure/wal/recovery.hpp>
 
+#include <boost/assert.hpp>
+
 #include <algorithm>
-#include <cassert>
 #include <utility>
 #include <vector>
 
@@ -46,7 +47,7 @@ public:
      */
     recovered_log run(position last, position given, error_code& ec)
     {
-        assert(out_.front - 1 <= last && last <= given && !chain_.empty());
+        BOOST_ASSERT(out_.front - 1 <= last && last <= given && !chain_.empty());
         ec = {};
         last_ = last;
         out_.last = given;
@@ -58,6 +59,8 @@ public:
         find_cut(cut, ec);
         if (ec)
             return out_;
+        BOOST_ASSERT(cut_.last <= last);
+        BOOST_ASSERT(cut_.offset <= cut.used_bytes);
         out_.next_link = {cut.header.sequence, cut_.offset, cut_.last, cut_.digest,
                           wal_format::link_reason::truncated};
         cut.positions.last = cut_.last;

@@ -9,8 +9,8 @@
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
+#include <boost/assert.hpp>
 
-#include <cassert>
 #include <concepts>
 #include <cstddef>
 #include <memory>
@@ -85,7 +85,7 @@ public:
     /// The data of the first. Precondition: not empty.
     Data& front() noexcept
     {
-        assert(!empty());
+        BOOST_ASSERT(!empty());
         return typed(state_->waiters.front())->data;
     }
 
@@ -100,7 +100,7 @@ public:
     /// Precondition: not empty.
     void complete_front(error_code ec, Results... results)
     {
-        assert(!empty());
+        BOOST_ASSERT(!empty());
         waiter& w = *typed(state_->waiters.pop_front());
         w.result = {ec, std::move(results)...};
         detail::post_waiter(w);

@@ -8,6 +8,8 @@
 #include <perdure/snapshot/incremental_writer.hpp>
 #include <perdure/snapshot/reader.hpp>
 
+#include <boost/assert.hpp>
+
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -54,6 +56,10 @@ private:
  *
  * A pack goes when no snapshot that is there refers to it, no save under way may, and no snapshot
  * that was put aside can: one refers to packs up to its own id.
+ *
+ * Invariants:
+ *   1. the packs of the base are recorded under its id;
+ *   2. a snapshot shares only chunks of packs that are there.
  */
 class chunk_sharing {
 public:
@@ -78,6 +84,7 @@ public:
                 return nullptr;
             remember(newest, chunks);
         }
+        BOOST_ASSERT(base_ && references_.contains(base_id_));
         auto usable = new_shared<shared_chunks>(*base_);
         // What is not there any more cannot be shared; what is mostly garbage should not be for long.
         std::map<std::uint64_t, std::uint64_t> live;
@@ -106,6 +113,7 @@ public:
 
     void saved(std::uint64_t id, std::shared_ptr<shared_chunks const> chunks)
     {
+        BOOST_ASSERT(chunks);
         references_[id] = chunks->packs;
         if (base_id_ < id) {
             base_ = std::move(chunks);

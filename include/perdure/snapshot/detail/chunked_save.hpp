@@ -8,6 +8,8 @@
 #include <perdure/snapshot/detail/store_state.hpp>
 #include <perdure/snapshot/writer.hpp>
 
+#include <boost/assert.hpp>
+
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -26,6 +28,10 @@ namespace perdure::detail {
  *
  * The user's handler waits in a queue. Once publishing has begun it cannot be called back, so it moves into a second one, where
  * cancellation does not reach it.
+ *
+ * Invariants:
+ *   1. one job is under way at a time;
+ *   2. a snapshot is published only when all its chunks are written, and none has failed.
  */
 template <class State>
 class chunked_save : public snapshot_save,
@@ -36,6 +42,7 @@ public:
 
     void start(std::uint64_t position, std::uint32_t codec, std::uint32_t codec_version) override
     {
+        BOOST_ASSERT(writing_ && !writer_);
         if (failed_)
             return dropped({});
         state_->world.file_job(
@@ -104,6 +111,7 @@ protected:
             taken(partition);
             produce();
         } else if (is_whole()) {
+            BOOST_ASSERT(!is_producing() && publishing_.empty());
             publishing_.take_all(waiting);
             run(state_->world, &chunked_save::commit, &chunked_save::committed);
         } else {
@@ -133,9 +141,15 @@ private:
 
     // -- each job, and its continuation on the loop
 
-    void write(error_code& ec) { writer_->append(chunk_.bytes.bytes(), ec, chunk_.partition); }
+    void write(error_code& ec)
+    {
+        BOOST_ASSERT(writer_ && chunk_.bytes.size != 0);
+        BOOST_ASSERT(chunk_.partition < partitions_.value_or(1));
+        writer_->append(chunk_.bytes.bytes(), ec, chunk_.partition);
+    }
     void written(error_code ec)
     {
+        BOOST_ASSERT(writing_);
         writing_ = false;
         chunk_ = {};
         if (!failed_)
@@ -153,11 +167,13 @@ private:
 
     void commit(error_code& ec)
     {
+        BOOST_ASSERT(writer_);
         info_ = state_->catalogue.commit(*writer_, ec);
         writer_.reset();
     }
     void committed(error_code ec)
     {
+        BOOST_ASSERT(writing_ && !failed_);
         if (ec || !trial_)
             return complete(ec);
         // A trial load takes as long as a load, and other jobs, such as the flushes of a log, must not wait for it.
@@ -179,6 +195,7 @@ private:
     }
     void complete(error_code ec)
     {
+        BOOST_ASSERT(writing_ && !is_producing());
         waiting.complete_all(ec, info_);
         publishing_.complete_all(ec, info_);
         trial_ = nullptr; // It may own the owner of *this.

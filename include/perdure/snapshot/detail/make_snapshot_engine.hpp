@@ -11,7 +11,8 @@
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
 #include <perdure/snapshot/detail/store_state.hpp>
 
-#include <cassert>
+#include <boost/assert.hpp>
+
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -79,7 +80,7 @@ protected:
 private:
     snapshot_catalogue<Backend>& idle_catalogue() const
     {
-        assert(state_->idle() && "this function blocks: nothing else may be under way");
+        BOOST_ASSERT(state_->idle() && "this function blocks: nothing else may be under way");
         return state_->catalogue;
     }
 

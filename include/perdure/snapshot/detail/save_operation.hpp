@@ -7,6 +7,8 @@
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/chunked_save.hpp>
 
+#include <boost/assert.hpp>
+
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -28,6 +30,7 @@ public:
 
     void encode(snapshot_value const& value)
     {
+        BOOST_ASSERT(!whole_ && this->chunks_.empty());
         std::string said;
         translate_encode(
             [&] {

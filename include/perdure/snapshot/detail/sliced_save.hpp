@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_SLICED_SAVE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_SLICED_SAVE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/snapshot/detail/chunked_save.hpp>
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/time.hpp>
@@ -33,6 +34,7 @@ public:
     template <class Enough>
     void run(Enough enough)
     {
+        BOOST_ASSERT(!done_ && !failed_ && chunks_.empty());
         translate_encode(
             [&] {
                 do {
@@ -76,6 +78,10 @@ private:
  *
  * A producer that has enough chunks waiting rests. Once a job has failed or the operation was cancelled, what runs is awaited and the
  * upload dropped.
+ *
+ * Invariants:
+ *   1. a producer runs one slice at a time, and none after it has ended or failed;
+ *   2. the counts of the parts add up to the chunks that wait.
  */
 template <class State>
 class sliced_save final : public chunked_save<State> {
@@ -107,7 +113,11 @@ private:
             for (std::size_t i = 0; i != parts_.size(); ++i)
                 start_slice(i);
     }
-    void taken(std::uint16_t partition) override { --parts_[partition].waiting; }
+    void taken(std::uint16_t partition) override
+    {
+        BOOST_ASSERT(parts_[partition].waiting != 0);
+        --parts_[partition].waiting;
+    }
     bool is_producing() const override
     {
         for (auto const& p : parts_)
@@ -165,6 +175,7 @@ private:
     void end_slice(std::size_t i)
     {
         part& p = parts_[i];
+        BOOST_ASSERT(p.running);
         p.running = false;
         if (p.producer.failed() && !this->failed_) {
             this->failed_ = p.producer.failed();
@@ -174,8 +185,18 @@ private:
             this->chunks_.push_back({std::move(c), static_cast<std::uint16_t>(i)});
             ++p.waiting;
         }
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         produce();
         this->write_next();
+    }
+
+    // The number of the first invariant that does not hold, 0 if all do. It reads no producer.
+    int check_invariants() const
+    {
+        std::size_t counted = 0;
+        for (auto const& p : parts_)
+            counted += p.waiting;
+        return counted == this->chunks_.size() ? 0 : 2;
     }
 
     slice_options options_;

@@ -4,10 +4,12 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_STORE_STATE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_STORE_STATE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/snapshot/catalogue.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/world/any_world.hpp>
 
+#include <algorithm>
 #include <concepts>
 #include <utility>
 #include <vector>
@@ -41,7 +43,11 @@ public:
     bool shares_nothing = false; // In the next save. Only file jobs may tell the catalogue.
 
     bool idle() const noexcept { return operations_.empty(); }
-    void add(store_operation& o) { operations_.push_back(&o); }
+    void add(store_operation& o)
+    {
+        PERDURE_COSTLY_ASSERT(std::ranges::find(operations_, &o) == operations_.end());
+        operations_.push_back(&o);
+    }
     void remove(store_operation& o) noexcept { std::erase(operations_, &o); }
 
     void cancel_all()

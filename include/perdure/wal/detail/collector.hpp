@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_COLLECTOR_HPP
 #define PERDURE_WAL_DETAIL_COLLECTOR_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/wal/detail/completions.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
 #include <perdure/wal/group_builder.hpp>
@@ -24,6 +25,12 @@ namespace perdure::detail {
  * a thread in a blocking call, which so writes for all others (the leader; they follow).
  *
  * The lock is held for the copy, never for input or output.
+ *
+ * Invariants (check_invariants):
+ *   1. every waiter waits for a position that was given out;
+ *   2. no more cuts have ended than began, and blocked appends are in the order of their cuts;
+ *   3. the next leader is one of the threads that wait;
+ *   4. only the baton's holder takes a group, and only after the one before has landed.
  */
 class log_collector {
 public:
@@ -51,6 +58,7 @@ public:
     {
         std::lock_guard lock(mutex_);
         collect_for(segment);
+        BOOST_ASSERT(group_.empty() && waiters_.empty() && blocked_.empty());
         refusal_ = {};
         group_.begin(segment_, next);
         group_.reserve(reserved());
@@ -112,6 +120,7 @@ public:
     duty wait(log_waiter&& waiter)
     {
         std::lock_guard lock(mutex_);
+        BOOST_ASSERT(waiter.at <= group_.last());
         sync_ = true;
         bool const by_thread = waiter.thread;
         note_thread(waiter);
@@ -141,6 +150,7 @@ public:
     next_holder release(bool wake_anyway)
     {
         std::lock_guard lock(mutex_);
+        BOOST_ASSERT(held_);
         auto* const next = next_thread();
         first_thread_ = nullptr;
         if (next) {
@@ -173,11 +183,14 @@ public:
     bool take(group_builder& out, bool& sync, completion_batch& at_once)
     {
         std::lock_guard lock(mutex_);
+        BOOST_ASSERT(held_);
         // All that were let in may have been refused. Nobody else comes back for the others.
         while (group_.empty() && admit_some(at_once)) {
         }
         if (group_.empty() && !sync_)
             return false;
+        BOOST_ASSERT(flying_.empty());
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         std::swap(out, group_);
         flying_ = std::exchange(waiters_, {});
         first_thread_ = nullptr;
@@ -216,6 +229,8 @@ public:
     void resume(wal_format::segment_header const& segment, position next)
     {
         std::lock_guard lock(mutex_);
+        BOOST_ASSERT(held_ && paused());
+        BOOST_ASSERT(group_.empty() && next == group_.first());
         collect_for(segment);
         group_.begin(segment_, next);
         ++resumes_;
@@ -246,6 +261,7 @@ public:
     bool roll_back(position next, completion_batch& at_once)
     {
         std::lock_guard lock(mutex_);
+        BOOST_ASSERT(held_ && next <= group_.first());
         if (in_memory_ >= next)
             return false;
         flying_.for_each([&](log_waiter& w) { // Also those who wait for what was written before.
@@ -323,6 +339,18 @@ public:
     std::uint64_t new_id() noexcept { return ++last_id_; }
 
 private:
+    // The number of the first invariant that does not hold, 0 if all do. Linear in the group.
+    int check_invariants() const
+    {
+        if (!waiters_.all_of([&](log_waiter const& w) { return w.at <= group_.last(); }))
+            return 1;
+        if (resumes_ > pauses_ ||
+            (!blocked_.empty() && blocked_.front().behind > blocked_.back().behind))
+            return 2;
+        auto const is_other = [&](log_waiter const& w) { return w.thread != first_thread_; };
+        return first_thread_ && waiters_.all_of(is_other) ? 3 : 0;
+    }
+
     // An append that waits for room, with a copy of its records.
     struct blocked_record {
         blocked_record(record_list records, std::size_t framed, log_waiter&& w,
@@ -401,6 +429,7 @@ private:
         sync_ = sync_ || waiter.how == durability::disk;
         if (!waiter.waits())
             return; // The log's listener is told.
+        BOOST_ASSERT(!group_.empty());
         waiter.at = group_.last();
         memory_only_ = memory_only_ || waiter.how == durability::memory;
         note_thread(waiter);

@@ -8,6 +8,7 @@
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
+#include <boost/assert.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -23,6 +24,7 @@ namespace perdure::detail {
 /// Posts the handler.
 inline void finish(plain_waiter& w, error_code const& ec)
 {
+    BOOST_ASSERT(w.handler && "a request completes once");
     auto const ex = std::move(w.executor);
     run_on(ex, [handler = std::move(w.handler), ec]() mutable { handler(ec); });
 }
@@ -43,13 +45,18 @@ public:
 
     bool is_done() const noexcept { return next_ == last_; }
     /// Of the handlers; empty if it is the log's.
-    asio::any_io_executor const& executor() const noexcept { return (*waiters_)[next_].executor; }
+    asio::any_io_executor const& executor() const noexcept
+    {
+        BOOST_ASSERT(!is_done());
+        return (*waiters_)[next_].executor;
+    }
 
     /// Calls the handlers. If one throws, the others can still be called.
     void operator()()
     {
         while (next_ != last_) {
             auto& w = (*waiters_)[next_++];
+            BOOST_ASSERT(!w.thread);
             if (w.handler) // Else it was completed before, or was a thread's.
                 w.handler(ec_, w.at);
         }
@@ -119,6 +126,7 @@ private:
     void take_turn()
     {
         std::unique_lock lock(mutex_);
+        BOOST_ASSERT(posted_);
         if (items_.empty())
             return;
         // If a handler throws, the others are called in the next turn.

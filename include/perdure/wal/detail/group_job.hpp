@@ -7,6 +7,8 @@
 #include <perdure/wal/detail/disk_plans.hpp>
 #include <perdure/wal/detail/log_files.hpp>
 
+#include <boost/assert.hpp>
+
 #include <array>
 #include <memory>
 #include <span>
@@ -27,6 +29,7 @@ struct group_job : group_plan {
 
     write_result operator()(Files& fs, error_code& ec)
     {
+        BOOST_ASSERT(disk && "a job runs once");
         write_result r;
         if (begins) {
             r.begun = disk->begin(fs, seal.now_ms, ec);
@@ -35,6 +38,9 @@ struct group_job : group_plan {
             disk.reset();
             return r;
         }
+        BOOST_ASSERT(link.empty() || at == wal_format::page_bytes);
+        BOOST_ASSERT(!next || !link.empty());
+        BOOST_ASSERT(gives_up ? next && sync : before.empty());
         r.digest = seal.digest;
         write(fs, r, ec);
         if (!ec && sync) {
@@ -48,6 +54,7 @@ struct group_job : group_plan {
             unsynced->clear(); // The segment before was synced.
         if (keeps && !ec)
             unsynced->emplace_back().assign(group);
+        BOOST_ASSERT(ec || !r.failed);
         before.clear();
         r.group = std::move(group);
         disk.reset(); // The loop may come to this job's end much later, and the log be gone.

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_CORE_HPP
 #define PERDURE_WAL_DETAIL_LOG_CORE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/chain.hpp>
@@ -16,7 +17,6 @@
 #include <perdure/wal/retention.hpp>
 
 #include <algorithm>
-#include <cassert>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -34,6 +34,12 @@ namespace perdure::detail {
  *      plan_closing() --> a job --> closed()     } see next()
  *
  *  No input or output, clock, lock, thread or handler.
+ *
+ * Invariants:
+ *   1. one job is under way at a time, and none begins once the log has failed or is closed;
+ *   2. a group is acknowledged only if it follows the end, and was synced if that was asked for;
+ *   3. a segment is removed only after a durable seal, and only if no trim or hold wants it;
+ *   4. a cut gives no position out again.
  */
 class log_core {
 public:
@@ -75,12 +81,17 @@ public:
 
     void begin_opening()
     {
-        assert(status_ == status::unopened && "a log is opened once at a time");
+        BOOST_ASSERT(status_ == status::unopened && "a log is opened once at a time");
         status_ = status::opening;
     }
-    void not_opened() { status_ = status::unopened; }
+    void not_opened()
+    {
+        BOOST_ASSERT(status_ == status::opening);
+        status_ = status::unopened;
+    }
     void opened(opened_log& log, time_point now)
     {
+        BOOST_ASSERT(status_ == status::opening);
         status_ = status::open;
         ended_ = now;
         writing_.open(log);
@@ -91,12 +102,17 @@ public:
             lack_space(errc::no_space, log.lacks, options_->directory);
     }
     /// Refuses new records. Those already collected are still written.
-    void begin_closing() { status_ = status::closing; }
+    void begin_closing()
+    {
+        BOOST_ASSERT(status_ == status::open || status_ == status::closing);
+        status_ = status::closing;
+    }
     /// Returns the footer that marks a clean close, so the next opening has nothing to recover.
     /// Returns nothing if the active segment, if any, was begun on a full disk, because a footer
     /// must not follow an empty segment.
     std::optional<footer_bytes> plan_closing(time_point now, std::uint64_t now_ms)
     {
+        BOOST_ASSERT(status_ == status::closing && !failed_ && !working_);
         if (!writing_.is_linked() || !writing_.is_begun())
             return std::nullopt;
         begin_work(now);
@@ -125,6 +141,7 @@ public:
     /// Plans the bytes to write for the group in flight, and their place.
     group_plan plan(time_point now, std::uint64_t now_ms)
     {
+        BOOST_ASSERT(writes());
         begin_work(now);
         return writing_.is_begun() ? writing_.plan(keeping_.front(), now_ms)
                                    : writing_.plan_beginning(now_ms);
@@ -141,6 +158,8 @@ public:
     };
     outcome written(error_code const& ec, write_result& r, time_point now)
     {
+        BOOST_ASSERT(working_ || status_ == status::closed);
+        BOOST_ASSERT(!ec || !r.synced);
         bool const is_closed = status_ == status::closed;
         bool const begun = !r.begun.empty();
         if (begun && !is_closed) {
@@ -154,7 +173,7 @@ public:
         writing_.land(r);
         if (r.rotated)
             writing_.enter_next();
-        if (!ec && !begun) {
+        if (!ec && !begun && may_acknowledge(r.synced)) {
             writing_.accept(r.synced);
             if (flight().continues)
                 add_event(wal_event_kind::continued, flight().cause, {}, segment_directory());
@@ -168,11 +187,13 @@ public:
     group_plan plan_elsewhere(error_code const& cause, write_result r, std::uint64_t salt,
                               std::uint64_t now_ms)
     {
+        BOOST_ASSERT(working_ && writes());
         return writing_.plan_elsewhere(cause, std::move(r), keeping_.front(), salt, now_ms);
     }
     /// The group was given up, and its positions are given out again.
     void gave_up(error_code const& cause)
     {
+        BOOST_ASSERT(!working_);
         lack_space(cause, flight().wants,
                    writing_.counters().failures == 0 ? options_->directory : segment_directory());
     }
@@ -180,8 +201,9 @@ public:
     void fail(error_code const& cause)
     {
         failed_ = errc::log_failed;
-        cause_ = cause;
-        add_event(wal_event_kind::failed, cause);
+        if (!cause_) // Else a check of may_acknowledge() has failed.
+            cause_ = cause;
+        add_event(wal_event_kind::failed, cause_);
     }
 
     /// Names the segment that follows the one in use, to be made beforehand.
@@ -252,6 +274,7 @@ public:
     /// The segments that can be removed now that a group is durable, oldest first.
     std::vector<std::uint64_t> take_trimmed()
     {
+        BOOST_ASSERT(writing_.durable() == writing_.written());
         std::vector<std::uint64_t> gone;
         auto const& chain = writing_.chain();
         auto const n = log_keeping::trimmed_segments(chain, writing_.flight().front);
@@ -276,6 +299,7 @@ public:
                                      std::uint64_t now_ms, error_code& ec)
     {
         ec = {};
+        BOOST_ASSERT(writes() && !working_);
         position const given = writing_.written();
         if (last < keeping_.front() - 1) // It was trimmed since.
             ec = errc::position_out_of_range;
@@ -291,11 +315,14 @@ public:
     }
     void cut(error_code const& ec, cut_plan done, time_point now)
     {
+        BOOST_ASSERT(working_ || status_ == status::closed);
         end_work(now);
         if (ec || status_ == status::closed)
             return;
+        BOOST_ASSERT(done.last < done.given && done.given == writing_.written());
         keeping_.cut(done.last);
         writing_.go_on_with(std::move(done.chain));
+        BOOST_ASSERT(writing_.written() >= done.given);
         writing_.count_segment();
     }
 
@@ -347,6 +374,14 @@ private:
         ended_ = now;
         if (stalled_)
             add_event(wal_event_kind::disk_answered, {}, now - began_);
+    }
+
+    // Checked in every build, because acknowledgements and the removal of trimmed segments follow.
+    bool may_acknowledge(bool synced)
+    {
+        if (!writing_.may_accept(synced) || !keeping_.may_remove_before(flight().front))
+            cause_ = PERDURE_BROKEN_INVARIANT;
+        return !cause_;
     }
 
     bool may_continue() const

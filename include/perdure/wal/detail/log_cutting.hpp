@@ -6,6 +6,8 @@
 
 #include <perdure/wal/detail/log_state.hpp>
 
+#include <boost/assert.hpp>
+
 #include <mutex>
 #include <utility>
 
@@ -16,6 +18,7 @@ namespace perdure::detail {
 template <class Log>
 void end_cut(Log& log, error_code const& ec)
 {
+    BOOST_ASSERT(!log.cuts.empty());
     auto waiter = std::move(log.cuts.front());
     log.cuts.erase(log.cuts.begin());
     auto const& writing = log.core.writing();
@@ -53,6 +56,7 @@ void was_cut(Log& log, error_code const& ec, cut_plan plan)
 template <class Log>
 void begin_cut(Log& log)
 {
+    BOOST_ASSERT(!log.cuts.empty());
     error_code ec;
     auto const& world = log.world();
     auto plan =

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_FILES_HPP
 #define PERDURE_WAL_DETAIL_LOG_FILES_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/wal/detail/ending_logs.hpp>
 #include <perdure/wal/detail/log_opening.hpp>
 #include <perdure/wal/truncation.hpp>
@@ -80,6 +81,7 @@ public:
     /// succeeds nothing else may be written.
     std::vector<chain_segment> begin(Files& fs, std::uint64_t now_ms, error_code& ec)
     {
+        BOOST_ASSERT(postponed_);
         log_opening<Files> opening(fs, postponed_->options, postponed_->entropy, now_ms, packing_,
                                    found_);
         recover(opening, ec);
@@ -154,6 +156,13 @@ public:
      */
     void truncate(Files& fs, cut_plan& plan, error_code& ec)
     {
+        // Checked in every build, because a cut removes records.
+        if (plan.last + 1 < plan.front || plan.last > plan.given ||
+            plan.given > plan.chain.back().positions.last) {
+            ec = PERDURE_BROKEN_INVARIANT;
+            plan.failed = true;
+            return;
+        }
         active_.sync(sync_mode::data, ec);
         plan.failed = ec.failed();
         if (ec)
@@ -174,6 +183,7 @@ public:
             plan.failed = named.is_open() || open_ec != boost::system::errc::no_such_file_or_directory;
             return;
         }
+        BOOST_ASSERT(made.link.last <= plan.last && made.positions.last == plan.given);
         go_on_in(std::move(f), plan.header);
         plan.chain = log.chain;
         plan.chain.push_back(made);

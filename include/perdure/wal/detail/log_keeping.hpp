@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_KEEPING_HPP
 #define PERDURE_WAL_DETAIL_LOG_KEEPING_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/wal/chain.hpp>
 #include <perdure/wal/log_holds.hpp>
 
@@ -16,6 +17,10 @@ namespace perdure::detail {
 
 /* Which records of a log are there to be read: from the front, which trims move and holds keep, to
  * the end, which truncations cut.
+ *
+ * Invariants (check_invariants):
+ *   1. the front only grows, and never passes the position that trims want;
+ *   2. no hold is before the front.
  */
 class log_keeping {
 public:
@@ -31,10 +36,12 @@ public:
     {
         wanted_ = (std::max)(wanted_, front);
         front_ = (std::max)(front_, holds_.limit(wanted_));
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
 
     log_holds::id hold(position from, std::string who)
     {
+        BOOST_ASSERT(from >= front_);
         return holds_.add(from, std::move(who));
     }
     void move_hold(log_holds::id n, position from)
@@ -62,6 +69,12 @@ public:
         return trimmed_segments(chain, front_) != 0;
     }
 
+    /// Whether trims have released all records before `front`, and no hold needs one of them.
+    bool may_remove_before(position front) const noexcept
+    {
+        return front <= holds_.limit(wanted_);
+    }
+
     /// The positions behind `last` were given up.
     void cut(position last) { cuts_.push_back(last); }
     /// How many cuts there were.
@@ -76,6 +89,14 @@ public:
     }
 
 private:
+    // The number of the first invariant that does not hold, 0 if all do.
+    int check_invariants() const
+    {
+        if (front_ > wanted_)
+            return 1;
+        return holds_.limit(front_) == front_ ? 0 : 2;
+    }
+
     position front_ = 1;
     position wanted_ = 1;
     log_holds holds_;

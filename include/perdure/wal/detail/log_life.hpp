@@ -7,6 +7,8 @@
 #include <perdure/wal/detail/log_files.hpp>
 #include <perdure/wal/detail/log_segments.hpp>
 
+#include <boost/assert.hpp>
+
 #include <mutex>
 #include <utility>
 
@@ -67,6 +69,7 @@ recovery_report log_opened(Log& log, error_code& ec, opened_log&& found)
 template <class Log>
 void log_closed(Log& log, error_code const& ec)
 {
+    BOOST_ASSERT(log.core.is(log_core::status::closing) || log.core.is(log_core::status::closed));
     log.core.closed();
     log.tell_readers();
     if (log.core.failure())
@@ -111,6 +114,7 @@ void write_log_end(Log& log)
 template <class Log>
 void fail_log(Log& log, error_code const& cause, completion_batch& done)
 {
+    BOOST_ASSERT(log.core.writes() || log.core.is(log_core::status::closed));
     log.core.fail(cause);
     auto const& ec = log.core.failure();
     done.add(log.collector.land(), ec);

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_OPENING_HPP
 #define PERDURE_WAL_DETAIL_LOG_OPENING_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/disk_plans.hpp>
 #include <perdure/wal/detail/log_lock.hpp>
@@ -156,6 +157,10 @@ public:
         }
         if (o_.read_only)
             return read_only(log, in, ec);
+        if (removes_own_segment(log)) {
+            ec = PERDURE_BROKEN_INVARIANT;
+            return;
+        }
         if (log.damaged && copied.empty()) {
             copy_aside(*log.damaged, maker, ec);
             if (ec)
@@ -216,6 +221,8 @@ public:
         }
         if (failed(maker.path(header.sequence), ec))
             return;
+        BOOST_ASSERT(segment.is_open());
+        BOOST_ASSERT(made.used_bytes > wal_format::page_bytes);
         out.chain.push_back(made);
         // The identity is written last, because an identity without segments means that the log was
         // lost.
@@ -381,6 +388,14 @@ private:
         error_code ignored;
         if (to.is_open())
             fs_.remove(maker.directory() + '/' + name, ignored);
+    }
+
+    // Checked in every build, before an opening changes anything.
+    static bool removes_own_segment(recovered_log const& log)
+    {
+        return std::ranges::any_of(log.chain, [&](chain_segment const& s) {
+            return std::ranges::find(log.obsolete, s.header.sequence) != log.obsolete.end();
+        });
     }
 
     // Removes or renames leftover segments after a recovery. The next opening repeats any step that

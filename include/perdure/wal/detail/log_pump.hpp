@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_PUMP_HPP
 #define PERDURE_WAL_DETAIL_LOG_PUMP_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/wal/detail/collector.hpp>
 #include <perdure/wal/detail/group_job.hpp>
 #include <perdure/wal/detail/log_life.hpp>
@@ -29,6 +30,11 @@ namespace perdure::detail {
  * A thread that appends and waits goes no such way if nobody is writing: it takes the collector's baton, does the file job
  * itself, in lead(), and completes everybody whose records it wrote. So whatever belongs to writing is touched by the baton's
  * holder, and under the lock, because the executor may look at it; the lock is never held for input or output.
+ *
+ * Invariants:
+ *   1. one group is in flight at a time;
+ *   2. a waiter succeeds only once its record is as durable as it asked for;
+ *   3. a group is put behind a seal only while it waits for space.
  */
 template <class Log>
 class log_pump {
@@ -145,6 +151,8 @@ private:
         {
             std::lock_guard lock(log_.mutex);
             auto& flight = log_.core.flight();
+            BOOST_ASSERT(!log_.core.is_working());
+            BOOST_ASSERT(!log_.core.writes() || (!full_ && !behind_seal_));
             if (log_.core.writes() && log_.collector.take(flight.group, flight.sync, at_once))
                 next = plan();
         }
@@ -229,6 +237,7 @@ private:
                 if (r.synced)
                     synced();
                 landed = log_.collector.land();
+                PERDURE_COSTLY_ASSERT(are_served(landed));
                 news_ = {{}, core.flight().first, core.flight().records};
             } else if (full_) {
                 if (!waited)
@@ -247,6 +256,14 @@ private:
         done.add(std::move(landed), {});
         done.post();
         return std::nullopt;
+    }
+
+    bool are_served(waiter_list const& waiters) const
+    {
+        auto const& log = log_.core.writing();
+        return waiters.all_of([&](log_waiter const& w) {
+            return w.at <= (w.how == durability::disk ? log.durable() : log.written());
+        });
     }
 
     void synced()
@@ -272,6 +289,7 @@ private:
         auto& core = log_.core;
         if (!core.writes())
             return std::nullopt;
+        BOOST_ASSERT(full_ && !behind_seal_ && !core.is_working());
         // A seal that says what was trimmed needs little space, and may give much back.
         auto& flight = core.flight();
         if (core.wants_removal() && core.writing().is_begun() && flight.group.records() != 0) {

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_WRITING_HPP
 #define PERDURE_WAL_DETAIL_LOG_WRITING_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/wal/detail/disk_plans.hpp>
 #include <perdure/wal/detail/segment_frames.hpp>
 #include <perdure/wal/options.hpp>
@@ -43,6 +44,13 @@ struct log_flight {
  *      [plan_beginning() --> a job --> begin()]
  *      plan() --> a job --> land() --> [enter_next(), if it changed the segment] --> accept()
  *                    \--failed--> plan_elsewhere() --> another job
+ *
+ * Invariants (check_invariants):
+ *   1. proven <= durable <= written, once there is a segment to write to;
+ *   2. the durable end is at the durable position, within the segment in use;
+ *   3. the segment in use ends at the written position, except during a continuation;
+ *   4. a segment without its link is empty;
+ *   5. each group follows the one before, and each segment links to the end of the one before.
  */
 class log_writing {
 public:
@@ -51,6 +59,7 @@ public:
     /// The log was opened.
     void open(opened_log& log)
     {
+        BOOST_ASSERT(chain_.empty());
         log_ = log.log;
         sequence_max_ = log.sequence_max;
         go_on_with(std::move(log.chain));
@@ -63,6 +72,8 @@ public:
     /// It has got the segment for which there was no space when it was opened.
     void begin(std::vector<chain_segment> chain)
     {
+        BOOST_ASSERT(!is_begun() && !chain.empty());
+        BOOST_ASSERT(chain.back().positions.last == written_);
         lacks_ = 0;
         sequence_max_ = chain.back().header.sequence;
         go_on_with(std::move(chain));
@@ -70,6 +81,7 @@ public:
     /// The log is another one from now on: all of it is on disk.
     void go_on_with(std::vector<chain_segment> chain)
     {
+        BOOST_ASSERT(!chain.empty());
         chain_ = std::move(chain);
         digest_ = chain_.back().digest;
         written_ = chain_.back().positions.last;
@@ -124,6 +136,8 @@ public:
     /// What is to be done before flight().group can be planned, unless is_begun().
     group_plan plan_beginning(std::uint64_t now_ms)
     {
+        BOOST_ASSERT(!is_begun());
+        BOOST_ASSERT(flight_.group.first() == written_ + 1);
         flight_.continues = flight_.rotates = false;
         flight_.next.reset();
         flight_.first = flight_.group.first();
@@ -141,6 +155,9 @@ public:
      */
     group_plan plan(position front, std::uint64_t now_ms)
     {
+        BOOST_ASSERT(is_begun());
+        BOOST_ASSERT(flight_.group.first() == written_ + 1);
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         chain_segment& active = chain_.back();
         flight_.continues = false;
         flight_.rotates = false;
@@ -194,6 +211,8 @@ public:
                               std::uint64_t salt, std::uint64_t now_ms)
     {
         ++counters_.failures;
+        BOOST_ASSERT(is_begun() && !flight_.continues);
+        BOOST_ASSERT(!r.rotated || flight_.next);
         if (r.rotated) // It is in use, and failed before it held anything.
             mark_durable((std::max)(durable_, flight_.next->link.last));
         // Unless the segment that was prepared can be used.
@@ -203,6 +222,7 @@ public:
         if (r.rotated) {
             link = flight_.next->link;
         } else if (durable_end_.offset <= wal_format::page_bytes) {
+            BOOST_ASSERT(chain_.size() > 1);
             link = failed.link;
             chain_.pop_back(); // Nothing in it is durable, not even its link.
             chain_segment const& whole = chain_.back();
@@ -215,6 +235,7 @@ public:
             link = {failed.header.sequence, failed.used_bytes, failed.positions.last, failed.digest,
                     wal_format::link_reason::continued};
         }
+        BOOST_ASSERT(link.last == durable_);
         link.reason = wal_format::link_reason::continued;
         if (fresh)
             name_next(link.sequence, salt, now_ms);
@@ -238,6 +259,9 @@ public:
         j.seal = {next_header_, digest, link.last, front, now_ms, !options_->packing.empty()};
         j.unsynced = unsynced_;
         j.before = std::exchange(*unsynced_, {});
+        // The new segment gets every record that its link cuts off.
+        BOOST_ASSERT(j.before.empty() || j.before.front().first() == link.last + 1);
+        BOOST_ASSERT((j.before.empty() ? link.last : j.before.back().last()) == written_);
         j.group = std::move(r.group);
         return j;
     }
@@ -253,6 +277,9 @@ public:
     /// A segment was begun: see log_flight::next.
     void enter_next()
     {
+        BOOST_ASSERT(flight_.next);
+        BOOST_ASSERT(flight_.next->link.last == chain_.back().positions.last);
+        BOOST_ASSERT(flight_.next->link.last >= durable_);
         chain_.push_back(*flight_.next);
         linked_ = false;
         digest_ = chain_.back().digest;
@@ -260,9 +287,17 @@ public:
         mark_durable((std::max)(durable_, chain_.back().link.last));
     }
 
+    /// Whether the group that is back follows the log's end, and was synced if it had to be.
+    bool may_accept(bool synced) const noexcept
+    {
+        return flight_.first == written_ + 1 && flight_.last == written_ + flight_.records &&
+               (synced || !flight_.sync);
+    }
+
     /// The group was written.
     void accept(bool synced)
     {
+        BOOST_ASSERT(flight_.claimed <= written_);
         chain_segment& active = chain_.back();
         active.used_bytes += flight_.size;
         active.positions.last = flight_.last;
@@ -277,6 +312,7 @@ public:
             mark_durable(written_);
             proven_ = (std::max)(proven_, flight_.claimed);
         }
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
 
     // -- segments
@@ -303,10 +339,26 @@ public:
     }
 
     /// Forgets the first `n` segments.
-    void drop_front(std::ptrdiff_t n) { chain_.erase(chain_.begin(), chain_.begin() + n); }
+    void drop_front(std::ptrdiff_t n)
+    {
+        BOOST_ASSERT(n >= 0 && static_cast<std::size_t>(n) < chain_.size());
+        chain_.erase(chain_.begin(), chain_.begin() + n);
+    }
     void count_segment() noexcept { ++counters_.segments; }
 
 private:
+    // The number of the first invariant that does not hold between two groups, 0 if all do.
+    int check_invariants() const
+    {
+        if (proven_ > durable_ || durable_ > written_)
+            return 1;
+        if (durable_end_.last != durable_ || durable_end_.offset > active().used_bytes)
+            return 2;
+        if (active().positions.last != written_ || active().digest != digest_)
+            return 3;
+        return linked_ || active().used_bytes == wal_format::page_bytes ? 0 : 4;
+    }
+
     // The segment that was named follows with this link.
     void begin_next(wal_format::link const& link, std::uint64_t now_ms)
     {
@@ -320,6 +372,7 @@ private:
 
     void mark_durable(position p)
     {
+        BOOST_ASSERT(p <= written_);
         durable_ = p;
         auto const& newest = chain_.back();
         if (newest.positions.last <= p)

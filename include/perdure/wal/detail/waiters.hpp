@@ -15,6 +15,7 @@
 #include <boost/asio/cancellation_state.hpp>
 #include <boost/asio/prefer.hpp>
 #include <boost/asio/recycling_allocator.hpp>
+#include <boost/assert.hpp>
 
 #include <algorithm>
 #include <concepts>
@@ -65,6 +66,7 @@ public:
     /// The call may destroy *this.
     void operator()(Results... results)
     {
+        BOOST_ASSERT(kept_ && "a handler is called once");
         std::exchange(kept_, nullptr)->call(std::move(results)...);
     }
 
@@ -124,6 +126,7 @@ public:
     /// The thread may return, and *this be gone, at any time from here on.
     void complete(error_code const& ec, position at) noexcept
     {
+        BOOST_ASSERT((state_.load() & is_done) == 0 && "a thread is completed once");
         ec_ = ec;
         at_ = at;
         state_.fetch_or(is_done, std::memory_order_release);
@@ -169,6 +172,7 @@ public:
 
     log_waiter& push_back(log_waiter&& w)
     {
+        BOOST_ASSERT(!(w.thread && w.handler));
         if (pieces_.empty() || pieces_.back()->size() == piece_size) {
             pieces_.push_back(std::make_shared<piece>());
             pieces_.back()->reserve(piece_size);
@@ -193,6 +197,12 @@ public:
         for (auto const& p : pieces_)
             for (auto& w : *p)
                 f(w);
+    }
+    template <class F>
+    bool all_of(F f) const
+    {
+        return std::all_of(pieces_.begin(), pieces_.end(),
+                           [&](auto const& p) { return std::all_of(p->begin(), p->end(), f); });
     }
     std::vector<std::shared_ptr<piece>>& pieces() noexcept { return pieces_; }
 

@@ -7,7 +7,8 @@
 #include <perdure/time.hpp>
 #include <perdure/world/detail/make_room.hpp>
 
-#include <cassert>
+#include <boost/assert.hpp>
+
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -18,6 +19,10 @@ namespace perdure::detail {
 /* A 4-ary heap of deadlines, at most one a slot, with the place of every slot, so that one can be
  * moved. Equal deadlines come in the order of their slots, which makes every run of a monitor the
  * same.
+ *
+ * Invariants (valid):
+ *   1. no entry is earlier than its parent;
+ *   2. the place of a slot holds the entry of that slot.
  */
 class deadline_heap {
 public:
@@ -33,11 +38,15 @@ public:
 
     bool empty() const { return entries_.empty(); }
     std::size_t size() const { return entries_.size(); }
-    entry const& top() const { return entries_.front(); }
+    entry const& top() const
+    {
+        BOOST_ASSERT(!empty());
+        return entries_.front();
+    }
     bool contains(slot_type slot) const { return slot < place_.size() && place_[slot] != nowhere; }
     time_point at(slot_type slot) const
     {
-        assert(contains(slot));
+        BOOST_ASSERT(contains(slot));
         return entries_[place_[slot]].at;
     }
 
@@ -54,6 +63,7 @@ public:
             return;
         }
         auto const i = place_[slot];
+        BOOST_ASSERT(entries_[i].slot == slot);
         bool const earlier = at < entries_[i].at;
         entries_[i].at = at;
         earlier ? sift_up(i) : sift_down(i);
@@ -64,6 +74,7 @@ public:
         if (!contains(slot))
             return;
         auto const i = place_[slot];
+        BOOST_ASSERT(entries_[i].slot == slot);
         place_[slot] = nowhere;
         auto const last = entries_.back();
         entries_.pop_back();

@@ -4,6 +4,8 @@
 #ifndef PERDURE_WORLD_DETAIL_INTRUSIVE_LIST_HPP
 #define PERDURE_WORLD_DETAIL_INTRUSIVE_LIST_HPP
 
+#include <boost/assert.hpp>
+
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -26,6 +28,7 @@ private:
 };
 
 /// A list of elements that it does not own. Needs no allocation and thus never fails.
+/// Invariants: 1. Neighbours point at each other. 2. The size is 0 exactly if there is no element.
 template <class T>
 class intrusive_list {
 public:
@@ -45,6 +48,8 @@ public:
 
     void push_back(T& t) noexcept
     {
+        BOOST_ASSERT(&t != first_ && &t != last_);
+        BOOST_ASSERT(empty() == (size_ == 0));
         hook(t).previous_ = last_;
         hook(t).next_ = nullptr;
         (last_ ? hook(*last_).next_ : first_) = &t;
@@ -55,6 +60,9 @@ public:
     void remove(T& t) noexcept
     {
         list_hook<T>& h = hook(t);
+        BOOST_ASSERT(size_ != 0);
+        BOOST_ASSERT((h.previous_ ? hook(*h.previous_).next_ : first_) == &t);
+        BOOST_ASSERT((h.next_ ? hook(*h.next_).previous_ : last_) == &t);
         (h.previous_ ? hook(*h.previous_).next_ : first_) = h.next_;
         (h.next_ ? hook(*h.next_).previous_ : last_) = h.previous_;
         --size_;
