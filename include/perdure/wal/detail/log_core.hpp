@@ -159,7 +159,6 @@ public:
     outcome written(error_code const& ec, write_result& r, time_point now)
     {
         BOOST_ASSERT(working_ || status_ == status::closed);
-        BOOST_ASSERT(!ec || !r.synced);
         bool const is_closed = status_ == status::closed;
         bool const begun = !r.begun.empty();
         if (begun && !is_closed) {
