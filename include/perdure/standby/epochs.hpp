@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/wal/position.hpp>
@@ -53,6 +54,10 @@ struct primary_epoch {
  *  Each epoch has one writer, which ships only records that are on its own disk. So a position
  *  within one epoch has the same record everywhere.
  *
+ *  Invariants:
+ *    1. the first positions of the epochs rise;
+ *    2. there are at most epochs_max epochs.
+ *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class epoch_history {
@@ -78,9 +83,11 @@ public:
     void begin(primary_epoch const& e)
     {
         std::erase_if(all_, [&](primary_epoch const& old) { return old.first >= e.first; });
+        BOOST_ASSERT(all_.empty() || all_.back().first < e.first);
         all_.push_back(e);
         if (all_.size() > epochs_max)
             all_.erase(all_.begin());
+        BOOST_ASSERT(all_.size() <= epochs_max);
     }
 
     /** The last position up to which two logs are the same; 0: none is known to be.

@@ -4,6 +4,8 @@
 #ifndef PERDURE_TRANSACTION_COMMIT_LOG_HPP
 #define PERDURE_TRANSACTION_COMMIT_LOG_HPP
 
+#include <perdure/detail/invariant.hpp>
+
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
@@ -123,6 +125,12 @@ struct commit_answer {
  *
  *  It is a state_machine, for a `durable` or `replicated`.
  *
+ *  Invariants:
+ *    1. the id of an untold transaction is committed;
+ *    2. each known id is either untold or finished;
+ *    3. only decisions that were made are forgotten;
+ *    4. a decision to commit never changes.
+ *
  *  @par Determinism    Pure: no clock, no randomness, no input or output.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  *  @par Source         Mohan, Lindsay, Obermarck, "Transaction Management in the R* Distributed
@@ -165,6 +173,7 @@ public:
                 forget(id, c.number);
             break;
         }
+        PERDURE_COSTLY_ASSERT(check_invariants(c.key) == 0);
         return {.committed = decided_to_commit(c.key), .id_committed = committed(id)};
     }
 
@@ -259,6 +268,7 @@ private:
     void decide(std::string const& id, bool commit)
     {
         auto& d = known_[id];
+        BOOST_ASSERT(!d.committed);
         ended_.erase(d.number);
         d = {commit, ++decisions_};
     }
@@ -277,6 +287,16 @@ private:
             forgotten_ = (std::max)(forgotten_, ended_.begin()->first);
             known_.erase(ended_.begin()->second);
         }
+    }
+
+    /// The number of the first invariant that does not hold after a command for `key`, or 0.
+    int check_invariants(std::string const& key) const
+    {
+        if (decided_to_commit(key) && !committed(std::string(id_of(key))))
+            return 1;
+        if (known_.size() != untold_.size() + ended_.size())
+            return 2;
+        return forgotten_ > decisions_ ? 3 : 0;
     }
 
     std::uint64_t name_ = 0; // of these coordinators among all that share a participant

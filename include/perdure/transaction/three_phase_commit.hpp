@@ -4,6 +4,8 @@
 #ifndef PERDURE_TRANSACTION_THREE_PHASE_COMMIT_HPP
 #define PERDURE_TRANSACTION_THREE_PHASE_COMMIT_HPP
 
+#include <perdure/detail/invariant.hpp>
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -57,6 +59,10 @@ struct three_phase_answer {
  *
  *  Keep it on disk. After handle(), write its state before you send the answer.
  *
+ *  Invariants:
+ *    1. a decision never changes;
+ *    2. the number of the leader only grows.
+ *
  *  @par Determinism    Pure: no clock, no randomness, no input or output.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -72,6 +78,7 @@ public:
     std::optional<three_phase_answer> handle(three_phase_order const& o)
     {
         using kind = three_phase_order::kind;
+        [[maybe_unused]] auto const before = *this;
         if (at_ < place::committed) {
             if (o.what == kind::decide) {
                 at_ = o.commit ? place::committed : place::aborted;
@@ -87,6 +94,8 @@ public:
                 }
             }
         }
+        BOOST_ASSERT(before.at_ < place::committed || at_ == before.at_);
+        BOOST_ASSERT(leader_ >= before.leader_);
         return three_phase_answer{o.leader, at_, proposed_};
     }
 
@@ -126,6 +135,10 @@ enum class three_phase_rule : std::uint8_t {
  *
  *  Two-phase commit (transactions) needs a round less, and members wait for its coordinator if that
  *  crashes. Here any other one takes over.
+ *
+ *  Invariants:
+ *    1. a leader proposes at most once;
+ *    2. a decision never changes.
  *
  *  @par Determinism    Pure: no clock, no randomness, no input or output.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
@@ -213,12 +226,14 @@ private:
 
     void propose(bool commit)
     {
+        BOOST_ASSERT(phase_ == three_phase_order::kind::ask);
         phase_ = three_phase_order::kind::propose;
         commit_ = commit;
         std::ranges::fill(answers_, std::nullopt);
     }
     void decide(bool commit)
     {
+        BOOST_ASSERT(!decision());
         phase_ = three_phase_order::kind::decide;
         commit_ = commit;
     }

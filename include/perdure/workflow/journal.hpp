@@ -4,6 +4,8 @@
 #ifndef PERDURE_WORKFLOW_JOURNAL_HPP
 #define PERDURE_WORKFLOW_JOURNAL_HPP
 
+#include <perdure/detail/invariant.hpp>
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -168,6 +170,11 @@ struct workflow_command {
 
 /** The journals of all workflows that live, and how the last ones ended: the state that `workflows` keeps.
  *
+ *  Invariants:
+ *    1. no workflow both lives and has ended;
+ *    2. order() names each workflow of ended() once;
+ *    3. each change has its own revision.
+ *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class workflow_journals {
@@ -197,6 +204,7 @@ public:
             happen(at, c);
         }
         changed(c.id);
+        PERDURE_COSTLY_ASSERT(check_invariants(c.id) == 0);
         return {1};
     }
 
@@ -267,6 +275,8 @@ private:
 
     void happen(std::map<std::string, workflow_journal>::iterator at, workflow_command const& c)
     {
+        BOOST_ASSERT(at != living_.end());
+        BOOST_ASSERT(!by_runner(c) || (c.epoch == epoch_ && c.round == at->second.round));
         using kind = workflow_command::kind;
         auto& journal = at->second;
         journal.deaths = 0;
@@ -342,6 +352,16 @@ private:
         changes_.push_back(id);
         if (changes_.size() > changes_kept)
             changes_.pop_front();
+    }
+
+    /// The number of the first invariant that does not hold after a change of `id`, or 0.
+    int check_invariants(std::string const& id) const
+    {
+        if (living_.contains(id) && ended_.contains(id))
+            return 1;
+        if (order_.size() != ended_.size())
+            return 2;
+        return changes_.size() > revision_ ? 3 : 0;
     }
 
     std::uint64_t epoch_ = 0; ///< Of the process that runs the workflows.

@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -40,6 +41,10 @@ namespace perdure::detail {
  *
  *  A snapshot in slices may hold effects of later records. So it is loaded beside the visible
  *  state, and replaces that state once these records are applied.
+ *
+ * Invariants:
+ *   1. a client's command is remembered only if it is new;
+ *   2. a loaded state becomes visible when it is whole, and not before.
  */
 template <class Types>
 class applied_state {
@@ -63,6 +68,7 @@ public:
     /// Adds a named state. Call it before anything is applied.
     any_state& add(named_types const& type)
     {
+        BOOST_ASSERT(reached_ == 0 && !coming_);
         return *value_->beside.emplace(type.first, type.second.new_state()).first->second;
     }
 
@@ -183,6 +189,7 @@ public:
 private:
     any_state& changed_by(any_command const& command)
     {
+        BOOST_ASSERT(!coming_ || !whole());
         any_state& all = coming_ ? *coming_ : *value_;
         any_state& state = command.state ? *all.beside.at(command.state->first) : all;
         state.used = true;
@@ -192,6 +199,7 @@ private:
     /// Replaces all states with those of `others`.
     void take(any_state& others)
     {
+        BOOST_ASSERT(&others != value_.get());
         value_->take(others);
         for (auto& [name, state] : value_->beside) {
             state->take(*others.beside.at(name));
@@ -272,6 +280,7 @@ private:
     void remember(any_command const& command, durable_record const& how, std::string_view result)
     {
         if (how.from) {
+            PERDURE_COSTLY_ASSERT(sessions_.judge(*how.from) == client_sessions::verdict::apply);
             // Uses the limit from when the record was written. A lower one would refuse commands
             // that took effect then.
             auto limits = limits_;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_CHECKPOINT_ENGINE_HPP
 #define PERDURE_DURABLE_DETAIL_CHECKPOINT_ENGINE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
@@ -14,6 +15,7 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/system/system_error.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -32,6 +34,11 @@ struct encoded_portable_codec : bytes_codec {
 };
 
 /// Implements checkpointer, whose comments describe these functions.
+///
+/// Invariants:
+///   1. one checkpoint is under way at a time;
+///   2. each snapshot is at least as new as the one before (checked in every build);
+///   3. the log reaches back to the oldest snapshot that is kept.
 template <class State>
 class checkpoint_engine : public std::enable_shared_from_this<checkpoint_engine<State>> {
 public:
@@ -117,6 +124,7 @@ public:
         auto const log = log_.lock();
         if (!log || !store_)
             return caller->complete_all(errc::closed, snapshot_info());
+        BOOST_ASSERT(!kept_.empty());
         // Concurrent saves could finish in any order, and the trim relies on theirs.
         if (caller_)
             return caller->complete_all(errc::overloaded, snapshot_info());
@@ -162,6 +170,8 @@ private:
     {
         if (ec || !store_)
             return finish(ec, {});
+        BOOST_ASSERT(caller_);
+        BOOST_ASSERT(next >= kept_.back());
         store_->async_save(bytes, next, encoded_portable_codec(),
                            [self = this->shared_from_this()](
                                error_code ec, snapshot_info const& info) { self->trim(ec, info); });
@@ -171,6 +181,10 @@ private:
     {
         if (ec || !store_)
             return finish(ec, info);
+        if (info.position < kept_.back()) {
+            store_.reset();
+            return finish(PERDURE_BROKEN_INVARIANT, info);
+        }
         // A save that failed may have left a snapshot too. Not counting it only keeps more records.
         kept_.push_back(info.position);
         if (kept_.size() > options_.generations)
@@ -178,6 +192,8 @@ private:
         auto const log = log_.lock();
         if (!log || kept_.size() < options_.generations)
             return finish({}, info);
+        BOOST_ASSERT(kept_.size() == options_.generations);
+        PERDURE_COSTLY_ASSERT(std::ranges::is_sorted(kept_));
         log->trim(
             kept_.front() - 1,
             [self = this->shared_from_this(), info](error_code ec) { self->finish(ec, info); },

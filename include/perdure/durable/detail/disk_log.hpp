@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_DISK_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_DISK_LOG_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_log.hpp>
@@ -50,6 +51,12 @@ protected:
 /* The log of a state whose own disk decides.
  *
  * A state that follows another one gets that one's records by take(), and proposes none.
+ *
+ * Invariants:
+ *   1. the owner hears of each record once, in order;
+ *   2. own records never mix with another state's;
+ *   3. the log is trimmed only up to the older of two snapshots, and it reaches the newer one
+ *      (checked in every build).
  */
 template <class World>
 class disk_log final : public command_log,
@@ -94,6 +101,7 @@ public:
     void start(log_owner& owner, durable_report& report, position next,
                std::vector<std::byte> const&, done_function done) override
     {
+        BOOST_ASSERT(!owner_);
         owner_ = &owner;
         report_ = &report;
         started_ = std::move(done);
@@ -128,6 +136,8 @@ public:
 
     void propose(std::vector<std::byte> record, error_code& ec) override
     {
+        BOOST_ASSERT(owner_);
+        BOOST_ASSERT(taken_.empty());
         if (copier_)
             ec = copier_->refusal();
         if (ec)
@@ -151,6 +161,7 @@ public:
             count = under_way_;
         if (count == 0)
             return; // It failed, and nobody waits: who appends next is told.
+        BOOST_ASSERT(count <= under_way_);
         under_way_ -= count;
         if (copier_)
             copier_->logged(ec, first, count);
@@ -161,6 +172,7 @@ public:
     /// The next `count` records count from now on, or never will.
     void settle(error_code ec, position first, std::size_t count)
     {
+        BOOST_ASSERT(count != 0);
         settled_.push_back({ec, first, count});
         if (settled_.size() == 1)
             decide();
@@ -208,8 +220,11 @@ public:
     {
         // The store keeps two generations; the log has to reach back to the older one.
         auto const older = std::exchange(newest_snapshot_, next);
-        if (older > records_->first_position())
-            records_->trim(older - 1);
+        if (older <= records_->first_position())
+            return;
+        if (next < older || next > records_->next_position())
+            return stop_for_bug(PERDURE_BROKEN_INVARIANT);
+        records_->trim(older - 1);
     }
 
     // -- the end
@@ -217,6 +232,7 @@ public:
     void hurry() override { records_->stop_waiting_for_space(); }
     void close(done_function done) override
     {
+        BOOST_ASSERT(!closing_);
         if (under_way_ != 0 || !settled_.empty()) {
             closing_ = std::move(done);
             return;
@@ -258,6 +274,15 @@ private:
         taken_function done;
     };
 
+    void stop_for_bug(error_code ec)
+    {
+        newest_snapshot_ = 1; // No snapshot so far justifies a trim.
+        run_on(executor_, [self = this->shared_from_this(), ec] {
+            if (self->owner_)
+                self->owner_->stopped(ec, ec.what());
+        });
+    }
+
     void decide()
     {
         for (std::size_t n = 0; n < commands_a_turn && !settled_.empty();) {
@@ -274,6 +299,8 @@ private:
 
     std::size_t decide_own(settled& s)
     {
+        BOOST_ASSERT(owner_);
+        BOOST_ASSERT(s.count != 0);
         auto const n = (std::min)(s.count, commands_a_turn);
         decided_.clear();
         for (std::size_t i = 0; i != n; ++i)
@@ -289,6 +316,7 @@ private:
         auto const t = std::move(taken_.front());
         taken_.pop_front();
         auto const n = t.records.size();
+        BOOST_ASSERT(n <= s.count); // A group is written whole.
         auto const last = s.first + n - 1;
         auto const ec = s.ec;
         decided_.clear();

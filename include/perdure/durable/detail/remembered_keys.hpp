@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_REMEMBERED_KEYS_HPP
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 
@@ -28,6 +29,11 @@ namespace perdure::detail {
  * There may be millions, and each snapshot copies them on the loop. So they stand in blocks, oldest first, and a copy shares the blocks:
  *
  *     8 time | 4 size, key | 4 size, result
+ *
+ * Invariants:
+ *   1. the blocks hold size() whole entries, and no block is empty;
+ *   2. no key appears twice;
+ *   3. the index has all keys, unless this is a copy that has not needed it yet.
  */
 class remembered_keys {
 public:
@@ -50,15 +56,18 @@ public:
     {
         index();
         while (size_ != 0) {
+            BOOST_ASSERT(!blocks_.empty());
             auto& first = blocks_.front();
             auto in = first.reader();
             auto const oldest = read(in);
+            BOOST_ASSERT(in.ok());
             bool const over = now.time >= oldest.time && now.time - oldest.time >= now.kept_for;
             // A key from a clock that was far ahead would hold all later ones forever.
             bool const in_the_way = size_ >= now.kept_max && oldest.time > now.time &&
                                     oldest.time - now.time >= now.kept_for;
             if (!over && !in_the_way)
                 return;
+            PERDURE_COSTLY_ASSERT(results_.contains(oldest.key));
             results_.erase(oldest.key);
             --size_;
             first.begin = first.end - in.remaining();
@@ -78,6 +87,7 @@ public:
     /// For a key that find() does not know.
     void add(std::string_view key, std::uint64_t time, std::string_view result)
     {
+        PERDURE_COSTLY_ASSERT(!results_.contains(key));
         constexpr std::size_t block_bytes = 65536;
         auto const bytes = 16 + key.size() + result.size();
         if (blocks_.empty() || bytes > room_) {
@@ -85,12 +95,14 @@ public:
             blocks_.push_back({std::make_shared<std::string>(room_, '\0'), 0, 0});
         }
         auto& last = blocks_.back();
+        BOOST_ASSERT(last.end + room_ == last.bytes->size());
         span_writer out(std::as_writable_bytes(std::span(*last.bytes)).subspan(last.end, bytes));
         out.u64(time);
         out.sized_text(key);
         out.sized_text(result);
         byte_reader in(out.written());
         auto const added = read(in);
+        BOOST_ASSERT(in.ok() && in.remaining() == 0);
         results_.emplace(added.key, added.result);
         last.end += bytes;
         room_ -= bytes;
@@ -160,6 +172,7 @@ private:
                 auto const e = read(in);
                 results_.emplace(e.key, e.result);
             }
+        BOOST_ASSERT(results_.size() == size_);
     }
 
     std::vector<block> blocks_;

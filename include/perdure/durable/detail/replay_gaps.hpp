@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_REPLAY_GAPS_HPP
 #define PERDURE_DURABLE_DETAIL_REPLAY_GAPS_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <cstddef>
@@ -16,6 +17,10 @@ namespace perdure::detail {
 
 /* Keeps records that cannot be applied yet because some before them are lost, until those were
  * fetched. Without a loss it keeps nothing. `Bytes` are a vector of them: a template, so that who only includes it does not pay.
+ *
+ * Invariants:
+ *   1. the gaps are found once, and filled in order;
+ *   2. no record that was kept is applied while a gap remains.
  */
 template <class Bytes>
 class replay_gaps {
@@ -38,6 +43,7 @@ public:
     /// The log goes up to before `end`: what is missing?
     void finish(position end)
     {
+        BOOST_ASSERT(gaps_.empty());
         position expected = next_;
         for (auto const& [at, record] : held_) {
             if (at > expected)
@@ -54,6 +60,7 @@ public:
     /// False if there is not one record for each position.
     bool fill_first(std::vector<bytes> records)
     {
+        BOOST_ASSERT(!whole());
         auto const gap = gaps_.front();
         if (records.size() != gap.count())
             return false;
@@ -67,6 +74,7 @@ public:
     template <class Apply>
     void drain(Apply apply)
     {
+        BOOST_ASSERT(whole());
         for (auto const& [at, record] : std::exchange(held_, {}))
             apply(at, std::span<std::byte const>(record));
     }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_CORE_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_CORE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/command_log.hpp>
@@ -55,6 +56,15 @@ namespace perdure::detail {
  *     execute() --> log --> decided() --> the state --> whoever waits
  *
  * Commands that were given here wait in `pending_`, in their order in the log, and those who wait for them in `waiting_`.
+ *
+ * Invariants:
+ *   1. commands wait in the order in which they were given, and none waits without a log;
+ *   2. a state that has stopped knows why;
+ *   3. a state that was healed opens only after its snapshot;
+ *   4. each decision answers the oldest command that waits;
+ *   5. a disk never decides a position twice (checked in every build);
+ *   6. one snapshot is taken at a time, and it is not ahead of the state;
+ *   7. no command is applied while the state is encoded.
  */
 template <class World>
 class state_core final : public state_engine,
@@ -214,6 +224,7 @@ public:
         }
         waiting_->waiters.push_back(who);
         pending_.push_back(one);
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
 
     void when_current(std::function<void(error_code)> f) override
@@ -343,6 +354,7 @@ private:
 
     void load()
     {
+        BOOST_ASSERT(phase_ == phase::opening);
         if (!opening_->progress(durable_progress::stage::loading_snapshot, 1, 0))
             return;
         snapshots_ = opening_->snapshots(options_); // Of this log.
@@ -401,6 +413,8 @@ private:
 
     void opened(error_code ec, char const* in)
     {
+        BOOST_ASSERT(phase_ == phase::opening);
+        BOOST_ASSERT(pending_.empty());
         phase_ = ec ? phase::closed : phase::open;
         if (ec)
             applied_.clear();
@@ -426,6 +440,7 @@ private:
     /// @returns why the state cannot be opened.
     error_code replay(decided_command const& c)
     {
+        BOOST_ASSERT(codec_.of_group || c.at > applied_.reached());
         error_code ec;
         if (opening_->skips(c.at)) {
             applied_.skip(c.at);
@@ -441,6 +456,7 @@ private:
 
     error_code decided(std::span<decided_command const> all) override
     {
+        BOOST_ASSERT(phase_ != phase::initial);
         error_code why = refused_late_;
         if (phase_ == phase::opening) {
             for (auto c = all.begin(); c != all.end() && !why; ++c)
@@ -472,6 +488,7 @@ private:
         }
         answer(told);
         post(told);
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         bool const moved = applied_.reached() != before;
         if (moved && phase_ == phase::open)
             this->tell_change({});
@@ -487,13 +504,16 @@ private:
     /// `why` the state takes no more.
     void settle(decided_command const& c, waiting_list& told, error_code& why)
     {
+        BOOST_ASSERT(encodings_ == 0);
         pending mine;
         waiting_operation* who = nullptr;
         if (c.awaited) {
+            BOOST_ASSERT(!pending_.empty() || !log_);
             if (pending_.empty())
                 return; // We were let go of.
             mine = pending_.front();
             who = mine.left ? nullptr : waiting_->waiters.pop_front();
+            BOOST_ASSERT(!who || mine.command); // It has no answer yet.
             if (!who && !mine.left)
                 return; // The loop has shut down.
             pending_.pop_front();
@@ -503,6 +523,8 @@ private:
             ec = codec_.of_group         ? error_code(errc::timed_out)
                  : phase_ == phase::open ? why
                                          : refusal();
+        if (!ec && !codec_.of_group && c.at <= applied_.reached())
+            ec = why = stop_for_bug(PERDURE_BROKEN_INVARIANT);
         error_code refused;
         bool const was_whole = applied_.whole();
         bool const applies = !ec && (who || !c.record.empty());
@@ -511,6 +533,7 @@ private:
             any_command& command = who ? *mine.command : others_(codec_.types, c.record);
             schedule_.logged((std::max)(mine.bytes, c.record.size()));
             if (c.record.empty()) {
+                BOOST_ASSERT(codec_.of_group || applied_.whole());
                 applied_.apply(command, mine.from, c.at, ec);
             } else {
                 applied_.apply_record(command, c.at, c.record, ec, reason, refused);
@@ -549,8 +572,16 @@ private:
         snapshots_.reset(); // One that is being taken of the changing state is never published.
     }
 
+    error_code stop_for_bug(error_code ec)
+    {
+        tell({durable_event_kind::stopped, applied_.reached(), ec, ec.what(), {}});
+        phase_ = phase::stopped;
+        return stopped_by_ = ec;
+    }
+
     void stopped(error_code ec, std::string detail) override
     {
+        BOOST_ASSERT(ec);
         auto const self = this->shared_from_this();
         phase_ = phase::stopped;
         stopped_by_ = ec;
@@ -572,6 +603,7 @@ private:
 
     void hold(std::span<decided_command const> all)
     {
+        BOOST_ASSERT(!all.empty());
         // Own commands have no bytes, and those of others do not outlive this call.
         struct held_commands {
             std::vector<decided_command> all;
@@ -603,6 +635,7 @@ private:
     {
         if (std::exchange(ended, true))
             return;
+        BOOST_ASSERT(encodings_ != 0);
         --encodings_;
         go_on();
     }
@@ -705,6 +738,7 @@ private:
     /// @param may_be_ahead  see log_owner::save.
     void take_snapshot(bool may_be_ahead)
     {
+        BOOST_ASSERT(!snapshotting_);
         auto resume = log_->resume_point();
         if (!resume)
             return;
@@ -722,6 +756,8 @@ private:
 
     void snapshot_taken(error_code ec, snapshot_info info, bool whole)
     {
+        BOOST_ASSERT(snapshotting_);
+        BOOST_ASSERT(ec || codec_.of_group || info.position <= applied_.reached() + 1);
         snapshotting_ = false;
         if (!ec)
             snapshot_bytes_ = info.raw_size;
@@ -756,6 +792,7 @@ private:
                 [this, kept = std::move(image), at]() mutable { install(std::move(kept), at); });
         if (snapshotting_) // Of the state that is replaced.
             snapshots_ = opening_->snapshots(options_);
+        BOOST_ASSERT(codec_.of_group);
         applied_.load(std::move(image), at + 1);
         log_->arrived(at, applied_.digest());
         snapshot_bytes_ = large_bytes; // As far as is known.
@@ -789,6 +826,7 @@ private:
         if (closing_for_.empty() || closing_ || phase_ == phase::closed || !pending_.empty() ||
             !questions_.empty() || snapshotting_ || !held_.empty())
             return;
+        BOOST_ASSERT(log_);
         closing_ = true;
         log_->close([self = this->shared_from_this()](error_code ec) {
             if (self->phase_ == phase::closed)
@@ -797,6 +835,16 @@ private:
             self->snapshots_.reset(); // Their directory has its own lock.
             self->closing_for_.complete_all(ec);
         });
+    }
+
+    /// The number of the first invariant that does not hold, or 0.
+    int check_invariants() const
+    {
+        if (!pending_.empty() && (!log_ || pending_.front().number > pending_.back().number))
+            return 1;
+        if (phase_ == phase::stopped && !stopped_by_)
+            return 2;
+        return healing_ && !snapshotting_ ? 3 : 0;
     }
 
     World world_;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_OPENING_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_OPENING_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_snapshots.hpp>
@@ -57,6 +58,7 @@ public:
     void begin(durable_options& options, durable_types const& types,
                std::shared_ptr<command_log> const& log, begun_function done)
     {
+        BOOST_ASSERT(!options_); // A state is opened once.
         options_ = &options;
         since_ = world_.now();
         if (!progress(durable_progress::stage::opening_log, 0, 0))

@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_BACKUP_CORE_HPP
 #define PERDURE_STANDBY_DETAIL_BACKUP_CORE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/standby/detail/backup_mirror.hpp>
 #include <perdure/time.hpp>
@@ -27,6 +28,12 @@ namespace perdure::detail {
  *
  *     read() -> pending_ -> send() -> outgoing_ -> the storage has it: the log may trim it
  *                                      |-> snapshots, by steps
+ *
+ * Invariants:
+ *   1. the storage has only records that were read;
+ *   2. the parts that wait end with the last record that was read;
+ *   3. each part begins after those in the storage (checked in every build);
+ *   4. one read and one job run at a time.
  */
 template <class World>
 class backup_core final : public backup_engine, public driver<backup_core<World>, World> {
@@ -71,6 +78,7 @@ public:
                     failed = there == nullptr ? errc::closed : errc::wrong_log;
                 if (failed)
                     return end(failed);
+                BOOST_ASSERT(opening_);
                 phase_ = phase::open;
                 auto const from = (std::max)(f.next, there->first_position());
                 last_ = from - 1;
@@ -165,10 +173,11 @@ private:
     /// Reads in large batches instead of group by group, because the log writes on the same thread.
     void read()
     {
-        if (reading_ || pending_.size() > 1 || read_ >= wanted_)
+        if (has_ended() || reading_ || pending_.size() > 1 || read_ >= wanted_)
             return;
         reading_ = true;
         follower_->async_next(on_loop([this](error_code ec) {
+            BOOST_ASSERT(reading_);
             reading_ = false;
             if (ec == errc::closed || ec == errc::log_truncated ||
                 ec == asio::error::operation_aborted)
@@ -216,6 +225,8 @@ private:
         if (log == nullptr)
             return end(errc::closed);
         if (!pending_.empty() && !outgoing_) {
+            if (pending_.front().positions.first <= last_)
+                return end(PERDURE_BROKEN_INVARIANT);
             outgoing_ = std::make_shared<part>(std::move(pending_.front()));
             outgoing_->group = {static_cast<std::uint32_t>(outgoing_->positions.count()),
                                 options_.unix_time_ms()};
@@ -249,6 +260,8 @@ private:
                 return r;
             },
             [this](error_code ec, result r) {
+                BOOST_ASSERT(busy_);
+                BOOST_ASSERT(!r.sent || outgoing_);
                 busy_ = false;
                 cause_ = ec ? ec : r.damage;
                 if (!cause_)
@@ -266,6 +279,7 @@ private:
                     outgoing_.reset();
                     std::erase_if(missing_, [&](note const& n) { return n.up_to <= last_; });
                 }
+                PERDURE_COSTLY_ASSERT(check_invariants() == 0);
                 answer();
                 read();
                 if (!ec && (r.more || due()))
@@ -296,6 +310,14 @@ private:
             send();
             tick();
         });
+    }
+
+    /// The number of the first invariant that does not hold, or 0.
+    int check_invariants() const
+    {
+        if (last_ > read_)
+            return 1;
+        return !pending_.empty() && pending_.back().positions.last != read_ ? 2 : 0;
     }
 
     World apart_;

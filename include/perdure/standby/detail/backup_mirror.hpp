@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_BACKUP_MIRROR_HPP
 #define PERDURE_STANDBY_DETAIL_BACKUP_MIRROR_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/snapshot/reader.hpp>
 #include <perdure/standby/detail/backup_engine.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
@@ -26,6 +27,10 @@ namespace perdure::detail {
 
 /* What a backup has, and how it becomes what the state's directory has: all snapshots that are there, and the log from the oldest of
  * them on. Used by one job after the other.
+ *
+ * Invariants:
+ *   1. one file is sent at a time, and the storage does not have it yet;
+ *   2. a part goes only after a snapshot or a merged part has taken its place.
  */
 class backup_mirror {
 public:
@@ -66,6 +71,7 @@ public:
 
     void put(position_range r, std::span<std::byte const> bytes, error_code& ec)
     {
+        BOOST_ASSERT(r.first != 0 && r.first <= r.last);
         storage_->put(backup_format::name_of(r), bytes, ec);
         if (ec)
             return;
@@ -118,6 +124,7 @@ public:
             if (!ec)
                 storage_->begin_file(name, ec);
             if (!ec) {
+                BOOST_ASSERT(sending_.empty());
                 sending_ = name;
                 sent_ = 0;
                 size_ = f.size;
@@ -256,6 +263,8 @@ private:
 
     void send(std::size_t bytes_max, error_code& ec)
     {
+        BOOST_ASSERT(sent_ <= size_);
+        PERDURE_COSTLY_ASSERT(!files_.contains(sending_));
         std::vector<std::byte> part(
             static_cast<std::size_t>((std::min<std::uint64_t>)(bytes_max, size_ - sent_)));
         if (file_.read_at(sent_, part, ec) != part.size() && !ec)
@@ -314,6 +323,7 @@ private:
                 }
         if (parts_.empty() || parts_.begin()->second.last >= oldest)
             return false;
+        PERDURE_COSTLY_ASSERT(files_.contains(newest));
         drop(parts_.begin());
         return true;
     }
@@ -322,6 +332,7 @@ private:
 
     log_parts::iterator drop(log_parts::iterator at)
     {
+        BOOST_ASSERT(at != parts_.end());
         redundant_.push_back(backup_format::name_of({at->first, at->second.last}));
         damaged_parts_.erase(at->first);
         return parts_.erase(at);
@@ -373,6 +384,7 @@ private:
         position_range range{best->first, 0};
         auto const end = std::next(best, together);
         for (auto at = best; at != end && !ec; ++at) {
+            BOOST_ASSERT(at == best || at->first == range.last + 1);
             all.push_back(read(at, ec));
             range.last = at->second.last;
         }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_INCOMING_COPY_HPP
 #define PERDURE_STANDBY_DETAIL_INCOMING_COPY_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/standby/detail/message.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/standby/options.hpp>
@@ -27,6 +28,9 @@ namespace perdure::detail {
  *  then the log after it.
  *
  *  Dropping it ends it. The next copy removes its leftover files.
+ *
+ * Invariants:
+ *   1. the log begins once, after the last part of the snapshot.
  */
 template <class World>
 class incoming_copy final : public driver<incoming_copy<World>, World> {
@@ -69,6 +73,7 @@ public:
     /// False: the primary has begun anew, perhaps with a newer snapshot, and so must the copy.
     bool take(standby_format::copy_part const& m)
     {
+        BOOST_ASSERT(!has_snapshot_);
         asked_ = world_.now(); // Not for those that are on their way.
         if (m.file != file_ || m.offset != offset_ || m.bytes.size() > m.size - m.offset)
             return true;
@@ -125,6 +130,8 @@ public:
     void append(position first, std::span<std::span<std::byte const> const> records,
                 std::function<void(error_code, position)> f)
     {
+        BOOST_ASSERT(log_);
+        BOOST_ASSERT(first >= from_);
         log_->async_append_group_at(first, records, on_loop(std::move(f)));
     }
     void close(std::function<void(error_code)> f) { log_->async_close(on_loop(std::move(f))); }
@@ -154,6 +161,8 @@ private:
 
     void begin_log()
     {
+        BOOST_ASSERT(has_snapshot_);
+        BOOST_ASSERT(!log_);
         job(
             [log = log_options_, directory = directory_, primary = primary_, from = from_,
              salt = world_.entropy()](any_files& files, error_code& ec) {

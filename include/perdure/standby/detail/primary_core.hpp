@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_PRIMARY_CORE_HPP
 #define PERDURE_STANDBY_DETAIL_PRIMARY_CORE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/standby/copy_count.hpp>
@@ -40,6 +41,13 @@ namespace perdure::detail {
  *     own disk -> logged() -> sent to standbys -> on their disks -> settle() -> applied and acknowledged
  *
  * What is on the own disk stays in memory until the standbys got it; one that is slower is read to from the disk.
+ *
+ * Invariants:
+ *   1. only records on the own disk are acknowledged (checked in every build);
+ *   2. the records in memory end with the last one on the own disk;
+ *   3. no standby counts for more than the own disk has;
+ *   4. the bytes under way to a standby are those of its unconfirmed messages;
+ *   5. positions and epochs only grow.
  */
 template <class World>
 class primary_core final : public primary_engine,
@@ -98,7 +106,7 @@ public:
         if (phase_ == phase::deposed)
             return errc::deposed;
         if (phase_ != phase::open)
-            return errc::closed;
+            return broken_ ? broken_ : error_code(errc::closed);
         if (options_.lease.epoch() != 0 && !options_.lease.held())
             return errc::lease_expired;
         if (options_.refuse_after.count() == 0 || needed_ == standbys::none)
@@ -114,6 +122,7 @@ public:
 
     void proposed(std::vector<std::byte> record) override
     {
+        BOOST_ASSERT(phase_ == phase::open);
         proposed_.push_back({std::move(record), needed_});
     }
 
@@ -122,6 +131,8 @@ public:
         if (!ec && phase_ != phase::open)
             ec = phase_ == phase::deposed ? error_code(errc::deposed)
                                           : error_code(asio::error::operation_aborted);
+        BOOST_ASSERT(count <= proposed_.size());
+        BOOST_ASSERT(ec || first > last_);
         waiting_.push_back({ec, first, count});
         for (; count != 0; --count, proposed_.pop_front()) {
             auto& r = proposed_.front();
@@ -211,6 +222,8 @@ private:
 
     void attach()
     {
+        BOOST_ASSERT(phase_ == phase::opening);
+        BOOST_ASSERT(!log_);
         auto* const log = dynamic_cast<disk_log<World>*>(state_->log().get());
         auto* const wal = log && !log->is_copied() ? log->wal() : nullptr;
         if (!wal) // It has a primary already, or a log of the program's own.
@@ -258,10 +271,12 @@ private:
             ec = errc::stale_epoch; // Somebody else is primary: be promoted first.
         if (!ec)
             h.begin(e);
+        BOOST_ASSERT(!newest.deposes(h.newest()));
     }
 
     void listen(error_code& ec)
     {
+        BOOST_ASSERT(!epochs_.empty()); // Its epoch is on disk first.
         fit_messages(options_.network, state_->options().log);
         link_.emplace(world_, options_.network);
         link_->open(ec);
@@ -306,6 +321,7 @@ private:
         for (auto& [id, s] : standbys_)
             feed(id, s);
         forget_sent();
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
 
     void settle()
@@ -313,6 +329,12 @@ private:
         if (options_.lease.epoch() != 0 && !options_.lease.held())
             return depose();
         settled_ = (std::max)(settled_, count_.settled());
+        if (settled_ > last_) {
+            broken_ = PERDURE_BROKEN_INVARIANT;
+            end(broken_);
+            phase_ = phase::closed;
+            return;
+        }
         settle_up_to(settled_);
     }
 
@@ -330,6 +352,7 @@ private:
             w.count -= now.count;
             if (w.count == 0)
                 waiting_.pop_front();
+            BOOST_ASSERT(now.ec || now.first + now.count - 1 <= settled_);
             log_->settle(now.ec, now.first, now.count);
         }
     }
@@ -501,6 +524,7 @@ private:
             return; // What comes meanwhile goes together.
         s.reader.reset();
         s.giver.reset();
+        BOOST_ASSERT(s.next - kept_.front().at < kept_.size());
         batch b(s.next, room);
         for (auto at = kept_.begin() + static_cast<std::ptrdiff_t>(s.next - kept_.front().at);
              at != kept_.end() && b.size() < batch_bytes; ++at)
@@ -510,6 +534,7 @@ private:
 
     void read(member_id id, standby& s)
     {
+        BOOST_ASSERT(!s.reading);
         auto& log = *wal_;
         if (!s.reader) {
             if (s.next <
@@ -581,6 +606,7 @@ private:
 
     void send(member_id id, standby& s, batch& b)
     {
+        BOOST_ASSERT(b.first == s.next);
         s.next = b.first + b.count;
         ++s.sending;
         s.sent.emplace_back(s.next - 1, b.size());
@@ -607,6 +633,7 @@ private:
                 wanted = (std::min)(wanted, s.next);
         while (!kept_.empty() &&
                (kept_.front().at < wanted || kept_bytes_ > options_.kept_bytes_max)) {
+            BOOST_ASSERT(kept_bytes_ >= kept_.front().bytes.size());
             kept_bytes_ -= kept_.front().bytes.size();
             kept_.pop_front();
         }
@@ -650,6 +677,22 @@ private:
         }
     }
 
+    /// The number of the first invariant that does not hold, or 0.
+    int check_invariants() const
+    {
+        if (settled_ > last_ && !broken_)
+            return 1;
+        if (!kept_.empty() && kept_.back().at != last_)
+            return 2;
+        for (auto const& [id, s] : standbys_) {
+            if (s.last > last_)
+                return 3;
+            if (s.sent.empty() ? s.under_way != 0 : s.under_way < s.sent.front().second)
+                return 4;
+        }
+        return 0;
+    }
+
     static constexpr std::size_t parts_max = 4;
     /// Once it has all parts of a copy, a standby is silent until they are on its disk.
     static constexpr std::chrono::minutes copying_max{1};
@@ -660,6 +703,7 @@ private:
     std::shared_ptr<state_engine> state_; ///< Until abandon(): it owns us by its log.
     primary_options options_;
     phase phase_ = phase::initial;
+    error_code broken_; ///< The check that has stopped it, if any.
     opening opening_;
     disk_log<World>* log_ = nullptr; ///< Null when it is gone.
     basic_wal<World>* wal_ = nullptr;

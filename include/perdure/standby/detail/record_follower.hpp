@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_RECORD_FOLLOWER_HPP
 #define PERDURE_STANDBY_DETAIL_RECORD_FOLLOWER_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/detail/message.hpp>
 #include <perdure/standby/detail/primary_link.hpp>
@@ -23,6 +24,9 @@
 namespace perdure::detail {
 
 /// Writes the primary's records to the standby's state, or to the copy that will replace it, and reports how far they are on disk.
+///
+/// Invariants:
+///   1. records reach the disk in the order in which they were given.
 template <class World>
 class record_follower {
 public:
@@ -98,6 +102,7 @@ private:
     {
         if (!is_active())
             return;
+        BOOST_ASSERT(taken_ <= given_);
         auto const first = given_ + 1, last = given_ += records.size();
         if (auto* const copy = core_.catch_up.copy())
             return copy->append(first, records, [this, last](error_code ec, position logged) {
@@ -125,6 +130,7 @@ private:
             ec = errc::malformed;
         if (ec)
             return core_.not_written(ec, "record " + std::to_string(at) + " of the primary");
+        BOOST_ASSERT(taken_ <= at && at <= given_);
         taken_ = at;
         report_soon();
         if (auto const* const copy = core_.catch_up.copy(); copy && copy->is_whole(at))

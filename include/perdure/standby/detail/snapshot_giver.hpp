@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_SNAPSHOT_GIVER_HPP
 #define PERDURE_STANDBY_DETAIL_SNAPSHOT_GIVER_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/snapshot/reader.hpp>
 #include <perdure/standby/detail/message.hpp>
@@ -28,6 +29,9 @@ namespace perdure::detail {
  *
  * It verifies the files first, because the standby replaces its own state with them. If they are damaged, it takes a new snapshot.
  * The files stay open, so that newer snapshots do not disturb it. It must not outlive the log.
+ *
+ * Invariants:
+ *   1. one search for a snapshot runs at a time, and the files that it finds never change.
  */
 template <class World>
 class snapshot_giver : public driver<snapshot_giver<World>, World> {
@@ -105,6 +109,7 @@ private:
 
     void prepare(bool may_take, bool is_new = false)
     {
+        BOOST_ASSERT(prepares());
         struct result {
             open_files files;
             position from = 0;
@@ -143,6 +148,7 @@ private:
                     give_ = nullptr;
                     return;
                 }
+                BOOST_ASSERT(!files_);
                 from_ = found->from;
                 files_ = std::make_shared<open_files>(std::move(found->files));
                 read(asked_, std::exchange(give_, nullptr));

@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_STANDBY_CALLERS_HPP
 #define PERDURE_STANDBY_DETAIL_STANDBY_CALLERS_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/standby/report.hpp>
@@ -17,11 +18,18 @@
 namespace perdure::detail {
 
 /// The operations of a standby that have not completed yet.
+///
+/// Invariants:
+///   1. at most one opening and one promotion wait, so no caller is overwritten.
 class standby_callers {
 public:
     standby_report report; ///< What opening has done so far.
 
-    void wait_for_opening(waiting<standby_report> who) { opening_ = std::move(who); }
+    void wait_for_opening(waiting<standby_report> who)
+    {
+        BOOST_ASSERT(!opening_);
+        opening_ = std::move(who);
+    }
     bool is_opening() const noexcept { return opening_ != nullptr; }
     /// Only the first call counts.
     void opened(bool caught_up, position last, std::vector<put_aside> const& aside)
@@ -41,7 +49,11 @@ public:
             reaching_.extract(reaching_.begin()).mapped()->complete_all({});
     }
 
-    void wait_for_promotion(waiting<primary_epoch> who) { promoting_ = std::move(who); }
+    void wait_for_promotion(waiting<primary_epoch> who)
+    {
+        BOOST_ASSERT(!promoting_);
+        promoting_ = std::move(who);
+    }
     waiting<primary_epoch> take_promoter() { return std::exchange(promoting_, nullptr); }
 
     void end(error_code why)

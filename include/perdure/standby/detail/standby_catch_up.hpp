@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_STANDBY_CATCH_UP_HPP
 #define PERDURE_STANDBY_DETAIL_STANDBY_CATCH_UP_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/detail/damaged_log.hpp>
 #include <perdure/standby/detail/incoming_copy.hpp>
@@ -27,6 +28,11 @@ namespace perdure::detail {
  *     copy   it has nothing, or the primary's log no longer reaches back to it
  *
  * Each of these ends with opening the state and a new hello. A copy is made beside the state, which can be promoted until the copy replaces it.
+ *
+ * Invariants:
+ *   1. only records that the primary lacks are put aside;
+ *   2. a copy replaces the state only if it has its snapshot, and no known epoch deposes its
+ *      primary (checked in every build).
  */
 template <class World>
 class standby_catch_up {
@@ -79,12 +85,14 @@ public:
 
     void take(standby_format::repair_answer const& m)
     {
+        BOOST_ASSERT(damaged_);
         core_.link.stage = standby_stage::busy;
         damaged_->take(m.bytes);
     }
 
     void take(standby_format::copy_part const& m)
     {
+        BOOST_ASSERT(copy_);
         core_.link.restart_silence();
         if (!copy_->take(m))
             ask_for_copy();
@@ -121,6 +129,9 @@ public:
     /// The copy is whole, and replaces the state.
     void switch_to_copy()
     {
+        BOOST_ASSERT(copy_);
+        if (!copy_->has_snapshot() || core_.epochs.known.newest().deposes(welcome_.epochs.newest()))
+            return core_.fail(PERDURE_BROKEN_INVARIANT, directory() + "/copy");
         core_.link.stage = standby_stage::busy;
         copy_->close([this](error_code ec) {
             copy_.reset();
@@ -158,6 +169,7 @@ private:
 
     void mended(error_code ec, bool whole)
     {
+        BOOST_ASSERT(damaged_);
         auto const log = std::exchange(damaged_, nullptr);
         bool const parts = log->last() > welcome_.common;
         if (!ec && !whole && !parts)
@@ -175,6 +187,7 @@ private:
     /// Puts aside the records up to `last` that the primary does not have. `whole`: none before them is missing.
     void part(position last, bool whole)
     {
+        BOOST_ASSERT(last > welcome_.common);
         auto const common = welcome_.common;
         // The same positions may be put aside again, with other commands of another life.
         auto const newest = core_.epochs.known.newest();

@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_STANDBY_CORE_HPP
 #define PERDURE_STANDBY_DETAIL_STANDBY_CORE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/standby/detail/primary_link.hpp>
 #include <perdure/standby/detail/record_follower.hpp>
 #include <perdure/standby/detail/standby_callers.hpp>
@@ -30,6 +31,10 @@ namespace perdure::detail {
  *     look at the disk -> open `state`, if there is one -> hello over `link` -> welcome -> `catch_up` -> `epochs` -> `follower`
  *                               ^                                                              |
  *                               |______________________ the files have changed ________________|
+ *
+ * Invariants:
+ *   1. only a promotion that is under way completes;
+ *   2. the newest epoch of a promoted standby is its own, and no record is on its way to its log.
  */
 template <class World>
 class standby_core final : public standby_engine, public driver<standby_core<World>, World> {
@@ -203,6 +208,7 @@ public:
 
     void promoted(error_code ec)
     {
+        BOOST_ASSERT(is_promoting());
         auto const who = callers.take_promoter();
         if (ec) { // It may be promoted again, or follow, unless its state takes no more.
             phase_ = phase::open;
@@ -214,6 +220,8 @@ public:
             tick();
             return who->complete_all(ec, {});
         }
+        BOOST_ASSERT(epochs.known.newest().primary == options.self);
+        BOOST_ASSERT(state.is_idle());
         phase_ = phase::promoted;
         link.close();
         timer_.cancel();

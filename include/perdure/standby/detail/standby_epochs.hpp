@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_STANDBY_EPOCHS_HPP
 #define PERDURE_STANDBY_DETAIL_STANDBY_EPOCHS_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/standby/epochs.hpp>
@@ -17,6 +18,9 @@ template <class World>
 class standby_core;
 
 /// The epochs that a standby knows. A change counts once it is on disk, so that older primaries are refused even after a crash.
+///
+/// Invariants:
+///   1. no epoch is replaced by one that it deposes (checked in every build).
 template <class World>
 class standby_epochs {
 public:
@@ -42,6 +46,7 @@ public:
     /// Begins an epoch of this machine. @param number  0: one more than the highest that is known
     void begin_own(std::uint64_t number)
     {
+        BOOST_ASSERT(core_.is_promoting());
         number_ = number;
         begin_own_when_idle();
     }
@@ -66,6 +71,8 @@ private:
     template <class F>
     void store(epoch_history const& all, F then)
     {
+        if (known.newest().deposes(all.newest()))
+            return then(PERDURE_BROKEN_INVARIANT);
         core_.file_job(
             [directory = core_.options.directory, all](any_files& files, error_code& ec) {
                 standby_disk::write_epochs(files, directory, all, ec);

@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_STANDBY_STATE_HPP
 #define PERDURE_STANDBY_DETAIL_STANDBY_STATE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/error.hpp>
@@ -22,6 +23,10 @@ template <class World>
 class standby_core;
 
 /// The durable state of a standby. A closed engine cannot be opened again, so each change to the files ends with a new engine.
+///
+/// Invariants:
+///   1. only an open state takes records;
+///   2. each append completes once, and last() only grows while the state is open.
 template <class World>
 class standby_state {
 public:
@@ -93,9 +98,12 @@ public:
     void append(position first, std::vector<std::span<std::byte const>> records,
                 std::shared_ptr<std::vector<std::byte> const> const& owner, F then)
     {
+        BOOST_ASSERT(open_);
         ++under_way_;
         disk().take(first, std::move(records), owner,
                     core_.on_loop([this, then](error_code ec, position logged) {
+                        BOOST_ASSERT(under_way_ != 0);
+                        BOOST_ASSERT(ec || logged >= last_);
                         --under_way_;
                         bool const was_broken = broken_.failed();
                         if (!ec)

@@ -4,6 +4,7 @@
 #ifndef PERDURE_TRANSACTION_DETAIL_TRANSACTION_ENGINE_HPP
 #define PERDURE_TRANSACTION_DETAIL_TRANSACTION_ENGINE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
@@ -36,6 +37,12 @@ struct transaction_access; // metrics.hpp
 
 /* The two-phase commit coordinator: collects votes, records commits, and sends the decisions. The
  *  functions of basic_transactions have the same names, and document these.
+ *
+ * Invariants:
+ *   1. a transaction is decided once;
+ *   2. participants hear commit only if all agreed, and never abort if the log says commit
+ *      (checked in every build);
+ *   3. a transaction or a settlement finishes only when it waits for no participant.
  */
 class transaction_engine : public driver<transaction_engine, any_world> {
 public:
@@ -115,6 +122,7 @@ public:
         auto const t = std::make_shared<transaction>(
             world_, decisions().key(id, life_, ++last_number_, single), std::move(names), who);
         t->began = log_->shared() ? decisions().decisions() : commit_log::alone;
+        PERDURE_COSTLY_ASSERT(!running_.contains(id));
         running_.emplace(std::move(id), t);
         if (!single) // A single participant decides alone, so a timeout could not abort it.
             limit_silence(t);
@@ -314,6 +322,7 @@ private:
             }
             if (t->at == transaction::being_written)
                 return; // The write decides.
+            BOOST_ASSERT(!t->votes.complete());
             t->result.refused_by = t->votes.waiting().front();
             t->result.reason = errc::timed_out;
             abort(t);
@@ -345,6 +354,7 @@ private:
 
     void abort(transaction_ptr const& t)
     {
+        BOOST_ASSERT(!t->commit);
         t->votes.give_up();
         if (log_->shared()) // A single coordinator presumes abort, and writes nothing.
             return write(t, {commit_command::kind::abort, t->key, {}, options_.ids_kept});
@@ -353,6 +363,8 @@ private:
 
     void commit(transaction_ptr const& t)
     {
+        BOOST_ASSERT(t->at == transaction::voting);
+        BOOST_ASSERT(t->votes.unanimous());
         if (commit_log::is_single(t->key)) { // The change is made. The rest only remembers the id.
             t->result.committed = true;
             t->who->complete_all({}, t->result);
@@ -365,12 +377,14 @@ private:
 
     void write(transaction_ptr const& t, commit_command c)
     {
+        BOOST_ASSERT(t->at != transaction::decided);
         t->at = transaction::being_written;
         bool const to_commit = c.what == commit_command::kind::commit;
         log_->execute(std::move(c), [self = shared_from_this(), t,
                                      to_commit](error_code ec, commit_answer const& a) {
             if (!self->open_)
                 return;
+            BOOST_ASSERT(t->at == transaction::being_written);
             if (to_commit && (ec == errc::record_too_large || ec == errc::too_large)) {
                 t->result.reason = ec;
                 return self->abort(t);
@@ -394,6 +408,9 @@ private:
 
     void tell(transaction_ptr const& t)
     {
+        BOOST_ASSERT(t->at != transaction::decided);
+        if (t->commit ? !t->votes.unanimous() : decisions().decided_to_commit(t->key))
+            return stop(PERDURE_BROKEN_INVARIANT);
         t->at = transaction::decided;
         t->untold.insert(t->votes.prepared().begin(), t->votes.prepared().end());
         t->untold.insert(t->votes.waiting().begin(), t->votes.waiting().end());
@@ -417,6 +434,8 @@ private:
 
     void finish(transaction_ptr const& t)
     {
+        BOOST_ASSERT(t->at == transaction::decided);
+        BOOST_ASSERT(t->untold.empty());
         if (t->commit && t->result.late.empty())
             forget(t->key);
         end(t, {});
@@ -511,6 +530,7 @@ private:
 
     void end(settlement& s)
     {
+        BOOST_ASSERT(s.waits_for.empty());
         s.silence.cancel();
         auto const knows = [&](std::string const& participant) {
             return participants_.contains(participant) &&

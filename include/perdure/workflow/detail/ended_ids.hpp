@@ -5,6 +5,7 @@
 #define PERDURE_WORKFLOW_DETAIL_ENDED_IDS_HPP
 
 #include <perdure/bytes/hash.hpp>
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/workflow/journal.hpp>
 
@@ -22,6 +23,10 @@ namespace perdure::detail {
  *
  * The state forgets an id with its result. So who runs the workflows writes the ids down before, as signals to a journal that has no coroutine: all members of a group
  * keep them, those with an older program too, which see a workflow of an unknown function.
+ *
+ * Invariants:
+ *   1. the hashes are sorted;
+ *   2. a command writes at least one id.
  */
 class ended_ids {
 public:
@@ -51,6 +56,7 @@ public:
                 hashes_.insert(hashes_.end(), some->begin(), some->end());
         std::sort(hashes_.begin() + old, hashes_.end());
         std::inplace_merge(hashes_.begin(), hashes_.begin() + old, hashes_.end());
+        PERDURE_COSTLY_ASSERT(std::ranges::is_sorted(hashes_));
     }
 
     /// How many of those that ended first are written down.
@@ -82,6 +88,7 @@ public:
         auto const first = written(ended);
         if (ended.size() - first < kept + std::clamp<std::uint64_t>(kept / 8, 64, ids_at_once))
             return false;
+        BOOST_ASSERT(at_once_ != 0);
         auto const last = (std::min<std::uint64_t>)(ended.size() - kept, first + at_once_);
         std::vector<std::uint64_t> some;
         for (auto i = first; i != last; ++i)

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_JOURNAL_DRIVER_HPP
 #define PERDURE_WORKFLOW_DETAIL_JOURNAL_DRIVER_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/workflow/detail/ended_ids.hpp>
 #include <perdure/workflow/detail/journal_store.hpp>
 #include <perdure/workflow/detail/workflow_engine.hpp>
@@ -24,7 +25,12 @@
 
 namespace perdure::detail {
 
-/* Writes to the journals of workflows, and knows how workflows ended. Who runs the workflows derives from it. */
+/* Writes to the journals of workflows, and knows how workflows ended. Who runs the workflows derives from it.
+ *
+ * Invariants:
+ *   1. each command completes once;
+ *   2. a result is reported only for a workflow that no longer lives.
+ */
 template <class World>
 class journal_driver : public workflow_engine, public driver<journal_driver<World>, World> {
 public:
@@ -273,6 +279,7 @@ protected:
         ++ending_;
         deliver(std::move(c),
                 [this, done, too_large](error_code ec, workflow_applied const& a) mutable {
+                    BOOST_ASSERT(ending_ != 0);
                     --ending_;
                     if (a.taken != 0)
                         done();
@@ -306,6 +313,8 @@ protected:
     /// A workflow has ended.
     void tell_result(std::string const& id)
     {
+        BOOST_ASSERT(journals_);
+        PERDURE_COSTLY_ASSERT(!journal_of(id));
         auto const end = state().ended().find(id);
         while (auto const who = results_.extract(id))
             if (end == state().ended().end())
@@ -378,6 +387,7 @@ private:
             return;
         writes_ids_ = true;
         execute(std::move(c), [this](error_code ec, workflow_applied const&) {
+            BOOST_ASSERT(writes_ids_);
             writes_ids_ = false;
             if (is_too_large(ec))
                 ended_ids_.write_fewer();

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_TASK_BOARD_HPP
 #define PERDURE_WORKFLOW_DETAIL_TASK_BOARD_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/time.hpp>
@@ -47,6 +48,11 @@ struct worker_report {
  *
  * A task is given under a lease, which ends when its worker reports or is lost; a result counts only under a lease that lasts. Leases of two processes
  * differ, since each begins with a number drawn by chance.
+ *
+ * Invariants:
+ *   1. each lease is the one that its worker holds;
+ *   2. a task counts its leases;
+ *   3. a task has at most two leases, and gets none after it was withdrawn.
  */
 class task_board {
 public:
@@ -80,6 +86,7 @@ public:
     /// A worker came, has ended its task, or leaves. @returns whether it leaves.
     bool hear(member_id who, worker_report r, time_point now)
     {
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         auto& w = workers_[who];
         bool const leaves = r.functions.empty() && !w.functions.empty();
         w.functions = std::move(r.functions);
@@ -98,6 +105,7 @@ public:
 
     void lose(member_id who)
     {
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         auto const w = workers_.find(who);
         if (w == workers_.end())
             return;
@@ -115,6 +123,7 @@ public:
     template <class Send>
     void hand_out(time_point now, Send send)
     {
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         std::vector<std::pair<member_id, error_code>> unsent;
         for (auto& [id, w] : workers_) {
             if (w.lease != 0)
@@ -123,6 +132,8 @@ public:
             if (number == 0)
                 continue;
             auto& t = tasks_.at(number);
+            BOOST_ASSERT(t.leases < 2);
+            BOOST_ASSERT(!t.withdrawn);
             w.lease = t.what.lease = ++last_lease_;
             ++t.leases;
             leases_.emplace(w.lease, lease{number, id, now});
@@ -189,6 +200,7 @@ private:
         auto const t = tasks_.find(number);
         if (t == tasks_.end())
             return; // Another one was faster.
+        BOOST_ASSERT(t->second.leases != 0);
         --t->second.leases;
         if (!outcome.failed) {
             auto& usual = usual_[t->second.what.function];
@@ -295,6 +307,19 @@ private:
         }
         repeated_ += oldest != nullptr;
         return oldest ? oldest->task : 0;
+    }
+
+    /// The number of the first invariant that does not hold, or 0.
+    int check_invariants() const
+    {
+        for (auto const& [number, l] : leases_) {
+            if (auto const w = workers_.find(l.worker);
+                w == workers_.end() || w->second.lease != number)
+                return 1;
+            if (auto const t = tasks_.find(l.task); t != tasks_.end() && t->second.leases == 0)
+                return 2;
+        }
+        return 0;
     }
 
     work_pool_options options_;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_CORE_HPP
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_CORE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/retry/backoff.hpp>
 #include <perdure/time.hpp>
 #include <perdure/workflow/detail/journal_driver.hpp>
@@ -21,6 +22,11 @@ namespace perdure::detail {
 
 /* Runs workflows by their journals. What happens to one becomes a command of the journals first; when that is on disk, its coroutine
  * hears of it.
+ *
+ * Invariants:
+ *   1. each time that this process leads, its epoch is a higher one;
+ *   2. only a workflow whose coroutine has ended gets an end in its journal;
+ *   3. only a step that has work gets an attempt.
  */
 template <class World>
 class workflow_core final : public journal_driver<World> {
@@ -139,6 +145,7 @@ private:
                 if (journals_) // A step may have let go of us.
                     changed(id);
         }
+        BOOST_ASSERT(hearing_);
         hearing_ = false;
         if (journals_ && state().alone().empty())
             end_turn();
@@ -179,6 +186,8 @@ private:
 
     void run_all(std::uint64_t epoch)
     {
+        BOOST_ASSERT(epoch > home_->epoch);
+        BOOST_ASSERT(epoch <= state().epoch());
         home_->epoch = epoch;
         runs_here_ = true;
         std::vector<std::string> ids;
@@ -278,6 +287,7 @@ private:
 
     void end(run_ptr const& run)
     {
+        BOOST_ASSERT(run->has_ended());
         auto const& next = run->next();
         if (!next)
             return end(run, *run->outcome());
@@ -358,6 +368,7 @@ private:
 
     void attempt(run_ptr const& run, asked_step const& s, std::uint32_t number)
     {
+        BOOST_ASSERT(s.work);
         auto const a = std::make_shared<step_attempt>();
         a->work = s.work;
         a->info = {run->key_of(s), home_->epoch, home_, a, s.work->undoes, run->context()};
@@ -403,6 +414,7 @@ private:
 
     void ended(run_ptr const& run, asked_step const& s, workflow_entry e)
     {
+        BOOST_ASSERT(s.work);
         if (e.failed && !s.work->once && s.work->retry.attempts > 1 && run->needs(s) && journals_) {
             auto const* const tried = attempts_of(*run, s);
             auto const failed = 1 + (tried ? tried->begun : 0);
@@ -450,6 +462,7 @@ private:
 
     void make_change(run_ptr const& run, asked_step const& s)
     {
+        BOOST_ASSERT(s.work && s.work->change);
         auto c = entry(run->id(), run->round(), {.name = *s.name, .number = s.number});
         c.what = kind::change;
         c.change = *s.work->change;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_RUN_HPP
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_RUN_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/workflow/workflow.hpp>
 
 #include <algorithm>
@@ -29,6 +30,11 @@ using workflow_maker = std::function<std::pair<std::coroutine_handle<>, workflow
 /* One workflow: takes its coroutine through the entries of its journal, and on from there. Decides; who owns it begins steps and writes.
  *
  * A coroutine runs until it waits, then hears of one entry, and so on: so it takes the same way each time.
+ *
+ * Invariants:
+ *   1. the coroutine begins once, and is not resumed after it has ended or failed;
+ *   2. the journal has all entries that were heard;
+ *   3. steps are undone only after a failure, each at most once.
  */
 class workflow_run {
 public:
@@ -47,6 +53,7 @@ public:
 
     void begin(workflow_maker const& make)
     {
+        BOOST_ASSERT(!main_);
         guarded([&] {
             std::tie(main_, end_) = make(steps_, steps_.journal_->arguments);
             resume(main_);
@@ -57,6 +64,7 @@ public:
     void catch_up()
     {
         auto const& all = steps_.journal_->entries;
+        BOOST_ASSERT(heard_ <= all.size());
         while (heard_ != all.size() && parked_.empty())
             if (!has_ended())
                 guarded([&] { hear(all[heard_++]); });
@@ -76,6 +84,7 @@ public:
     template <class F>
     void begin_steps(F f)
     {
+        BOOST_ASSERT(begun_ <= steps_.order_.size());
         while (begun_ != steps_.order_.size() && parked_.empty()) {
             auto& s = *steps_.order_[begun_++];
             if (s.place == 0)
@@ -332,6 +341,8 @@ private:
 
     void resume(std::coroutine_handle<> h)
     {
+        BOOST_ASSERT(h && !h.done());
+        BOOST_ASSERT(!failing_);
         h.resume();
         if (!main_.done() || !steps_.diverged_.empty())
             return;
@@ -346,6 +357,7 @@ private:
 
     void fail(std::string error)
     {
+        BOOST_ASSERT(!failing_);
         outcome_.reset();
         steps_.next_.reset();
         told_ = false;
@@ -370,6 +382,7 @@ private:
     /// What is under way ends first; then the steps are undone, the last one first.
     void undo_next()
     {
+        BOOST_ASSERT(failing_);
         if (has_work_under_way())
             return;
         if (undoing_)
@@ -382,6 +395,7 @@ private:
         }
         auto const last = std::prev(to_undo_.end());
         auto const undo = steps_.undos_.extract(last->second);
+        BOOST_ASSERT(!undo.empty());
         to_undo_.erase(last);
         undo.mapped().ask();
         undoing_ = steps_.order_.back().get();
