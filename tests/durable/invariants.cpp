@@ -1,0 +1,120 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// The checks that stay in release builds. A log that reports wrong positions stands in for a bug.
+
+#include "support/catch.hpp"
+#include "support/temporary_directory.hpp"
+#include <perdure/durable/durable.hpp>
+
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/io_context.hpp>
+
+#include <cstddef>
+#include <utility>
+#include <vector>
+
+namespace {
+
+using namespace perdure;
+
+struct counter {
+    int value = 0;
+    int apply(int by) { return value += by; }
+    void serialize(auto& archive, unsigned) { archive& value; }
+};
+
+struct wrong_log : basic_wal<system_world> {
+    using basic_wal::basic_wal;
+
+    static inline position lag = 0; ///< It reports positions that are lower by so much.
+    static inline int trims = 0;
+
+    position next_position() const { return basic_wal::next_position() - lag; }
+    void async_append(std::vector<std::byte> record, auto handler)
+    {
+        auto const executor = handler.get_executor();
+        basic_wal::async_append(
+            std::move(record),
+            boost::asio::bind_executor(executor, [handler](error_code ec, position at) mutable {
+                handler(ec, at - lag);
+            }));
+    }
+    void async_trim(position up_to, auto handler)
+    {
+        ++trims;
+        basic_wal::async_trim(up_to, std::move(handler));
+    }
+};
+
+struct program {
+    temporary_directory directory;
+    boost::asio::io_context io;
+    basic_durable<counter, int, system_world, archive_command_codec<int>, wrong_log> total{
+        system_world(io), options()};
+
+    program()
+    {
+        wrong_log::lag = 0;
+        wrong_log::trims = 0;
+        REQUIRE(!wait([&](auto done) { total.async_open(done); }));
+    }
+    durable_options options() const
+    {
+        durable_options o;
+        o.directory = directory / "state";
+        o.log.idle_seal_after = {}; // Without the log's timer, the loop runs dry.
+        return o;
+    }
+    error_code wait(auto start)
+    {
+        error_code result = errc::timed_out;
+        start([&](error_code ec, auto const&...) { result = ec; });
+        io.restart();
+        io.run();
+        return result;
+    }
+    error_code add(int by)
+    {
+        return wait([&](auto done) { total.async_execute(by, done); });
+    }
+    error_code snapshot()
+    {
+        return wait([&](auto done) { total.async_snapshot(done); });
+    }
+    error_code close()
+    {
+        return wait([&](auto done) { total.async_close(done); });
+    }
+};
+
+} // namespace
+
+TEST_CASE("durable: a position that is decided twice stops the state", "[durable]")
+{
+    program p;
+    REQUIRE(!p.add(1));
+    wrong_log::lag = 1;
+    CHECK(p.add(10) == errc::broken_invariant);
+    wrong_log::lag = 0;
+    CHECK(p.add(100) == errc::broken_invariant);
+    CHECK(p.total.state().value == 1);
+    CHECK(!p.close());
+}
+
+TEST_CASE("durable: a log that does not reach the snapshot is not trimmed", "[durable]")
+{
+    program p;
+    for (int i = 0; i != 2; ++i) {
+        REQUIRE(!p.add(1));
+        REQUIRE(!p.snapshot());
+    }
+    REQUIRE(wrong_log::trims == 1);
+    REQUIRE(!p.add(1));
+    wrong_log::lag = 1;
+    REQUIRE(!p.snapshot());
+    CHECK(wrong_log::trims == 1);
+    wrong_log::lag = 0;
+    CHECK(p.add(1) == errc::broken_invariant);
+    CHECK(!p.close());
+}
