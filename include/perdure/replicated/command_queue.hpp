@@ -4,10 +4,10 @@
 #ifndef PERDURE_REPLICATED_COMMAND_QUEUE_HPP
 #define PERDURE_REPLICATED_COMMAND_QUEUE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/entry.hpp>
 
 #include <algorithm>
-#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -22,6 +22,11 @@ namespace perdure {
  *  not applied are sent again, in order. A command is applied only after its predecessor, so each
  *  takes effect once.
  *
+ *  Invariants:
+ *  1. Commands that were sent have numbers, and stay until they are applied.
+ *  2. The counts of bytes are those of the commands.
+ *  3. Tickets grow along the queue.
+ *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class command_queue {
@@ -31,6 +36,7 @@ public:
     {
         bytes_ += bytes.size();
         waiting_.push_back({++tickets_, std::move(bytes)});
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return tickets_;
     }
 
@@ -46,6 +52,7 @@ public:
             return false;
         bytes_ -= at->bytes.size();
         waiting_.erase(at);
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return true;
     }
 
@@ -68,6 +75,7 @@ public:
                 ++numbered_;
                 numbered_bytes_ += c.bytes.size();
             }
+            BOOST_ASSERT(sent_ < numbered_);
             taken += c.bytes.size() + detail::entry_overhead;
             to.push_back({.proposed = {},
                           .kind = entry_kind::command,
@@ -79,7 +87,7 @@ public:
     /// The next command was applied. @returns its ticket.
     std::uint64_t applied()
     {
-        assert(numbered_ != 0);
+        BOOST_ASSERT(numbered_ != 0);
         auto const ticket = waiting_.front().ticket;
         bytes_ -= waiting_.front().bytes.size();
         numbered_bytes_ -= waiting_.front().bytes.size();
@@ -87,6 +95,7 @@ public:
         --numbered_;
         sent_ -= sent_ != 0;
         ++applied_;
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return ticket;
     }
     /// The number of the last applied command.
@@ -101,7 +110,7 @@ public:
     /// Withdraws the first command. Precondition: none is in flight. @returns its ticket.
     std::uint64_t drop()
     {
-        assert(numbered_ == 0);
+        BOOST_ASSERT(numbered_ == 0 && !waiting_.empty());
         auto const ticket = waiting_.front().ticket;
         bytes_ -= waiting_.front().bytes.size();
         waiting_.pop_front();
@@ -116,6 +125,19 @@ private:
         std::uint64_t ticket = 0;
         shared_bytes bytes{};
     };
+
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        if (sent_ > numbered_ || numbered_ > waiting_.size())
+            return 1;
+        if (numbered_bytes_ > bytes_ || (numbered_ == 0 && numbered_bytes_ != 0) ||
+            (numbered_ == waiting_.size() && numbered_bytes_ != bytes_))
+            return 2;
+        if (waiting_.size() > 1 && waiting_.front().ticket >= waiting_.back().ticket)
+            return 3;
+        return 0;
+    }
 
     std::deque<command>
         waiting_; // the first `numbered_` of them have the numbers from `applied_ + 1` on

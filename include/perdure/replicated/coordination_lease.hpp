@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_COORDINATION_LEASE_HPP
 #define PERDURE_REPLICATED_COORDINATION_LEASE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/initiation.hpp>
@@ -13,7 +14,6 @@
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/deferred.hpp>
 
-#include <cassert>
 #include <chrono>
 #include <cstdint>
 #include <memory>
@@ -101,7 +101,7 @@ public:
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_lost(Token&& token = {}) const
     {
-        assert(lease_ && "this lease holds nothing that could be lost");
+        BOOST_ASSERT(lease_ && "this lease holds nothing that could be lost");
         return asio::async_initiate<Token, void(error_code)>(
             detail::initiation(lease_,
                                [](auto handler, std::shared_ptr<detail::kept_lease> const& l) {

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DECISION_HPP
 #define PERDURE_REPLICATED_DECISION_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/on_disk.hpp>
 #include <perdure/replicated/quorum.hpp>
@@ -131,6 +132,8 @@ struct decision {
     };
 
     /// Gets a value decided: its own, or the one that may have been decided before.
+    ///
+    /// Invariant: an attempt proposes once, with the promise that completes its quorum.
     class proposer {
     public:
         /// @throws std::invalid_argument if `self` is 0. A proposer need not be a member.
@@ -176,6 +179,7 @@ struct decision {
             }
             if (!group_.enough_promises(promised_))
                 return nullptr;
+            BOOST_ASSERT(promised_.size() == group_.sizes().promises);
             preparing_ = false;
             return &proposal_;
         }
@@ -202,6 +206,8 @@ struct decision {
     };
 
     /// The Paxos learner: finds out which value was decided.
+    ///
+    /// Invariant: a value is decided once, with the acceptance that completes its quorum.
     class learner {
     public:
         /// Learns what this group decides.
@@ -225,6 +231,7 @@ struct decision {
             }
             accepted_.insert(from);
             decided_ = group_.enough_acceptances(accepted_);
+            BOOST_ASSERT(accepted_.size() <= group_.sizes().acceptances);
             return decided_;
         }
 

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_FOLLOWING_HPP
 #define PERDURE_REPLICATED_FOLLOWING_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/entry.hpp>
 #include <perdure/replicated/log.hpp>
@@ -20,6 +21,11 @@ namespace perdure {
  *
  *  It answers once a step, with the state of its log at that time, instead of answering each
  *  message.
+ *
+ *  Invariants:
+ *  1. It accepts nothing below its promise.
+ *  2. A promise that carries entries carries all that are not chosen.
+ *  3. It teaches only chosen entries.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -39,6 +45,7 @@ public:
     /// higher ballot.
     void accept(message const& m, replicated_log& log)
     {
+        BOOST_ASSERT(m.attempt >= log.promised());
         if (log.accepted() == m.attempt) {
             bool const fits = log.extend(m.first, m.entries);
             log.choose(m.chosen);
@@ -64,6 +71,7 @@ public:
             m.first = log.chosen() + 1;
             if (!m.flag && std::pair(m.accepted, m.length) > asker_)
                 m.entries = log.entries(m.first, m.length);
+            BOOST_ASSERT(m.entries.empty() || m.entries.size() == m.length - m.chosen);
             out.send_stored(leader, std::move(m), log);
         }
         if (std::exchange(owes_accepted_, false) && log.accepted() == log.promised() &&
@@ -83,6 +91,7 @@ public:
             m.snapshot = log.snapshot();
         else
             m.entries = log.entries(first, log.chosen(), size_);
+        BOOST_ASSERT(m.entries.empty() || first + m.entries.size() - 1 <= log.chosen());
         if (m.snapshot != 0 || !m.entries.empty())
             out.send(to, std::move(m));
     }

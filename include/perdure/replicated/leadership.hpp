@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_LEADERSHIP_HPP
 #define PERDURE_REPLICATED_LEADERSHIP_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/entry.hpp>
@@ -53,6 +54,10 @@ struct follower_progress {
  *  at the highest ballot, and of those the longest. That log has every entry that an earlier ballot
  *  may have chosen. Phase 2 replicates it to all members. An entry is chosen when a quorum has it
  *  on disk *at this ballot*. Copies from earlier ballots do not count.
+ *
+ *  Invariants:
+ *  1. A follower's match index lies before the next entry to send.
+ *  2. Messages in flight are in order, and end before that entry.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -187,6 +192,7 @@ public:
         if (best_first_ == 0) {
             log.adopt(attempt_);
         } else {
+            BOOST_ASSERT(best_first_ + best_entries_.size() == best_.second + 1);
             auto const at = log.chosen();
             if (best_.second < at ||
                 (at >= best_first_ &&
@@ -195,6 +201,7 @@ public:
                 return false;
             log.adopt(attempt_, best_first_, std::exchange(best_entries_, {}));
         }
+        BOOST_ASSERT(log.accepted() == attempt_);
         inherited_ = log.length();
         phase_ = phase::leading;
         return true;
@@ -235,6 +242,7 @@ public:
                     f.next += m.entries.size();
                     f.under_way.push_back(f.next - 1);
                 }
+                BOOST_ASSERT(m.entries.empty() || f.next <= log.length() + 1);
                 f.told = m.chosen;
                 out.send(f.id, std::move(m));
             }
@@ -244,6 +252,7 @@ public:
                 out.send(f.id, out.make(message_kind::hand_over, log));
             }
         }
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
 
     /// Handles an acknowledgement. The follower's disk has the log up to the message's length. A
@@ -253,6 +262,7 @@ public:
         auto* const f = progress(m.from, m.disk);
         if (!f || !f->synced || !leading() || m.attempt != attempt_)
             return;
+        BOOST_ASSERT(f->through < f->next);
         auto const length = (std::min)(m.length, log.length());
         if (length > f->through) {
             f->through = length;
@@ -329,6 +339,19 @@ public:
 private:
     static constexpr unsigned patience = 4; // heartbeats, which make an election timeout
 
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        for (auto const& f : followers_) {
+            if (f.through >= f.next)
+                return 1;
+            if (!std::is_sorted(f.under_way.begin(), f.under_way.end()) ||
+                (!f.under_way.empty() && f.under_way.back() >= f.next))
+                return 2;
+        }
+        return 0;
+    }
+
     follower_progress* progress(member_id id, std::uint64_t disk)
     {
         return const_cast<follower_progress*>(find(id, disk));
@@ -353,6 +376,7 @@ private:
     static void begin(follower_progress& f, replicated_log const& log, following const& teacher,
                       outbox& out, std::size_t size)
     {
+        BOOST_ASSERT(!f.synced && f.through == 0); // Only acceptances of this log count.
         auto m = out.make(message_kind::sync, log);
         m.first = f.chosen + 1;
         if (f.chosen >= log.base())

@@ -4,13 +4,13 @@
 #ifndef PERDURE_REPLICATED_LOG_HPP
 #define PERDURE_REPLICATED_LOG_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/entry.hpp>
 #include <perdure/replicated/log_record.hpp>
 
 #include <algorithm>
-#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -30,6 +30,12 @@ namespace perdure {
  *  since its last call, and replay() reads them back. A later record overrides earlier ones. After
  *  a snapshot the log begins anew, and the entries that follow the snapshot are written again: at
  *  once, or in parts.
+ *
+ *  Invariants:
+ *  1. accepted() <= promised().
+ *  2. Chosen entries are never cut off, so chosen() <= length().
+ *  3. The log knows its last lost entry.
+ *  4. The count of bytes is that of the entries.
  *
  *  @par Failures       Entries that the disk lost are known to have been there, and are never taken
  *                      for absent: replay_gap().
@@ -63,7 +69,7 @@ public:
     /// Precondition: base() < i <= length().
     log_entry const& operator[](log_index i) const
     {
-        assert(i > base_ && i <= length());
+        BOOST_ASSERT(i > base_ && i <= length());
         return entries_[static_cast<std::size_t>(i - base_ - 1)];
     }
     /// The ballot at which an entry was proposed. Precondition: base() <= i <= length().
@@ -102,7 +108,7 @@ public:
     /// Precondition: the ballot is higher than any promised.
     void promise(ballot b)
     {
-        assert(b > promised_);
+        BOOST_ASSERT(b > promised_);
         promised_ = b;
         changed_ = true;
     }
@@ -121,7 +127,7 @@ public:
      */
     void adopt(ballot b, log_index first, std::span<log_entry const> entries)
     {
-        assert(b >= promised_ && first <= chosen_ + 1);
+        BOOST_ASSERT(b >= promised_ && first <= chosen_ + 1);
         place(first, entries);
         cut((std::max)(chosen_, first + entries.size() - 1));
         promised_ = accepted_ = b;
@@ -131,7 +137,7 @@ public:
     /// Ballot `b` begins with the log as it is here. Precondition: b >= promised().
     void adopt(ballot b)
     {
-        assert(b >= promised_);
+        BOOST_ASSERT(b >= promised_);
         promised_ = accepted_ = b;
         changed_ = true;
     }
@@ -207,6 +213,7 @@ public:
                 base_ballot_ = b;
         }
         chosen_ = (std::max)(chosen_, i);
+        BOOST_ASSERT(base_ <= i && i <= length()); // The snapshot and the log leave no gap.
         if (i != snapshot_ || b != snapshot_ballot_) {
             // A rewrite in parts that never finishes would never free the disk.
             at_once_ = at_once_ || i <= snapshot_ || rewritten_ < rewrite_until_;
@@ -266,6 +273,7 @@ public:
                 rewritten_ = r.first - 1;
                 bytes += to.back().size();
             }
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         unsaved_ = length() + 1;
         changed_ = false;
         return !rewrites() && std::exchange(trims_, false);
@@ -338,7 +346,7 @@ public:
      */
     void begin(std::uint64_t name)
     {
-        assert(name != 0);
+        BOOST_ASSERT(name != 0);
         if (gap_ || disk_ == 0) {
             auto kept = base_;
             while (kept < chosen_ && (*this)[kept + 1].kind != entry_kind::lost)
@@ -352,6 +360,7 @@ public:
             anew_ = at_once_ = true;
         }
         unsaved_ = length() + 1;
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         ++boot_;
         changed_ = true;
     }
@@ -365,11 +374,35 @@ public:
     }
 
 private:
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        if (accepted_ > promised_)
+            return 1;
+        if (chosen_ > length())
+            return 2;
+        if (lost_ != 0 &&
+            (lost_ <= base_ || lost_ > length() || (*this)[lost_].kind != entry_kind::lost))
+            return 3;
+        constexpr std::size_t window = 8; // A long log must not make the check slow.
+        std::size_t bytes = 0;
+        for (auto i = length(); i > base_ && length() - i < window; --i) {
+            if (i > lost_ && (*this)[i].kind == entry_kind::lost)
+                return 3;
+            bytes += (*this)[i].bytes.size();
+        }
+        if (entries_.size() <= window ? bytes != bytes_ : bytes > bytes_)
+            return 4;
+        return 0;
+    }
+
     // Adds one record that begins at r.first. Then advances r.first to the next entry that is not
     // lost.
     void add_record(log_record& r, log_index last, std::size_t size,
                     std::vector<std::vector<std::byte>>& to) const
     {
+        BOOST_ASSERT(r.accepted <= r.promised && r.chosen <= r.length); // Else replay() refuses it.
+        BOOST_ASSERT(r.snapshot <= r.length);
         r.entries = entries(r.first, last, size);
         to.push_back(encode_log_record(r));
         for (r.first += r.entries.size();
@@ -428,6 +461,7 @@ private:
     // Drops the oldest entry, which a snapshot covers.
     void give_up_first()
     {
+        BOOST_ASSERT(!entries_.empty() && bytes_ >= entries_.front().bytes.size());
         base_ballot_ = entries_.front().proposed;
         bytes_ -= entries_.front().bytes.size();
         entries_.pop_front();
@@ -438,6 +472,7 @@ private:
     // Drops all entries after `last`.
     void cut(log_index last)
     {
+        BOOST_ASSERT(last >= chosen_);
         for (; length() > last; entries_.pop_back())
             bytes_ -= entries_.back().bytes.size();
         unsaved_ = (std::min)(unsaved_, length() + 1);
@@ -484,6 +519,7 @@ private:
                 cut(i - 1);
                 agreed = false;
             }
+            BOOST_ASSERT(i == length() + 1);
             push(e);
             changed_ = true;
         }

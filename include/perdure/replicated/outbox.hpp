@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_OUTBOX_HPP
 #define PERDURE_REPLICATED_OUTBOX_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/entry.hpp>
 #include <perdure/replicated/log.hpp>
@@ -20,6 +21,11 @@ namespace perdure {
 
 /** Collects a member's outgoing messages and records. A message that reports a change of the log
  *  waits until that change is on disk.
+ *
+ *  Invariants:
+ *  1. The promise and the commit index only grow from one change to the next.
+ *  2. Held messages wait in the order of their changes, and each of those gets written.
+ *  3. No prepare, promise or acceptance leaves before its ballot is on disk.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -53,6 +59,7 @@ public:
     void send_stored(member_id to, message m, replicated_log const& log)
     {
         held_.emplace_back(outgoing_message{to, std::move(m)}, change_ + (log.changed() ? 1 : 0));
+        BOOST_ASSERT(held_.front().change() <= held_.back().change());
     }
 
     /// Keeps the member from sending and receiving until the log, as of the end of this step, is on
@@ -90,6 +97,8 @@ public:
             last_part_ = change_ + 1;
         }
         if (log.changed()) {
+            BOOST_ASSERT(log.promised() >= (saves_.empty() ? last_ : saves_.back()).promised);
+            BOOST_ASSERT(log.chosen() >= (saves_.empty() ? last_ : saves_.back()).chosen);
             next_.begins_anew = log.begins_anew();
             next_.trim = log.take_records(size, next_.records, part);
             next_.change = ++change_;
@@ -101,6 +110,7 @@ public:
                 break;
             next_.messages.push_back(std::move(*m));
         }
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return std::exchange(next_, {});
     }
 
@@ -112,6 +122,23 @@ private:
         log_index length = 0;
         log_index chosen = 0;
     };
+
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        if (!saves_.empty() && saves_.front().promised < last_.promised)
+            return 1;
+        if (!held_.empty() && held_.back().change() > change_)
+            return 2;
+        for (auto const& sent : next_.messages) {
+            auto const kind = sent.message.kind;
+            bool const votes = kind == message_kind::prepare || kind == message_kind::promise ||
+                               kind == message_kind::accepted;
+            if (votes && !written_.covers(change_) && sent.message.attempt > last_.promised)
+                return 3;
+        }
+        return 0;
+    }
 
     member_id self_;
     std::uint64_t group_ = 0;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_READ_QUEUE_HPP
 #define PERDURE_REPLICATED_READ_QUEUE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/entry.hpp>
 #include <perdure/replicated/pulse.hpp>
@@ -84,6 +85,10 @@ struct read_round {
 
 /** Reads that wait until the state of this member is known to be recent enough.
  *
+ *  Invariants:
+ *  1. Reads are done in order, and only after a round has begun for them.
+ *  2. The rounds are few, and in the order of their tickets.
+ *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class read_queue {
@@ -101,6 +106,7 @@ public:
         if (rounds_.size() == rounds_max)
             rounds_.pop_back();
         rounds_.push_back({.round = round, .asked = now, .ticket = tickets_});
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
 
     /// Checks which rounds are done. Call it after responses arrived or entries were applied.
@@ -112,6 +118,7 @@ public:
             r.index = (std::min)(r.index, read_index(r.round, own, others, members, enough));
             if (r.index > applied)
                 continue;
+            BOOST_ASSERT(done_ <= r.ticket && r.ticket <= asked_);
             done_ = r.ticket;
             as_of_ = r.asked;
             rounds_.erase(rounds_.begin(), rounds_.begin() + static_cast<std::ptrdiff_t>(i) + 1);
@@ -133,6 +140,17 @@ public:
 
 private:
     static constexpr std::size_t rounds_max = 16;
+
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        if (done_ > asked_ || asked_ > tickets_)
+            return 1;
+        if (rounds_.size() > rounds_max ||
+            !std::ranges::is_sorted(rounds_, {}, &read_round::ticket))
+            return 2;
+        return 0;
+    }
 
     std::vector<read_round> rounds_;
     std::uint64_t tickets_ = 0;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_REPLICA_HPP
 #define PERDURE_REPLICATED_REPLICA_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/command_queue.hpp>
@@ -64,6 +65,11 @@ enum class change_outcome : std::uint8_t {
  *
  *  A command is applied by every member, in one order, once, if its member lives and a quorum can
  *  be reached.
+ *
+ *  Invariants:
+ *  1. The state lies between the snapshot and the commit index, and the log reaches back to it.
+ *  2. A candidate or leader uses its own ballot, and has promised no higher one.
+ *  3. A leader has accepted its ballot, has its promise on disk, and has lost no entry.
  *
  *  @par Model          members crash, stop and come back; disks lose what was not synced, entries,
  *                      or everything; messages are lost, delayed, duplicated and reordered, links
@@ -209,6 +215,7 @@ public:
         if (p.index <= log_.snapshot())
             return;
         log_.go_on_from(p.index, p.proposed);
+        BOOST_ASSERT(log_.snapshot() == p.index && log_.chosen() >= p.index);
         log_.release(options_.bytes_kept);
     }
     /// Reports that the fetched snapshot is safe on this member, and can replace the state.
@@ -322,6 +329,7 @@ public:
         if (out_.silent()) // Nothing happens before the disk has answered.
             out_.next().deadline = now + options_.election_timeout;
         effects_ = out_.finish(log_, options_.message_bytes, options_.rewrite_bytes);
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return effects_;
     }
 
@@ -359,6 +367,21 @@ public:
 
 private:
     static constexpr std::size_t commands_max = 65536; // in one step
+
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        if (log_.base() > log_.snapshot() || log_.snapshot() > point_.index ||
+            point_.index > log_.chosen())
+            return 1;
+        if (lead_.now_in() != leadership::phase::none &&
+            (lead_.attempt() != log_.promised() || lead_.attempt().member != options_.self))
+            return 2;
+        if (lead_.leading() && (log_.accepted() != lead_.attempt() ||
+                                out_.stored_promise() != lead_.attempt() || !log_.whole()))
+            return 3;
+        return 0;
+    }
 
     bool votes() const
     {
@@ -520,6 +543,7 @@ private:
                           .kind = entry_kind::configuration,
                           .from = {},
                           .bytes = shared_bytes(encode(first))};
+        BOOST_ASSERT(log_.length() == 0); // A member with a history never founds a group.
         log_.learn(1, {&e, 1});
         out_.be_silent();
     }
@@ -574,6 +598,7 @@ private:
     // Campaigns. `agreed` is the ballot whose leader handed over, or the default.
     void stand(time_point now, ballot agreed)
     {
+        BOOST_ASSERT(!out_.silent() && may_lead());
         auto highest = (std::max)(log_.promised(), election_.leader());
         for (auto const& r : pulse_.reports())
             highest = (std::max)(highest, r.promised);
@@ -591,12 +616,14 @@ private:
         if (b == log_.promised())
             return;
         yield();
+        BOOST_ASSERT(lead_.now_in() == leadership::phase::none);
         log_.promise(b);
         election_.seen(b, now);
     }
 
     void try_to_lead(time_point now)
     {
+        BOOST_ASSERT(lead_.preparing() && lead_.attempt() == log_.promised());
         if (point_.index < (std::max)(lead_.known_chosen(), log_.chosen()))
             return;
         if (!lead_.lead(*quorum_, options_.self, log_))
@@ -616,6 +643,7 @@ private:
 
     void apply()
     {
+        BOOST_ASSERT(log_.base() <= point_.index && point_.index <= log_.chosen());
         while (point_.index < log_.chosen() && out_.next().commands.size() < commands_max) {
             auto const& e = log_[point_.index + 1];
             if (e.kind == entry_kind::lost)
@@ -686,6 +714,8 @@ private:
                            options_.bytes_under_way, log_.disk(), log_.boot(), m.entries);
             if (m.entries.empty())
                 return;
+            BOOST_ASSERT(commands_.under_way() >= m.entries.size());
+            BOOST_ASSERT(to != options_.self || lead_.leading());
             if (to == options_.self)
                 lead_.take(std::move(m.entries));
             else
@@ -735,6 +765,7 @@ private:
             return change_outcome::refused;
         if (!in_touch(next, now))
             return change_outcome::out_of_touch;
+        BOOST_ASSERT(log_.accepted() == lead_.attempt());
         next.index = log_.length() + 1;
         log_.append({.proposed = lead_.attempt(),
                      .kind = entry_kind::configuration,

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_CLIENT_CALLS_HPP
 #define PERDURE_REPLICATED_DETAIL_CLIENT_CALLS_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/ballot.hpp>
@@ -30,6 +31,12 @@ namespace perdure::detail {
  *  A command may go to several members, so each has an identity that makes it take effect once. If
  *  the caller gave none, it gets a session: a client id and the next number. A session has one
  *  command at a time, so commands may overtake one another. It ends with its first error.
+ *
+ *  Invariants:
+ *  1. At most under_way_max calls are in flight.
+ *  2. A call waits for at most one answer from each member.
+ *  3. Only commands without an identity have sessions, and none is sent without one.
+ *  4. A session is dropped only if its command surely had no effect, or has ended.
  */
 class client_calls {
 public:
@@ -85,6 +92,8 @@ public:
         if (at == under_way_.end() || std::erase(at->second.asked, by) == 0)
             return std::nullopt;
         call& c = at->second;
+        BOOST_ASSERT(c.tries != 0);
+        BOOST_ASSERT(c.session.has_value() == (c.what == kind::command));
         if (!ec) {
             preferred_ = ready_.contains(leader) ? leader : by;
             if (c.session)
@@ -112,6 +121,7 @@ public:
             if (at == under_way_.end()) {
                 at = under_way_.insert(std::move(waiting_.front())).first;
                 waiting_.pop_front();
+                BOOST_ASSERT(under_way_.size() <= under_way_max_);
             }
             auto& [number, c] = *at;
             error_code ec;
@@ -212,8 +222,10 @@ private:
         c.next_try = (time_point::max)();
         if (to == 0)
             return {};
+        BOOST_ASSERT(c.what != kind::command || c.session || !in_doubt(c));
         if (c.what == kind::command && !c.session)
             c.session = next_session();
+        BOOST_ASSERT(ready_.contains(to) && std::ranges::find(c.asked, to) == c.asked.end());
         c.last = to;
         ++c.tries;
         error_code const ec = send(number, to, c.session);

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_CLIENT_SERVICE_HPP
 #define PERDURE_REPLICATED_DETAIL_CLIENT_SERVICE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/thrown.hpp>
@@ -34,6 +35,8 @@ namespace perdure::detail {
 /* A member's side of its clients: see basic_replicated_client.
  *
  * It decodes a command with the member's own program, and executes it as if it had been given here. So the log never gets a client's bytes.
+ *
+ * Invariant: a client is listed only while refusals wait for it, at most unsent_max.
  */
 template <class World>
 class client_service : public std::enable_shared_from_this<client_service<World>> {
@@ -67,6 +70,7 @@ public:
         if (at == unsent_.end())
             return;
         auto& all = at->second;
+        BOOST_ASSERT(!all.empty() && all.size() <= unsent_max);
         while (!all.empty() && peers_->send(client, 0, all.front()) != errc::overloaded)
             all.pop_front();
         if (all.empty())

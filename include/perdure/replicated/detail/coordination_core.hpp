@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_COORDINATION_CORE_HPP
 #define PERDURE_REPLICATED_DETAIL_COORDINATION_CORE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/replicated/coordination_state.hpp>
@@ -40,6 +41,11 @@ namespace perdure::detail {
  *  after the leader saw that renewal, by the leader's clock. That is always later, despite delays
  *  and frozen processes. The expiring command names the renewals that the leader saw, and has no
  *  effect if another one has arrived.
+ *
+ *  Invariants:
+ *  1. A holder trusts a lease for at most one time to live after it last asked.
+ *  2. Only leases of this process are renewed.
+ *  3. One chain of handlers sends the queued replies.
  */
 template <class World>
 class coordination_core final : public coordination_engine,
@@ -237,6 +243,7 @@ private:
 
     void stop(error_code ec)
     {
+        BOOST_ASSERT(ec);
         stopped_by_ = ec;
         timer_.cancel();
         coordination_command c;
@@ -270,6 +277,7 @@ private:
     }
     void tell_next()
     {
+        BOOST_ASSERT(telling_);
         while (!told_next_.empty() && told_next_.front().second->empty())
             told_next_.pop_front(); // Its wait was cancelled.
         telling_ = !told_next_.empty();
@@ -339,6 +347,7 @@ private:
     void beat()
     {
         auto const at = now();
+        BOOST_ASSERT(stopped_by_ || renewals_.size() <= kept_.size());
         renew(at);
         expire(at);
         sleep();
@@ -374,6 +383,7 @@ private:
                     lapse(*l);
             } else {
                 by = (std::max)(by, at + l->ttl / 12);
+                BOOST_ASSERT(l->id == id && l->until <= l->asked + l->ttl);
                 l->asked = at;
                 c.leases[id] = 0;
                 renewed.push_back(l);

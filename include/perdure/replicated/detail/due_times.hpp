@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_DUE_TIMES_HPP
 #define PERDURE_REPLICATED_DETAIL_DUE_TIMES_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/time.hpp>
 
 #include <cstddef>
@@ -15,6 +16,8 @@
 namespace perdure::detail {
 
 /* A schedule of due times for ids from 1 on. Operations on one id take logarithmic time.
+ *
+ * Invariant: each id has one place in the order.
  */
 class due_times {
 public:
@@ -28,6 +31,7 @@ public:
         erase(id);
         times_[id] = at;
         order_.emplace(at, id);
+        BOOST_ASSERT(order_.size() == times_.size());
     }
     void erase(std::uint64_t id)
     {
@@ -40,6 +44,7 @@ public:
         if (order_.empty() || order_.begin()->first > by)
             return 0;
         auto const id = order_.begin()->second;
+        BOOST_ASSERT(times_.contains(id));
         erase(id);
         return id;
     }

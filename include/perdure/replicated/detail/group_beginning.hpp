@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_GROUP_BEGINNING_HPP
 #define PERDURE_REPLICATED_DETAIL_GROUP_BEGINNING_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/replica.hpp>
@@ -17,6 +18,8 @@ namespace perdure::detail {
  *
  * Whoever would begin a group alone listens first whether one exists that has this member. Its disk may be new, and its list of
  * members that of the group's first day: that it knows of nobody does not say that there is nobody.
+ *
+ * Invariant: only a replica that has not started and has no entries joins.
  */
 class group_beginning {
 public:
@@ -44,6 +47,7 @@ public:
     /// A member of this group calls: what it has been is to be learned from it, or from those that are listed.
     void join(message const& m, time_point now)
     {
+        BOOST_ASSERT(!begun_ && replica_.log().length() == 0);
         log_point known;
         known.members = {
             .group = m.group, .index = 1, .sizes = {}, .members = options_.consensus.members};

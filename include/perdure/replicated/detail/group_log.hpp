@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_GROUP_LOG_HPP
 #define PERDURE_REPLICATED_DETAIL_GROUP_LOG_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_log.hpp>
@@ -56,6 +57,11 @@ namespace perdure::detail {
  *
  * Whatever happens is given to the replica; then a turn() asks it what is to be done, and does it. Commands and questions that come
  * in one round of the loop are given to one turn, and so share messages and syncs.
+ *
+ * Invariants:
+ * 1. An open member has its owner and its log.
+ * 2. A member that has stopped knows why.
+ * 3. A member that is ending takes no part any more.
  */
 template <class World>
 class group_log final : public command_log,
@@ -272,6 +278,18 @@ private:
         closed,
     };
 
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        if (phase_ == phase::open && (!owner_ || !log_))
+            return 1;
+        if (phase_ == phase::stopped && !stopped_by_)
+            return 2;
+        if (ending_ && phase_ == phase::open)
+            return 3;
+        return 0;
+    }
+
     /// Who is destroyed meanwhile hears nothing.
     void open_snapshots()
     {
@@ -340,6 +358,7 @@ private:
             forms_file_->write();
         auto const now = world_.now();
         open_snapshots();
+        writer_.note_state();
         beginning_.open(now, replay_.incomplete());
         peers_->open(ec);
         if (ec) {
@@ -366,6 +385,7 @@ private:
 
     void turn()
     {
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         if (phase_ != phase::open)
             return end_closing();
         auto const now = world_.now();
@@ -386,6 +406,10 @@ private:
         }
         bool const knew_all = replica_->has_caught_up();
         auto const& todo = replica_->step(now);
+        if (auto const ec = writer_.check(todo, snapshots_.newest()))
+            return fail(ec, "the records of this member");
+        if (auto const ec = requests_.check(todo))
+            return fail(ec, "the entries that this member has decided");
         if (!knew_all)
             look_at_forms();
         // First, so that other disks begin to work before this one.
@@ -435,6 +459,7 @@ private:
     {
         if (phase_ != phase::open)
             return;
+        BOOST_ASSERT(ec && owner_);
         phase_ = phase::stopped;
         forms_file_->stop();
         stopped_by_ = ec;
@@ -457,6 +482,7 @@ private:
 
     void write(replica_effects const& todo)
     {
+        BOOST_ASSERT(beginning_.begun() && todo.change != 0);
         if (auto const ec = writer_.write(todo, *log_))
             return run_on(executor_, [self = this->shared_from_this(), ec] {
                 self->fail(ec, "the log of this member");
@@ -469,9 +495,10 @@ private:
     {
         if (phase_ != phase::open)
             return;
+        if (!ec)
+            ec = writer_.written(first, count, *log_);
         if (ec)
             return fail(ec, "the log of this member");
-        writer_.written(first, count, *log_);
         peers_->set_reading(true);
         turn();
     }
@@ -616,6 +643,7 @@ private:
     }
     void close_log_now()
     {
+        BOOST_ASSERT(phase_ != phase::open); // An open member would write to a closed log.
         log_->close([self = this->shared_from_this()](error_code ec) {
             self->phase_ = phase::closed;
             self->snapshots_.stop(); // Their directory has its own lock.

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_GROUP_REPLAY_HPP
 #define PERDURE_REPLICATED_DETAIL_GROUP_REPLAY_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/log_point.hpp>
@@ -22,6 +23,8 @@
 namespace perdure::detail {
 
 /// Brings a replica back to where it was, from the snapshot and the log on this member's disk.
+///
+/// Invariant: the replica gets no record after one has failed.
 class group_replay {
 public:
     explicit group_replay(replica& r) : replica_(r) {}
@@ -82,6 +85,7 @@ public:
 private:
     void pass_gap(position until)
     {
+        BOOST_ASSERT(report_ && !failed_);
         if (next_ == until)
             return;
         replica_.replay_gap();

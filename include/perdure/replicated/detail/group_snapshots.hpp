@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_GROUP_SNAPSHOTS_HPP
 #define PERDURE_REPLICATED_DETAIL_GROUP_SNAPSHOTS_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/durable/detail/usual_snapshots.hpp>
@@ -26,6 +27,10 @@
 namespace perdure::detail {
 
 /// The snapshots of a member, both its own and those that it fetches, and what they mean for its replica.
+///
+/// Invariants:
+/// 1. The newest snapshot only advances, and is never ahead of the state.
+/// 2. The log continues from a snapshot that is safe.
 template <class World>
 class group_snapshots {
 public:
@@ -52,6 +57,8 @@ public:
     }
     /// The state was loaded, or has no snapshot, as of this point.
     void begin_at(log_point const& point) { newest_ = point; }
+    /// The last entry of the newest snapshot that is safe here.
+    log_index newest() const noexcept { return newest_.index; }
     /// Between open() and stop().
     snapshot_exchange<World>& exchange() const noexcept { return *exchange_; }
     void stop()
@@ -66,18 +73,21 @@ public:
         if (exchange_->fetching())
             return std::nullopt;
         saving_ = replica_.point();
+        BOOST_ASSERT(saving_.index >= newest_.index);
         return encode(saving_);
     }
 
     /// @returns whether the replica was told of it.
     bool taken(bool whole)
     {
+        BOOST_ASSERT(saving_.index <= replica_.point().index);
         exchange_->stored(saving_.index, whole);
         if (saving_.index < newest_.index)
             return false; // One was fetched meanwhile.
         // Should this snapshot rot, others have what lies behind the one before. Who has no others keeps it.
         auto const older = std::exchange(newest_, saving_);
         replica_.snapshot_taken(replica_.members().voters().size() > 1 ? saving_ : older);
+        BOOST_ASSERT(replica_.log().snapshot() <= newest_.index);
         return true;
     }
 
@@ -93,6 +103,7 @@ public:
         }
         if (!replica_.install(point))
             return 0;
+        BOOST_ASSERT(point.index > newest_.index && replica_.log().snapshot() == point.index);
         newest_ = point;
         return point.index;
     }

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_DETAIL_MAKE_CLIENT_ENGINE_HPP
 
 #include <perdure/detail/bad_value.hpp>
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/command_record.hpp>
@@ -39,6 +40,10 @@
 namespace perdure::detail {
 
 /// Connects client_calls to the members, and to the waiting callers.
+///
+/// Invariants:
+/// 1. A request is a command or a query, and ends once.
+/// 2. A command has one identity.
 template <class World>
 class client_driver final : public client_engine,
                             private peer_listener,
@@ -150,6 +155,8 @@ private:
 
     void add(client_calls::kind what, request r)
     {
+        BOOST_ASSERT(!ended_ && open_);
+        BOOST_ASSERT((what == client_calls::kind::query) == (r.command == nullptr));
         requests_.emplace(calls_.add(what, world_.now()), std::move(r));
         step();
     }
@@ -177,6 +184,7 @@ private:
                 to, 0,
                 client_message::encode(client_message::request{client_message::kind::query, number,
                                                                type_.first, r.query, r.arguments}));
+        BOOST_ASSERT(!session || !r.from);
         auto const& reader = readers_.at(to);
         if (reader.other_type)
             return errc::wrong_type;
@@ -208,6 +216,7 @@ private:
 
     void end(std::uint64_t number, error_code ec, std::span<std::byte const> result)
     {
+        BOOST_ASSERT(requests_.contains(number));
         auto const r = std::move(requests_.extract(number).mapped());
         if (!r.command)
             return r.answer(ec, result);

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_OWN_REQUESTS_HPP
 #define PERDURE_REPLICATED_DETAIL_OWN_REQUESTS_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/replica.hpp>
@@ -19,6 +20,10 @@ namespace perdure::detail {
 /* The commands and questions that this member's program waits for, each until its deadline.
  *
  * The lists that functions return are for log_owner::decided, and stay valid until the next one is made.
+ *
+ * Invariants:
+ * 1. Requests wait in the order of their tickets, and none is passed over.
+ * 2. The owner gets only chosen entries, each once and in order.
  */
 class own_requests {
 public:
@@ -26,10 +31,12 @@ public:
 
     void add_command(std::uint64_t ticket, time_point deadline)
     {
+        BOOST_ASSERT(ticket > (commands_.empty() ? 0 : commands_.back().ticket));
         commands_.push_back({ticket, deadline});
     }
     void add_question(std::uint64_t ticket, time_point deadline)
     {
+        BOOST_ASSERT(ticket > (questions_.empty() ? 0 : questions_.back().ticket));
         questions_.push_back({ticket, deadline});
     }
 
@@ -48,6 +55,20 @@ public:
         if (!questions_.empty())
             until = (std::min)(until, questions_.front().deadline);
         return until;
+    }
+
+    /// @returns broken_invariant if these effects must not be handed over as decided.
+    error_code check(replica_effects const& todo) const
+    {
+        auto last = passed_;
+        for (auto const& c : todo.commands) {
+            if (c.index <= last)
+                return PERDURE_BROKEN_INVARIANT;
+            last = c.index;
+        }
+        if (last > replica_.point().index || replica_.point().index > replica_.log().chosen())
+            return PERDURE_BROKEN_INVARIANT;
+        return {};
     }
 
     /// What the replica has decided in one step.
@@ -76,7 +97,11 @@ public:
         return decided_;
     }
     /// A snapshot has brought the state to this entry.
-    void skip_to(log_index at) noexcept { passed_ = at; }
+    void skip_to(log_index at) noexcept
+    {
+        BOOST_ASSERT(at == replica_.point().index);
+        passed_ = at;
+    }
 
     std::vector<decided_command>& end_overdue_commands(time_point now)
     {
@@ -124,6 +149,7 @@ private:
     /// Whether somebody still waits for this command of ours.
     bool take_awaited(std::uint64_t ticket)
     {
+        BOOST_ASSERT(commands_.empty() || commands_.front().ticket >= ticket);
         if (commands_.empty() || commands_.front().ticket != ticket)
             return false;
         commands_.pop_front();

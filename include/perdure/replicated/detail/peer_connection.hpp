@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_PEER_CONNECTION_HPP
 #define PERDURE_REPLICATED_DETAIL_PEER_CONNECTION_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/detail/peer_inbox.hpp>
 #include <perdure/replicated/detail/peer_outbox.hpp>
 
@@ -30,6 +31,8 @@ enum class peer_stage : std::uint8_t {
 };
 
 /// One connection, with its read buffer and its send queue.
+///
+/// Invariant: begin <= end <= read.size().
 template <class Stream>
 struct peer_connection {
     static constexpr std::size_t read_bytes = std::size_t(128) * 1024;
@@ -47,6 +50,7 @@ struct peer_connection {
         // A caller gets little memory until it is welcomed.
         auto const size =
             stage < peer_stage::welcomed ? peer_format::greeting_bytes_max : read_bytes;
+        BOOST_ASSERT(begin <= end && end <= read.size());
         if (begin == end)
             begin = end = 0;
         if (read.size() < size)

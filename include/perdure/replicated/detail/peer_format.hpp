@@ -6,10 +6,10 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/ballot.hpp>
 
-#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -85,7 +85,7 @@ struct frame {
 /// @returns the written part of `to`, which has greeting_bytes_max bytes.
 inline std::span<std::byte const> encode(greeting const& g, std::span<std::byte> to)
 {
-    assert(g.cluster.size() <= cluster_bytes_max);
+    BOOST_ASSERT(g.cluster.size() <= cluster_bytes_max);
     span_writer out(to);
     out.u32(magic);
     out.u8(major_version);

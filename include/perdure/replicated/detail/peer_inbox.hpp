@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_PEER_INBOX_HPP
 #define PERDURE_REPLICATED_DETAIL_PEER_INBOX_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/detail/peer_format.hpp>
 
 #include <array>
@@ -16,6 +17,8 @@
 namespace perdure::detail {
 
 /// Makes messages of the frames of one connection. Holds the begun message of each channel, and nothing else.
+///
+/// Invariant: a begun message is incomplete, and within the limit.
 class peer_inbox {
 public:
     explicit peer_inbox(std::uint32_t message_bytes_max) : message_bytes_max_(message_bytes_max) {}
@@ -40,6 +43,8 @@ public:
             return false;
         }
         auto& large = begun_[f.channel];
+        BOOST_ASSERT(large.size == 0 ? large.bytes.empty() : large.bytes.size() < large.size);
+        BOOST_ASSERT(large.size <= message_bytes_max_);
         auto part = f.payload;
         if ((kind == peer_format::kind::more) != (large.size != 0)) {
             ec = errc::malformed;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_PEER_MAILBOX_HPP
 #define PERDURE_REPLICATED_DETAIL_PEER_MAILBOX_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/detail/peer_engine.hpp>
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/waiter_queue.hpp>
@@ -32,6 +33,8 @@ namespace detail {
 
 /// Connects the peer engine to the callers that wait for a message, for room to send, or for the
 /// close.
+///
+/// Invariant: the count of unread bytes is that of the unread messages.
 class peer_mailbox final : public peer_listener {
     using message_view = std::span<std::byte const>;
 
@@ -176,6 +179,7 @@ private:
         auto first = std::move(unread_.front());
         unread_.pop_front();
         unread_bytes_ -= cost(first);
+        BOOST_ASSERT(unread_.empty() == (unread_bytes_ == 0));
         if (unread_bytes_ <= engine_->options().unread_bytes_max / 2)
             engine_->set_reading(true);
         return first;

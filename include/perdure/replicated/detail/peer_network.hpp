@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_PEER_NETWORK_HPP
 #define PERDURE_REPLICATED_DETAIL_PEER_NETWORK_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/detail/peer_connection.hpp>
 #include <perdure/replicated/detail/peer_engine.hpp>
 #include <perdure/time.hpp>
@@ -39,6 +40,12 @@ namespace perdure::detail {
  *
  *  Silence is counted in turns of a timer, not in time. So a process that was frozen has lost only
  *  one turn, and does not blame its peers.
+ *
+ *  Invariants:
+ *  1. A peer has a link or a call, never both.
+ *  2. A link is established and a call is not. Both belong to their peer.
+ *  3. Strangers are few, and neither established nor closed.
+ *  4. A connection has at most one read and one write in flight.
  */
 template <class World>
 class peer_network final : public peer_engine,
@@ -169,6 +176,7 @@ public:
         auto const& link = found->second.link;
         if (!link)
             return asio::error::not_connected;
+        BOOST_ASSERT(link->stage == stage::open && link->peer == to);
         if (message.size() > link->message_bytes_max)
             return errc::too_large;
         if (!link->outbox.has_room(channel, message.size()))
@@ -228,6 +236,24 @@ public:
 private:
     enum class state : std::uint8_t { unopened, open, closing, closed };
 
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        for (auto const& [id, p] : peers_) {
+            if (p.link && p.call)
+                return 1;
+            if (p.link && (p.link->peer != id ||
+                           (p.link->stage != stage::open && p.link->stage != stage::leaving)))
+                return 2;
+            if (p.call && (p.call->peer != id || p.call->stage > stage::greeting))
+                return 2;
+        }
+        for (auto const& c : strangers_)
+            if (c->stage == stage::open || c->stage > stage::refused)
+                return 3;
+        return 0;
+    }
+
     // -- calling and being called
 
     void call(member_id id, peer& p)
@@ -263,6 +289,7 @@ private:
                 return;
             if (ec)
                 return self->lose(c, ec);
+            BOOST_ASSERT(c->stage == stage::connecting);
             c->stage = stage::greeting;
             self->greet(c, answer::welcome, c->peer);
             self->read(c);
@@ -309,6 +336,7 @@ private:
             return;
         accepting_ = true;
         acceptor_.async_accept([self = this->shared_from_this()](error_code ec, stream s) {
+            BOOST_ASSERT(self->accepting_);
             self->accepting_ = false;
             if (self->state_ != state::open)
                 return;
@@ -322,6 +350,7 @@ private:
             auto const c = self->make_connection(std::move(s));
             c->address = text(c->stream.remote_endpoint(ec));
             c->stage = stage::greeting;
+            BOOST_ASSERT(self->strangers_.size() < strangers_max);
             self->strangers_.push_back(c);
             self->read(c);
             self->accept();
@@ -423,6 +452,8 @@ private:
     /// Messages pass from now on.
     void establish(connection_ptr const& c)
     {
+        BOOST_ASSERT(c->stage == stage::greeting || c->stage == stage::welcomed);
+        BOOST_ASSERT(peers_.contains(c->peer));
         std::erase(strangers_, c);
         if (auto const old = peers_.find(c->peer)->second.link)
             lose(old, asio::error::connection_reset);
@@ -453,6 +484,7 @@ private:
         c->stream.async_read_some(
             asio::buffer(room.data(), room.size()),
             [self = this->shared_from_this(), c](error_code ec, std::size_t n) {
+                BOOST_ASSERT(c->reading);
                 c->reading = false;
                 if (c->stage == stage::closed)
                     return;
@@ -513,6 +545,7 @@ private:
         c->stream.async_write_some(
             std::span(buffers).first(count),
             [self = this->shared_from_this(), c](error_code ec, std::size_t n) {
+                BOOST_ASSERT(c->writing);
                 c->writing = false;
                 if (c->stage == stage::closed)
                     return;
@@ -613,6 +646,7 @@ private:
 
     void take_turn()
     {
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         ++turn_;
         accept();
         for (auto const& c : connections()) {

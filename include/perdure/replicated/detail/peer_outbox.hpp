@@ -4,11 +4,11 @@
 #ifndef PERDURE_REPLICATED_DETAIL_PEER_OUTBOX_HPP
 #define PERDURE_REPLICATED_DETAIL_PEER_OUTBOX_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/detail/peer_format.hpp>
 
 #include <algorithm>
 #include <array>
-#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -25,6 +25,10 @@ namespace perdure::detail {
  *  turns, one block each. So a message waits for at most one block of every other channel, besides
  *  the bytes that the network already holds. A partly written block comes first, because a frame
  *  must continue where it was cut.
+ *
+ *  Invariants:
+ *  1. A frame lies within one block.
+ *  2. Only bytes that wait are written, each once.
  */
 class peer_outbox {
 public:
@@ -53,7 +57,7 @@ public:
     /// The greeting, which comes before all frames.
     void put_greeting(peer_format::greeting const& g)
     {
-        assert(waiting() == 0);
+        BOOST_ASSERT(waiting() == 0);
         auto const to = room(0, peer_format::greeting_bytes_max);
         added(0, encode(g, to).size());
     }
@@ -105,6 +109,7 @@ public:
             auto const part = (std::min)(n, size);
             n -= part;
             auto& row = rows_[channel];
+            BOOST_ASSERT(part <= row.waiting && part <= row.blocks.front().unwritten().size());
             row.waiting -= part;
             row.blocks.front().begin += part;
             turn_ = channel;
@@ -134,6 +139,7 @@ private:
 
         void pop()
         {
+            BOOST_ASSERT((blocks.size() == 1) == (waiting == 0));
             // The last block is kept for later messages.
             if (blocks.size() == 1)
                 blocks.front().begin = blocks.front().end = 0;
@@ -162,6 +168,7 @@ private:
     void added(std::uint8_t channel, std::size_t size)
     {
         rows_[channel].blocks.back().end += size;
+        BOOST_ASSERT(rows_[channel].blocks.back().end <= block_bytes);
         rows_[channel].waiting += size;
     }
     void put(std::uint8_t channel, peer_format::kind k, bytes prefix, bytes rest)

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_DETAIL_SHARED_LINK_HPP
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/group_message.hpp>
 #include <perdure/replicated/detail/make_peer_engine.hpp>
@@ -49,6 +50,10 @@ struct linked_group {
  * A message begins with 4 bytes: the number that its receiver has given the group. Number 0 is the list of the sender's groups: for each
  * 4 number, 4 size and the name. A process sends it when it connects and when it changes. Members are connected while both lists name their
  * group, and a new number is a new connection. The list goes over channel 0, so a group's first message there comes after it.
+ *
+ * Invariants:
+ * 1. A group listens only while it is open, under its own number.
+ * 2. Numbers only grow, so none is used twice.
  */
 template <class World>
 class shared_link final : private peer_listener,
@@ -94,6 +99,7 @@ public:
         if (!has(*g))
             return;
         listen(g, false);
+        BOOST_ASSERT(g->number == 0);
         groups_.erase(g->name);
         g->connected.clear();
         if (groups_.empty()) {
@@ -109,6 +115,7 @@ public:
     {
         if (yes == (g->number != 0) || !has(*g))
             return;
+        BOOST_ASSERT(yes || listening_.contains(g->number));
         listening_.erase(g->number);
         g->number = yes ? ++last_number_ : 0;
         if (yes)
@@ -167,6 +174,18 @@ private:
         std::set<std::uint32_t> without_room{};
     };
 
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        for (auto const& [number, g] : listening_) {
+            if (g->number != number || !has(*g))
+                return 1;
+            if (number > last_number_)
+                return 2;
+        }
+        return 0;
+    }
+
     bool has(linked_group const& g) const
     {
         auto const at = groups_.find(g.name);
@@ -187,6 +206,8 @@ private:
     }
     void look()
     {
+        BOOST_ASSERT(looks_soon_);
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         looks_soon_ = false;
         for (auto const& [id, p] : peers_) // Only the engine's calls change which there are.
             compare_lists(id);
@@ -312,6 +333,7 @@ private:
     void peers_closed() override
     {
         auto const self = this->shared_from_this();
+        BOOST_ASSERT(last_);
         if (last_->listener)
             last_->listener->peers_closed();
     }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_SNAPSHOT_EXCHANGE_HPP
 #define PERDURE_REPLICATED_DETAIL_SNAPSHOT_EXCHANGE_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/error.hpp>
@@ -28,6 +29,10 @@ namespace perdure::detail {
 /* Snapshots on their way between members, from file to file: the one that is fetched, and the one that others fetch.
  *
  * Who fetches asks for one part after the other, so that it sets the pace. Used on the loop.
+ *
+ * Invariants:
+ * 1. Parts are kept only during a fetch, and begin with the first byte.
+ * 2. At most one snapshot is being opened for others.
  */
 template <class World>
 class snapshot_exchange : public std::enable_shared_from_this<snapshot_exchange<World>> {
@@ -58,6 +63,7 @@ public:
     /// Forgets what nobody asks for any more, and gives up what does not come.
     void give_up(time_point now)
     {
+        BOOST_ASSERT(arriving_ ? fetching() : taken_ == 0);
         if (now >= hold_until_)
             held_ = nullptr;
         if (from_ != 0 && now >= take_until_) {
@@ -163,6 +169,7 @@ private:
 
     void begin(group_message::snapshot_part const& p)
     {
+        BOOST_ASSERT(!arriving_ && p.offset == 0);
         index_ = p.index;
         size_ = p.size;
         auto const image = std::make_shared<durable_image>();
@@ -176,6 +183,7 @@ private:
                                               snapshot_info const&) {
                 if (self.number_ != number)
                     return;
+                BOOST_ASSERT(self.fetching()); // A fetch ends once.
                 self.stop_fetching();
                 self.calls_.fetched(ec ? nullptr : image);
             }));
@@ -203,6 +211,7 @@ private:
             return; // It will ask again.
         store_->open_newest(on_loop([to, a, may_wait](snapshot_exchange& self, error_code ec,
                                                       std::shared_ptr<opened> const& found) {
+            BOOST_ASSERT(self.opening_);
             self.opening_ = false;
             if (!ec && self.will_do(*found, a)) {
                 self.held_ = found;

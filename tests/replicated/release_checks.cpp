@@ -1,0 +1,106 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// The checks that stay in release builds. Each test makes the mistake that a bug would make.
+
+#include "support/catch.hpp"
+#include <perdure/replicated/detail/own_requests.hpp>
+#include <perdure/replicated/detail/replica_writer.hpp>
+
+#include <cstdint>
+#include <vector>
+
+using namespace perdure;
+
+namespace {
+
+struct counting_log final : detail::durable_log {
+    void open(std::weak_ptr<detail::log_listener>, opened_function) override {}
+    void append(detail::record_list, error_code&) override {}
+    void replay(position, visit_function, replayed_function) override {}
+    void trim(position up_to) override { trimmed = up_to; }
+    void close(done_function) override {}
+    wal_format::log_id id() const override { return {}; }
+    position first_position() const override { return 1; }
+    position next_position() const override { return 1; }
+    wal_counters counters() const override { return {}; }
+
+    position trimmed = 0;
+};
+
+/// A replica that has read a disk with this name, promise and commit index.
+replica recovered(std::uint64_t disk, ballot promised, log_index chosen)
+{
+    replica_options o;
+    o.self = 1;
+    o.members = {{.id = 1}, {.id = 2}, {.id = 3}};
+    replica r(o, 99);
+    log_record const record{
+        .disk = disk, .promised = promised, .chosen = chosen, .length = chosen, .anew = true};
+    error_code ec;
+    r.replay(encode_log_record(record), ec);
+    REQUIRE(!ec);
+    return r;
+}
+
+} // namespace
+
+TEST_CASE("release checks: a disk's promise and commit index never go back", "[replicated][core]")
+{
+    auto r = recovered(7, {5, 2}, 3);
+    detail::replica_writer writer(r);
+    writer.note_state();
+    CHECK(!writer.check({}, 0));
+    r = recovered(7, {4, 2}, 3);
+    CHECK(writer.check({}, 0) == errc::broken_invariant);
+    r = recovered(7, {5, 2}, 2);
+    CHECK(writer.check({}, 0) == errc::broken_invariant);
+    r = recovered(9, {}, 0); // A new disk has promised nothing.
+    CHECK(!writer.check({}, 0));
+}
+
+TEST_CASE("release checks: the log is trimmed only up to a safe snapshot", "[replicated][core]")
+{
+    auto r = recovered(7, {5, 2}, 0);
+    r.restore({.index = 4});
+    r.start({});
+    detail::replica_writer writer(r);
+    auto const& todo = r.step({});
+    REQUIRE(todo.trim);
+    CHECK(writer.check(todo, 3) == errc::broken_invariant);
+    CHECK(!writer.check(todo, 4));
+
+    counting_log log;
+    SECTION("records that nobody wrote")
+    {
+        CHECK(writer.written(10, 1, log) == errc::broken_invariant);
+        CHECK(log.trimmed == 0);
+    }
+    SECTION("more records than were written")
+    {
+        REQUIRE(!writer.write(todo, log));
+        CHECK(writer.written(10, 2, log) == errc::broken_invariant);
+        CHECK(log.trimmed == 0);
+    }
+    SECTION("the right records")
+    {
+        REQUIRE(!writer.write(todo, log));
+        CHECK(!writer.written(10, 1, log));
+        CHECK(log.trimmed == 9);
+    }
+}
+
+TEST_CASE("release checks: only chosen entries are handed over, each once", "[replicated][core]")
+{
+    auto r = recovered(7, {5, 2}, 4);
+    detail::own_requests requests(r);
+    r.restore({.index = 2});
+    requests.skip_to(2);
+    r.restore({.index = 4});
+    CHECK(!requests.check({.commands = {{.index = 3}, {.index = 4}}}));
+    CHECK(requests.check({.commands = {{.index = 2}}}) == errc::broken_invariant);
+    CHECK(requests.check({.commands = {{.index = 4}, {.index = 3}}}) == errc::broken_invariant);
+    CHECK(requests.check({.commands = {{.index = 5}}}) == errc::broken_invariant);
+    r.restore({.index = 5});
+    CHECK(requests.check({}) == errc::broken_invariant);
+}
