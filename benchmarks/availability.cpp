@@ -7,9 +7,8 @@
 //   trees       block diagrams; the Aralia fault trees, if PERDURE_ARALIA says where they are
 //   chains      Markov chains of 820 to 2.4 million states
 //
-// Goals: what runs on every event costs microseconds, what a dashboard asks milliseconds. Peers are
-// Boost.Math's distributions and the textbook's elimination where they answer the same question. No
-// tool for fault trees can be installed from Debian; their published times are on other machines.
+// Peers are Boost.Math's distributions and the textbook's elimination where they answer the same
+// question. No tool for fault trees can be installed from Debian; their published times are on other machines.
 // Names of sections as arguments run only these.
 
 #include "availability/chains.hpp"
@@ -32,16 +31,16 @@ int main(int argc, char** argv)
         }
         return !any;
     };
-    benchmark::bars wanted;
+    benchmark::summary totals;
     benchmark::print_header();
     if (chosen("numbers")) {
-        availability_numbers(settings, wanted);
+        availability_numbers(settings, totals);
     }
     if (chosen("trees")) {
-        availability_trees(settings, wanted);
+        availability_trees(settings, totals);
     }
     if (chosen("chains")) {
-        availability_chains(settings, wanted);
+        availability_chains(settings, totals);
     }
-    wanted.print();
+    totals.print();
 }

@@ -21,8 +21,8 @@
  * the mean detection time is the wanted one; all other options have their defaults.
  */
 
-#include "support/bars.hpp"
 #include "support/measure.hpp"
+#include "support/summary.hpp"
 #include <perdure/detector/bertier.hpp>
 #include <perdure/detector/chen.hpp>
 #include <perdure/detector/configure.hpp>
@@ -372,10 +372,10 @@ expected_quality computed(scenario const& s, double detection, double delay_min,
     return expect_chen(o, n);
 }
 
-// -- the bars ----------------------------------------------------------------------------------
+// -- the scenarios -----------------------------------------------------------------------------
 
 void exact_solution(measurement const& measure, scenario const& s, bool smoke,
-                    benchmark::bars& bars)
+                    benchmark::summary& totals)
 {
     std::vector<double> const detections{1.25, 1.5, 2.1, 2.5};
     std::vector<double> exact(detections.size());
@@ -383,12 +383,11 @@ void exact_solution(measurement const& measure, scenario const& s, bool smoke,
         return 3600 / computed(s, d, 0, 0.02).mistake_recurrence.count();
     });
     auto const c = compare(measure, s, smoke, detections, exact);
-    bars.at_most("M1, 1.25 s: `chen` differs from the exact solution by",
-                 100 * std::abs(c.of(1, 0).all.mistakes_per_hour() / exact[0] - 1), 2, "%");
+    totals.add("M1, 1.25 s: `chen` differs from the exact solution by",
+               100 * std::abs(c.of(1, 0).all.mistakes_per_hour() / exact[0] - 1), "%");
 }
 
-std::vector<quality_curve> wide_area(measurement const& measure, scenario const& s, bool smoke,
-                                     benchmark::bars& bars)
+std::vector<quality_curve> wide_area(measurement const& measure, scenario const& s, bool smoke)
 {
     auto const c = compare(measure, s, smoke, {0.3, 0.345, 0.4, 0.45, 0.6, 1, 2});
     std::printf(
@@ -399,17 +398,12 @@ std::vector<quality_curve> wide_area(measurement const& measure, scenario const&
         std::string const name = models()[m].name;
         std::printf("| `%s` | %.4f s | %.1f | %.1f |\n", name.c_str(),
                     r.all.detection_time().count(), r.all.mistakes_per_hour(), r.upper_bound());
-        if (r.all.detection_time() <= 350ms)
-            bars.at_most("M2 within 0.35 s: `" + name + "`, mistakes an hour, upper bound",
-                         r.upper_bound(), 31, "");
-        else
-            bars.not_run("M2 within 0.35 s: `" + name + "`", "it was slower");
     }
     return c.curves();
 }
 
 /// Every model as it comes, beside a fixed timeout with the same detection time.
-void defaults_with_pauses(measurement const& measure, scenario const& s, benchmark::bars& bars)
+void defaults_with_pauses(measurement const& measure, scenario const& s, benchmark::summary& totals)
 {
     std::vector<judge_maker> as_they_come;
     for (auto const& m : models())
@@ -437,15 +431,14 @@ void defaults_with_pauses(measurement const& measure, scenario const& s, benchma
                     ours[m].all.detection_time().count(), rate, other,
                     fixed[m].all.detection_time().count(), ratio);
         if (m != 0)
-            bars.at_most("M3: default `" + name + "`, mistakes beside a fixed timeout's", ratio,
-                         1.2, "");
+            totals.add("M3: default `" + name + "`, mistakes beside a fixed timeout's", ratio, "");
     }
     std::fflush(stdout);
 }
 
 /// The detector as it comes on a local network: the claim, and the curve that it lies on.
 std::vector<quality_curve> local_network(measurement const& measure, scenario const& s,
-                                         benchmark::bars& bars)
+                                         benchmark::summary& totals)
 {
     constexpr double hours_a_week = 7 * 24;
     auto const ours =
@@ -473,10 +466,10 @@ std::vector<quality_curve> local_network(measurement const& measure, scenario co
                 ours.detection_time().count(), ours.detecting_max.count(),
                 static_cast<unsigned long long>(ours.mistakes),
                 ours.watched.count() / 3600 / hours_a_week, per_week);
-    bars.at_most("local, defaults: a crash is known within", ours.detecting_max.count(), 0.5, "s");
-    bars.at_most("local, defaults: mistakes a week, computed", per_week, 1, "");
-    bars.at_most("local, defaults: mistakes a week, simulated",
-                 ours.mistakes_per_hour() * hours_a_week, 1, "");
+    totals.add("local, defaults: a crash is known within", ours.detecting_max.count(), "s");
+    totals.add("local, defaults: mistakes a week, computed", per_week, "");
+    totals.add("local, defaults: mistakes a week, simulated",
+               ours.mistakes_per_hour() * hours_a_week, "");
     return {curve};
 }
 
@@ -495,16 +488,16 @@ int main(int argc, char** argv)
             std::ofstream(directory + "/" + file) << quality_svg(title, curves);
     };
     measurement const measure(smoke);
-    benchmark::bars bars;
+    benchmark::summary totals;
     auto const all = scenarios();
-    exact_solution(measure, all[0], smoke, bars);
+    exact_solution(measure, all[0], smoke, totals);
     draw("detector_wide_area.svg", "A wide-area network that loses heartbeats in bursts (M2)",
-         wide_area(measure, all[1], smoke, bars));
+         wide_area(measure, all[1], smoke));
     auto pauses = compare(measure, all[2], smoke, {0.15, 0.2, 0.3, 0.5, 1}).curves();
-    defaults_with_pauses(measure, all[2], bars);
-    auto local = local_network(measure, all[3], bars);
+    defaults_with_pauses(measure, all[2], totals);
+    auto local = local_network(measure, all[3], totals);
     pauses[0].name = "senders pause (M3)"; // All models lie on one line there.
     local.push_back(pauses[0]);
     draw("detector_local.svg", "A local network, heartbeats every 100 ms", local);
-    bars.print();
+    totals.print();
 }

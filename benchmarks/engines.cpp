@@ -13,22 +13,22 @@
 #include "engines/backup.hpp"
 #include "engines/etcd.hpp"
 #include "engines/s3.hpp"
-#include "support/bars.hpp"
 #include "support/comparison.hpp"
 #include "support/measure.hpp"
+#include "support/summary.hpp"
 
 #include <string>
 
 int main(int argc, char** argv)
 {
     auto const s = benchmark::settings::from(argc, argv);
-    benchmark::bars bars;
+    benchmark::summary totals;
     benchmark::print_header();
     benchmark::comparison picture;
-    benchmark::measure_s3(s, bars, picture);
-    benchmark::measure_backup(s, bars, picture);
-    benchmark::measure_etcd(s, bars, picture);
-    bars.print();
+    benchmark::measure_s3(s, totals, picture);
+    benchmark::measure_backup(s, totals, picture);
+    benchmark::measure_etcd(s, totals, picture);
+    totals.print();
     for (int i = 1; i + 1 < argc; ++i)
         if (std::string(argv[i]) == "--svg")
             picture.draw(argv[i + 1], "What it takes");

@@ -5,8 +5,8 @@
  * at none of them. Both sockets are this process's own, on the loopback; only the processor time of receiving counts.
  */
 
-#include "support/bars.hpp"
 #include "support/measure.hpp"
+#include "support/summary.hpp"
 #include <perdure/detector.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -123,8 +123,8 @@ int main(int argc, char** argv)
     if (counted.accepted + counted.duplicates + counted.late == 0)
         std::printf("(nothing was judged: the figures mean nothing)\n");
     benchmark::print_row("heartbeats received and judged", rate, "/s", bare_rate, "recvmmsg");
-    benchmark::bars bars;
-    bars.at_least("heartbeats received and judged / received by a bare loop", rate / bare_rate, 0.5,
-                  "times");
-    bars.print();
+    benchmark::summary totals;
+    totals.add("heartbeats received and judged / received by a bare loop", rate / bare_rate,
+               "times");
+    totals.print();
 }

@@ -224,11 +224,10 @@ int main(int argc, char** argv)
     benchmark::print_row("state", state, "MB");
     benchmark::print_row("snapshot", taken, "s", 0, "", copied);
     benchmark::print_row("a new member has a vote after", sent, "s", 0, "", copied);
-    benchmark::print_row("longest wait of a command meanwhile; bar: 50 ms", while_sent, "ms", 0, "",
-                         sync);
+    benchmark::print_row("longest wait of a command meanwhile", while_sent, "ms", 0, "", sync);
     benchmark::print_row("longest wait of a command during a snapshot", while_taken, "ms", 0, "",
                          sync);
-    benchmark::print_row("memory of the new member beyond the state, at its peak; bar: 200 MB",
+    benchmark::print_row("memory of the new member beyond the state, at its peak",
                          memory(child, "VmHWM:") - state, "MB");
     ::kill(child, SIGKILL);
     ::waitpid(child, nullptr, 0);

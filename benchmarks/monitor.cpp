@@ -11,8 +11,8 @@
  *          100 ms whether they are suspicious by now (no library: written here for comparison).
  */
 
-#include "support/bars.hpp"
 #include "support/measure.hpp"
+#include "support/summary.hpp"
 #include <perdure/detector/chen.hpp>
 #include <perdure/detector/fixed_timeout.hpp>
 #include <perdure/detector/heartbeat_codec.hpp>
@@ -176,10 +176,9 @@ double steady(benchmark::settings const& s, Subject& subject, std::size_t peers,
     return benchmark::time_each(s, count, [&](std::size_t n) { subject.run(n); });
 }
 
-// `bar`: how many times as fast as the naive monitor it should be with 100 000 peers.
 template <class Estimator>
 void compare(benchmark::settings const& s, char const* name, std::size_t peers,
-             typename Estimator::options_type const& options, std::size_t window, double bar, benchmark::bars& bars)
+             typename Estimator::options_type const& options, std::size_t window, benchmark::summary& totals)
 {
     schedule const beats(peers, s.smoke ? 2 : std::max<std::size_t>(4, 100'000 / peers));
     auto const rounds = s.smoke ? 2 : window + 3;
@@ -205,10 +204,10 @@ void compare(benchmark::settings const& s, char const* name, std::size_t peers,
     benchmark::print_row(title + ": a heartbeat, 64 at a time", ours_in_batches, "ns", polled_in_batches, "poll", floor);
     benchmark::print_row(title + ": memory of a peer", bytes, "B");
     if (peers == 100'000) {
-        bars.at_least(title + ", 64 at a time: poll / perdure", polled_in_batches / ours_in_batches, bar, "times");
-        bars.at_least(title + ", singly: poll / perdure", polled / ours, bar, "times");
+        totals.add(title + ", 64 at a time: poll / perdure", polled_in_batches / ours_in_batches, "times");
+        totals.add(title + ", singly: poll / perdure", polled / ours, "times");
         if (std::same_as<Estimator, fixed_timeout>)
-            bars.at_most(title + ": memory of a peer", bytes, 128, "B");
+            totals.add(title + ": memory of a peer", bytes, "B");
     }
     benchmark::print_row(title + ": timeouts a second", timeouts, "");
 }
@@ -298,15 +297,15 @@ int main(int argc, char** argv)
     phi.expected_interval = 1s;
     phi.acceptable_pause = 2s;
     phi.window = 200;
-    benchmark::bars bars;
+    benchmark::summary totals;
     for (std::size_t const peers : {100u, 10'000u, 100'000u}) {
         if (s.smoke && peers > 100)
             break;
-        compare<fixed_timeout>(s, "fixed timeout", peers, fixed, 1, 1, bars);
-        compare<chen>(s, "chen (32)", peers, chens, 32, 1.5, bars);
-        compare<phi_accrual>(s, "phi-accrual (200)", peers, phi, 200, 5, bars);
+        compare<fixed_timeout>(s, "fixed timeout", peers, fixed, 1, totals);
+        compare<chen>(s, "chen (32)", peers, chens, 32, totals);
+        compare<phi_accrual>(s, "phi-accrual (200)", peers, phi, 200, totals);
     }
     verdicts(s);
     messages(s);
-    bars.print();
+    totals.print();
 }

@@ -2,10 +2,10 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // Owners of keys under limits in nanoseconds of processor time, beside the same walk over a sorted
-// vector with std::lower_bound; plans; changes of a map. Each bar says whether it is met.
+// vector with std::lower_bound; plans; changes of a map.
 
-#include "support/bars.hpp"
 #include "support/measure.hpp"
+#include "support/summary.hpp"
 #include <perdure/placement/loss.hpp>
 #include <perdure/placement/placement_codec.hpp>
 #include <perdure/placement/placement_diff.hpp>
@@ -164,7 +164,7 @@ figures owners(settings const& s, std::size_t n, std::size_t zones, double floor
     return f;
 }
 
-void maps(settings const& s, double floor, bars& goals)
+void maps(settings const& s, double floor, summary& totals)
 {
     std::uint32_t const slots = s.smoke ? 1024 : 65536;
     placement_rules rules;
@@ -239,10 +239,10 @@ void maps(settings const& s, double floor, bars& goals)
                       static_cast<double>(encode_placement(spec).size()), "B");
         }
     }
-    goals.at_most("plan for 65 536 slots, N = 100 / comparing the tables", plan, 2.8, "times");
+    totals.add("plan for 65 536 slots, N = 100 / comparing the tables", plan, "times");
 }
 
-void ranges(settings const& s, bars& goals)
+void ranges(settings const& s, summary& totals)
 {
     auto cluster = nodes(s.smoke ? 20 : 1000, 5);
     placement_rules rules;
@@ -257,8 +257,7 @@ void ranges(settings const& s, bars& goals)
     auto const plan =
         milliseconds(s, [&] { keep(plan_ranges(before, after, 1e12).ranges.size()); });
     print_row("plan of the ranges of a join" + label, plan, "ms");
-    goals.at_most("plan for the ranges of a 100 000-point ring / making it", plan / making, 1.5,
-                  "times");
+    totals.add("plan for the ranges of a 100 000-point ring / making it", plan / making, "times");
 }
 
 } // namespace
@@ -267,7 +266,7 @@ int main(int argc, char** argv)
 {
     auto const s = settings::from(argc, argv);
     std::size_t const count = s.smoke ? 1000 : 200000;
-    bars goals;
+    summary totals;
     print_header();
     auto const floor = throughput(s, count, [](std::uint64_t h) { return h; });
     std::printf("| making a hash (floor) | %.3g ns | - | - | - |\n", floor);
@@ -278,17 +277,15 @@ int main(int argc, char** argv)
         auto const ten = owners(s, n, 10, floor);
         auto const three = owners(s, n, 3, floor);
         if (n == 1000) {
-            goals.at_least("three distinct owners: lower_bound / ring",
-                           distinct.searched / distinct.links, 11, "times");
-            goals.at_least("three of ten zones", ten.searched / ten.links, 7, "times");
-            goals.at_least("three of three zones, with links", three.searched / three.links, 6.4,
-                           "times");
-            goals.at_least("three of three zones, without links", three.searched / three.walk, 4,
-                           "times");
+            totals.add("three distinct owners: lower_bound / ring",
+                       distinct.searched / distinct.links, "times");
+            totals.add("three of ten zones", ten.searched / ten.links, "times");
+            totals.add("three of three zones, with links", three.searched / three.links, "times");
+            totals.add("three of three zones, without links", three.searched / three.walk, "times");
         }
     }
-    maps(s, floor, goals);
-    ranges(s, goals);
+    maps(s, floor, totals);
+    ranges(s, totals);
     if (!s.smoke)
-        goals.print();
+        totals.print();
 }

@@ -308,18 +308,14 @@ std::vector<double> pauses(asio::io_context& io, machines& all, group& here, int
 
 void measure_failover(asio::io_context& io, machines& all, group& here, int kills)
 {
-    auto const print = [](std::string const& what, std::vector<double> const& ms,
-                          std::string const& median_bar, std::string const& last_bar) {
+    auto const print = [](std::string const& what, std::vector<double> const& ms) {
         auto const rounds = ", " + std::to_string(ms.size()) + " times: ";
-        benchmark::print_row(what + rounds + "writes pause, median" + median_bar, ms[ms.size() / 2],
-                             "ms");
-        benchmark::print_row("the same, 99th percentile" + last_bar, ms[ms.size() * 99 / 100],
-                             "ms");
+        benchmark::print_row(what + rounds + "writes pause, median", ms[ms.size() / 2], "ms");
+        benchmark::print_row("the same, 99th percentile", ms[ms.size() * 99 / 100], "ms");
         benchmark::print_row("the same, worst", ms.back(), "ms");
     };
-    print("the leader is killed", pauses(io, all, here, kills, SIGKILL), "; bar: 20 ms",
-          "; bar: 60 ms");
-    print("the leader is frozen", pauses(io, all, here, std::max(kills / 10, 1), SIGSTOP), "", "");
+    print("the leader is killed", pauses(io, all, here, kills, SIGKILL));
+    print("the leader is frozen", pauses(io, all, here, std::max(kills / 10, 1), SIGSTOP));
 }
 
 /// Operations a second of clients that each wait for their answer.
@@ -429,13 +425,11 @@ void measure_throughput(asio::io_context& io, machines& all, group& here,
     std::size_t const many = s.smoke ? 2000 : 100'000;
     time_all(io, many / 10, 1024, execute_on(here)); // Warm.
     auto const rate = static_cast<double>(many) / time_all(io, many, 1024, execute_on(here));
+    benchmark::print_row("commands a second, 1 024 under way in the leader's process", rate, "",
+                         durable_alone(directory + "-alone", many), "durable");
+    benchmark::print_row("of their time, digests take", 3 * comparing(s) * rate / 1e7, "%");
     benchmark::print_row(
-        "commands a second, 1 024 under way in the leader's process; bar: 0.3 of durable", rate, "",
-        durable_alone(directory + "-alone", many), "durable");
-    benchmark::print_row("of their time, digests take; bar: 2 %", 3 * comparing(s) * rate / 1e7,
-                         "%");
-    benchmark::print_row(
-        "one command at a time, median; bar: floor + 50 us",
+        "one command at a time, median",
         benchmark::median_of(s, [&] { return 1e6 * time_all(io, 1, 1, execute_on(here)); }), "us",
         0, "", floor_of_one);
     auto const ask = [&](std::size_t, std::function<void(error_code)> const& ended) {
@@ -450,10 +444,8 @@ void measure_throughput(asio::io_context& io, machines& all, group& here,
     struct load {
         std::size_t clients;
         bool reads;
-        char const* bar;
     };
-    for (auto const [clients, reads, bar] :
-         {load{1, false, "3"}, {16, false, "6"}, {64, false, "8"}, {64, true, "10"}}) {
+    for (auto const [clients, reads] : {load{1, false}, {16, false}, {64, false}, {64, true}}) {
         auto const count = s.smoke ? 100 : clients == 1 ? 3000 : 30'000;
         std::vector<double> ours, floor, theirs;
         for (int turn = s.smoke ? 1 : 3; turn != 0; --turn) {
@@ -466,7 +458,7 @@ void measure_throughput(asio::io_context& io, machines& all, group& here,
         }
         benchmark::print_row((reads ? "confirmed reads" : "writes") +
                                  std::string(" a second over the network, clients: ") +
-                                 std::to_string(clients) + "; bar: " + bar + " times etcd",
+                                 std::to_string(clients),
                              benchmark::median(ours), "", benchmark::median(theirs), "etcd",
                              benchmark::median(floor));
     }

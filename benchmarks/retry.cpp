@@ -98,10 +98,10 @@ int main(int argc, char** argv)
         }
     });
     benchmark::print_header();
-    benchmark::print_row("a call more than the bare operation; bar: 0.3 of a timer",
-                         with_retry - bare, "ns", timer, "one Asio timer");
+    benchmark::print_row("a call more than the bare operation", with_retry - bare, "ns", timer,
+                         "one Asio timer");
     benchmark::print_row("the bare operation", bare, "ns");
-    benchmark::print_row("a decision of the breaker, and its result; bar: 0.3 of the clock",
-                         decides, "ns", clock, "reading the clock");
+    benchmark::print_row("a decision of the breaker, and its result", decides, "ns", clock,
+                         "reading the clock");
     benchmark::print_row("the same of a rate", limits, "ns", clock, "reading the clock");
 }

@@ -10,7 +10,7 @@
 //
 // Throughput: keys that do not depend on one another. Dependent: each key depends on the lookup
 // before, so that it is the latency. Ours and the peer are measured in turns, medians of 21. At the
-// end the goals of the project, and whether this run met them; those of zones are in the benchmark
+// end, a summary lists the main ratios; those of zones are in the benchmark
 // of placement. `--part rings` (others, changes, include) runs one section.
 
 #include "ring/changes.hpp"
@@ -27,7 +27,7 @@ int main(int argc, char** argv)
         if (std::string(argv[i]) == "--part")
             part = argv[i + 1];
     auto const wanted = [&](char const* name) { return part.empty() || part == name; };
-    bars goals;
+    summary totals;
     print_header();
     auto const floor = throughput(s, count, [](std::uint64_t h) { return h; });
     print_row("making a random 64-bit hash (floor)", floor, "ns");
@@ -40,13 +40,13 @@ int main(int argc, char** argv)
               }),
               "ns", 0, "", floor);
     if (wanted("rings"))
-        bench_rings(s, floor, goals);
+        bench_rings(s, floor, totals);
     if (wanted("others"))
-        bench_others(s, n, floor, goals);
+        bench_others(s, n, floor, totals);
     if (wanted("changes"))
-        bench_changes(s, n, goals);
+        bench_changes(s, n, totals);
     if (wanted("include"))
-        bench_include(s, goals);
+        bench_include(s, totals);
     if (!s.smoke)
-        goals.print();
+        totals.print();
 }

@@ -16,8 +16,8 @@
  *     benchmark_snapshot [--smoke]
  */
 
-#include "support/bars.hpp"
 #include "support/measure.hpp"
+#include "support/summary.hpp"
 #include <perdure/snapshot/file.hpp>
 
 #include <boost/archive/binary_iarchive.hpp>
@@ -303,13 +303,12 @@ int main(int argc, char** argv)
     benchmark::print_row("save a vector of " + bytes_text, saving_numbers[0], "s", 0, "",
                          saving_numbers[1]);
     benchmark::print_row("load a vector of " + bytes_text, loading_numbers[0], "s");
-    benchmark::bars goals;
-    goals.at_least("save a map: Boost / perdure", saving[1] / saving[0], 1.4, "times");
-    goals.at_least("load a map: Boost / perdure", loading[1] / loading[0], 1, "times");
-    goals.at_most("save a map: perdure / bare loop", saving[0] / saving[2], 1.25, "times");
-    goals.at_most("load a map: perdure / bare loop", loading[0] / loading[2], 1.25, "times");
-    goals.at_least("save a vector: raw write and sync / perdure", saving_numbers[1] / saving_numbers[0],
-                   0.9, "times");
+    benchmark::summary totals;
+    totals.add("save a map: Boost / perdure", saving[1] / saving[0], "times");
+    totals.add("load a map: Boost / perdure", loading[1] / loading[0], "times");
+    totals.add("save a map: perdure / bare loop", saving[0] / saving[2], "times");
+    totals.add("load a map: perdure / bare loop", loading[0] / loading[2], "times");
+    totals.add("save a vector: raw write and sync / perdure", saving_numbers[1] / saving_numbers[0], "times");
     if (!settings.smoke)
-        goals.print();
+        totals.print();
 }

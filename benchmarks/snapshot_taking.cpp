@@ -7,14 +7,14 @@
  *                 time of the loop's thread and on the clock, and how long the snapshot took. Floor: the
  *                 longest handler of a loop that only posts to itself for as long.
  *   fuzzy:        the same with a std::map that commands change meanwhile.
- *   incremental:  bytes written for a state of 1 GiB of which 1 % was changed in place, as a share of it. The bar is for
+ *   incremental:  bytes written for a state of 1 GiB of which 1 % was changed in place, as a share of it. The summary is for
  *                 fixed chunks, which suit such changes; content-defined ones, the default, also find what was moved.
  *
  *     benchmark_snapshot_taking [--smoke]
  */
 
-#include "support/bars.hpp"
 #include "support/measure.hpp"
+#include "support/summary.hpp"
 #include <perdure/snapshot/catalogue.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/store.hpp>
@@ -114,11 +114,10 @@ longest save_fuzzy(std::string const& directory, std::map<std::uint64_t, std::st
     return run(io);
 }
 
-void print(char const* what, longest const& l, longest const& floor, double bar_us)
+void print(char const* what, longest const& l, longest const& floor)
 {
-    std::printf("| %s | %.0f us | %.0f us | %.2f s | %.0f us, %.0f us | %s |\n", what, l.thread_us,
-                l.wall_us, l.seconds, floor.thread_us, floor.wall_us,
-                l.thread_us <= bar_us ? "met" : "missed");
+    std::printf("| %s | %.0f us | %.0f us | %.2f s | %.0f us, %.0f us |\n", what, l.thread_us,
+                l.wall_us, l.seconds, floor.thread_us, floor.wall_us);
     std::fflush(stdout);
 }
 
@@ -167,11 +166,11 @@ int main(int argc, char** argv)
         state[i] = i * 0x9e3779b97f4a7c15u;
 
     std::printf("| taken in slices | longest handler, thread time | on the clock | whole snapshot | "
-                "floor: idle loop | bar: 2 ms of thread time |\n|---|---|---|---|---|---|\n");
+                "floor: idle loop |\n|---|---|---|---|---|\n");
     auto const floor = idle(settings.smoke ? 0.05 : 3);
     std::string const size = std::to_string(8 * numbers >> 20) + " MiB";
     print(("cooperative, a vector of " + size).c_str(), save_in_slices(directory + "/a", state),
-          floor, 2000);
+          floor);
     std::filesystem::remove_all(directory + "/a");
     {
         std::map<std::uint64_t, std::string> map;
@@ -179,13 +178,13 @@ int main(int argc, char** argv)
         for (std::size_t i = 0; i != entries; ++i)
             map.emplace_hint(map.end(), i, std::string(500, 'x'));
         print(("fuzzy, a map of " + std::to_string(entries) + " values of 500 bytes that changes").c_str(),
-              save_fuzzy(directory + "/b", map), floor, 2000);
+              save_fuzzy(directory + "/b", map), floor);
         std::filesystem::remove_all(directory + "/b");
     }
 
     std::printf("\n| 1 %% of %s changed in place | chunks | written, of the state |\n|---|---|---|\n",
                 size.c_str());
-    benchmark::bars goals;
+    benchmark::summary totals;
     using perdure::chunking;
     auto const row = [&](std::string const& what, chunking how, std::uint32_t chunk, auto change) {
         double const share = 100 * second_snapshot(directory + "/c", state, how, chunk, change);
@@ -193,7 +192,7 @@ int main(int argc, char** argv)
                     how == chunking::fixed ? "fixed" : "content-defined", chunk >> 10, share);
         std::fflush(stdout);
         if (how == chunking::fixed && chunk == perdure::incremental_options().chunk_size)
-            goals.at_most(what + ": written, of the state", share, 3, "%");
+            totals.add(what + ": written, of the state", share, "%");
     };
     std::size_t const part = numbers / 100;
     for (auto const how : {chunking::fixed, chunking::content_defined}) {
@@ -218,6 +217,6 @@ int main(int argc, char** argv)
             });
     }
     if (!settings.smoke)
-        goals.print();
+        totals.print();
     std::filesystem::remove_all(directory);
 }

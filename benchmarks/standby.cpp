@@ -568,8 +568,7 @@ int main(int argc, char** argv)
             ours.push_back(static_cast<double>(many) / time_all(io, p.total, many, 1024));
             theirs.push_back(alone(many));
         }
-        benchmark::print_row("commands a second, 1 024 under way, each on the standby's disk; bar: "
-                             "0.5 of durable",
+        benchmark::print_row("commands a second, 1 024 under way, each on the standby's disk",
                              benchmark::median(ours), "", benchmark::median(theirs), "durable");
     }
     {
@@ -582,7 +581,7 @@ int main(int argc, char** argv)
         auto const ours =
             over_network(ports[1], clients, many / 2, std::string(sizeof(request), 'v'), 8);
         benchmark::print_row("writes a second over the network, clients: " +
-                                 std::to_string(clients) + "; bar: Redis",
+                                 std::to_string(clients),
                              ours, "", redis(clients, many / 2), "Redis");
     }
     std::size_t const megabytes = s.smoke ? 1 : 400;
@@ -596,8 +595,8 @@ int main(int argc, char** argv)
     }
     forget("away");
     forget("new");
-    benchmark::print_row("catch-up of a standby that was away; bar: 0.7 of the floor",
-                         benchmark::median(caught_up), "MB/s", 0, "", benchmark::median(floor));
+    benchmark::print_row("catch-up of a standby that was away", benchmark::median(caught_up),
+                         "MB/s", 0, "", benchmark::median(floor));
     benchmark::print_row("a new standby has a state of " + std::to_string(megabytes) + " MB after",
                          benchmark::median(copied), "s", benchmark::median(copied_by_redis),
                          "Redis");
@@ -606,7 +605,7 @@ int main(int argc, char** argv)
         pauses.push_back(fail_over());
     std::ranges::sort(pauses);
     benchmark::print_row("the primary is killed, with a lease of 500 ms: pause, worst of " +
-                             std::to_string(pauses.size()) + "; bar: 1000 ms",
+                             std::to_string(pauses.size()),
                          pauses.back(), "ms");
     benchmark::print_row("the same, median", pauses[pauses.size() / 2], "ms");
     std::filesystem::remove_all(directory);

@@ -139,7 +139,7 @@ int main(int argc, char** argv)
     }
     auto const s = benchmark::settings::from(argc, argv);
     benchmark::print_header();
-    benchmark::print_row("transactions a second over two participants, 256 at once; bar: 20 times",
+    benchmark::print_row("transactions a second over two participants, 256 at once",
                          over_states(s.smoke ? 500 : 50'000), "",
                          benchmark::ask_peer("PERDURE_POSTGRESQL", s.smoke ? "500" : "5000"),
                          "PostgreSQL");

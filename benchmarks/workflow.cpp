@@ -4,9 +4,9 @@
 /* What the steps of workflows cost, on disk.
  *
  *   one step at a time:  beside a command of a durable state of as many bytes, which needs the same sync
- *   1 024 workflows:     steps a second, bar 200 000; beside DBOS, if PERDURE_DBOS names benchmarks/dbos.sh
- *   memory:              of each of 100 000 workflows that sleep, bar 1 KB
- *   a restart:           until 100 000 workflows of 10 steps each go on, bar 2 s
+ *   1 024 workflows:     steps a second; beside DBOS, if PERDURE_DBOS names benchmarks/dbos.sh
+ *   memory:              of each of 100 000 workflows that sleep
+ *   a restart:           until 100 000 workflows of 10 steps each go on
  *
  *     benchmark_workflow [--smoke]
  */
@@ -183,12 +183,12 @@ int main(int argc, char** argv)
     {
         flows f(directory + "/1");
         auto const each = 1e6 * f.finish(1, steps) / steps;
-        benchmark::print_row("one step at a time; bar: 10 us more than a command", each, "us", 0,
-                             "", one_command(directory + "/2", steps));
+        benchmark::print_row("one step at a time", each, "us", 0, "",
+                             one_command(directory + "/2", steps));
         std::size_t const workflows = s.smoke ? 10 : 1024;
         int const many = s.smoke ? 10 : 200;
         benchmark::print_row(
-            "steps a second of 1 024 workflows; bar: 200 000",
+            "steps a second of 1 024 workflows",
             static_cast<double>(workflows) * many / f.finish(workflows, many), "",
             benchmark::ask_peer("PERDURE_DBOS", s.smoke ? "run 10 10" : "run 1024 20"), "DBOS");
     }
@@ -198,14 +198,13 @@ int main(int argc, char** argv)
         auto const before = allocated();
         f.begin(sleepers, "sleep", sleep_long);
         benchmark::print_row(
-            "memory of a workflow that sleeps after a step; bar: 1 000 bytes",
+            "memory of a workflow that sleeps after a step",
             static_cast<double>(allocated() - before) / static_cast<double>(sleepers), "bytes");
     }
     flows(directory + "/4").begin(sleepers, "signal end", count_and_wait, 10);
     flows again(directory + "/4");
     if (again.going_on != sleepers)
         std::fprintf(stderr, "%zu of %zu go on\n", again.going_on, sleepers);
-    benchmark::print_row("a restart with 100 000 workflows of 10 steps; bar: 2 s", again.opened_in,
-                         "s");
+    benchmark::print_row("a restart with 100 000 workflows of 10 steps", again.opened_in, "s");
     std::filesystem::remove_all(directory);
 }

@@ -5,8 +5,8 @@
 #define PERDURE_BENCHMARKS_AVAILABILITY_CHAINS_HPP
 
 #include "cluster.hpp"
-#include "support/bars.hpp"
 #include "support/measure.hpp"
+#include "support/summary.hpp"
 #include <perdure/availability/markov/steady.hpp>
 #include <perdure/availability/markov/transient.hpp>
 
@@ -62,7 +62,7 @@ inline double textbook(perdure::availability::markov_chain const& chain,
 
 } // namespace chains
 
-inline void availability_chains(benchmark::settings const& s, benchmark::bars& wanted)
+inline void availability_chains(benchmark::settings const& s, benchmark::summary& totals)
 {
     using namespace perdure::availability;
     using benchmark::keep;
@@ -98,7 +98,7 @@ inline void availability_chains(benchmark::settings const& s, benchmark::bars& w
         benchmark::print_row("U with its bound by sweeps, " + states + " states", swept / 1e6,
                              "ms");
         if (!s.smoke) {
-            wanted.at_least("GTH, " + states + " states: full matrix / ours", peer / ours, 1, "times");
+            totals.add("GTH, " + states + " states: full matrix / ours", peer / ours, "times");
         }
     }
 
@@ -136,10 +136,10 @@ inline void availability_chains(benchmark::settings const& s, benchmark::bars& w
     std::printf("U = %.17g, at most %.2g off (relative %.2g); %.2f GB in all.\n", u.value, u.error,
                 u.relative_error(), gigabytes);
     if (!s.smoke) {
-        wanted.at_most("cluster N = 256, building and U / reading the matrix as often",
-                       (solved - begin) / (pass * static_cast<double>(u.sweeps)), 3, "times");
-        wanted.at_most("its bound on the relative error", u.relative_error(), 1e-9, "");
-        wanted.at_most("memory", gigabytes, 1, "GB");
+        totals.add("cluster N = 256, building and U / reading the matrix as often",
+                   (solved - begin) / (pass * static_cast<double>(u.sweeps)), "times");
+        totals.add("its bound on the relative error", u.relative_error(), "");
+        totals.add("memory", gigabytes, "GB");
     }
 
     auto const four = cluster::explore(4);

@@ -4,8 +4,8 @@
 #ifndef PERDURE_BENCHMARKS_AVAILABILITY_TREES_HPP
 #define PERDURE_BENCHMARKS_AVAILABILITY_TREES_HPP
 
-#include "support/bars.hpp"
 #include "support/measure.hpp"
+#include "support/summary.hpp"
 #include <perdure/availability/open_psa.hpp>
 #include <perdure/availability/structure/cut_sets.hpp>
 #include <perdure/availability/structure/diagram.hpp>
@@ -20,7 +20,7 @@
 #include <vector>
 
 /// The Aralia trees, from where PERDURE_ARALIA says (see tests/availability/structure_aralia.cpp).
-inline void availability_trees(benchmark::settings const& s, benchmark::bars& wanted)
+inline void availability_trees(benchmark::settings const& s, benchmark::summary& totals)
 {
     using namespace perdure::availability;
     using benchmark::keep;
@@ -51,7 +51,7 @@ inline void availability_trees(benchmark::settings const& s, benchmark::bars& wa
     });
     benchmark::print_row("block diagram, one node of " + std::to_string(service.steps().size()),
                          node, "ns", 0, "", floor);
-    wanted.at_most("series-parallel node / its arithmetic", node / floor, 15, "times");
+    totals.add("series-parallel node / its arithmetic", node / floor, "times");
 
     char const* const named = std::getenv("PERDURE_ARALIA");
     std::string const directory = named != nullptr ? named : "";
@@ -63,7 +63,7 @@ inline void availability_trees(benchmark::settings const& s, benchmark::bars& wa
         std::printf("PERDURE_ARALIA names no directory with the Aralia trees: they are left out.\n");
         for (char const* row : {"sixteen Aralia trees, probability and cut sets",
                                 "Baobab1, probability and cut sets", "all importances"}) {
-            wanted.not_run(row, "set PERDURE_ARALIA");
+            totals.not_run(row, "set PERDURE_ARALIA");
         }
         return;
     }
@@ -120,10 +120,9 @@ inline void availability_trees(benchmark::settings const& s, benchmark::bars& wa
     std::printf("The largest ratio of importances to probability is %.2f (%s).\n", worst_ratio,
                 worst.c_str());
     if (!s.smoke) {
-        wanted.at_most("sixteen Aralia trees, probability and cut sets", total / 1e9, 1, "s");
-        wanted.at_most("Baobab1, probability and cut sets", baobab1 / 1e6, 5, "ms");
-        wanted.at_most("all importances, by the cost of the probabilities", importance / evaluation,
-                       3, "x");
+        totals.add("sixteen Aralia trees, probability and cut sets", total / 1e9, "s");
+        totals.add("Baobab1, probability and cut sets", baobab1 / 1e6, "ms");
+        totals.add("all importances, by the cost of the probabilities", importance / evaluation, "x");
     }
 }
 

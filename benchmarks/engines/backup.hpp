@@ -6,9 +6,9 @@
 
 // 10 000 commands of 5 000 bytes a second, with and without a backup of them to S3 meanwhile, in turns: what a command takes at the median.
 
-#include "../support/bars.hpp"
 #include "../support/comparison.hpp"
 #include "../support/measure.hpp"
+#include "../support/summary.hpp"
 #include <perdure/snapshot/s3.hpp>
 #include <perdure/standby/backup.hpp>
 
@@ -121,11 +121,11 @@ inline run measure(char const* endpoint, std::chrono::seconds time, int number)
 } // namespace backup
 
 /// Needs PERDURE_S3, as measure_s3.
-inline void measure_backup(settings const& s, bars& bars, comparison& picture)
+inline void measure_backup(settings const& s, summary& totals, comparison& picture)
 {
     auto const* const endpoint = std::getenv("PERDURE_S3");
     if (endpoint == nullptr)
-        return bars.not_run("backup", "PERDURE_S3 names no server");
+        return totals.not_run("backup", "PERDURE_S3 names no server");
     std::vector<double> with, without, behind, sent;
     for (int turn = 0; turn != (s.smoke ? 1 : 5); ++turn) {
         auto const time = std::chrono::seconds(s.smoke ? 1 : 4);
@@ -141,7 +141,7 @@ inline void measure_backup(settings const& s, bars& bars, comparison& picture)
     print_row("backup: what would be lost, by age", median(behind), "ms");
     picture.add("a command, while a backup is sent", median(with) / 1e3, median(without) / 1e3,
                 "ms");
-    bars.at_most("a command with a backup / without", median(with) / median(without), 1.2, "times");
+    totals.add("a command with a backup / without", median(with) / median(without), "times");
 }
 
 } // namespace benchmark

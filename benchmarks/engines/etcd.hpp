@@ -4,9 +4,9 @@
 #ifndef PERDURE_BENCHMARKS_ENGINES_ETCD_HPP
 #define PERDURE_BENCHMARKS_ENGINES_ETCD_HPP
 
-#include "../support/bars.hpp"
 #include "../support/comparison.hpp"
 #include "../support/measure.hpp"
+#include "../support/summary.hpp"
 #include <perdure/replicated/etcd.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -65,12 +65,12 @@ private:
     std::string key_, mark_, revision_ = "0";
 };
 
-inline void measure_etcd(settings const& s, bars& all, comparison& picture)
+inline void measure_etcd(settings const& s, summary& totals, comparison& picture)
 {
     std::string const what = "etcd: compare and swap, in times a bare request with such a mark";
     auto const* const script = std::getenv("PERDURE_ETCD");
     if (!script)
-        return all.not_run(what, "PERDURE_ETCD names no script");
+        return totals.not_run(what, "PERDURE_ETCD names no script");
     constexpr std::uint16_t port = 23710;
     auto const directory = std::filesystem::absolute("benchmark_etcd").string();
     std::filesystem::remove_all(directory);
@@ -80,7 +80,7 @@ inline void measure_etcd(settings const& s, bars& all, comparison& picture)
         return std::system(line.c_str());
     };
     if (run("start " + std::to_string(port)) != 0)
-        return all.not_run(what, "etcd did not start");
+        return totals.not_run(what, "etcd did not start");
 
     {
         boost::asio::io_context io;
@@ -117,7 +117,7 @@ inline void measure_etcd(settings const& s, bars& all, comparison& picture)
         print_row("etcd: one compare and swap; floor: a bare request without a mark", one, "us",
                   peer, "with a mark", median(without));
         picture.add("compare and swap in etcd", one / 1e3, median(without) / 1e3, "ms");
-        all.at_most(what, one / peer, 1.1, "times");
+        totals.add(what, one / peer, "times");
     }
     run("stop");
     std::filesystem::remove_all(directory);

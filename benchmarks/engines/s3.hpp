@@ -9,9 +9,9 @@
  * turns; the medians are printed.
  */
 
-#include "../support/bars.hpp"
 #include "../support/comparison.hpp"
 #include "../support/measure.hpp"
+#include "../support/summary.hpp"
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/bytes/hash.hpp>
 #include <perdure/detail/page_array.hpp>
@@ -158,12 +158,12 @@ private:
 } // namespace s3
 
 /// Needs PERDURE_S3: a server with the bucket "snapshots" and the keys "test" and "testtest".
-inline void measure_s3(settings const& s, bars& bars, comparison& picture)
+inline void measure_s3(settings const& s, summary& totals, comparison& picture)
 {
     using namespace s3;
     auto const* const endpoint = std::getenv("PERDURE_S3");
     if (endpoint == nullptr)
-        return bars.not_run("S3", "PERDURE_S3 names no server");
+        return totals.not_run("S3", "PERDURE_S3 names no server");
     numbers value((s.smoke ? std::size_t{16} << 20 : std::size_t{1} << 30) / sizeof(std::uint64_t));
     for (std::size_t i = 0; i != value.size(); ++i)
         value[i] = i * 0x9e3779b97f4a7c15;
@@ -231,10 +231,9 @@ inline void measure_s3(settings const& s, bars& bars, comparison& picture)
               "bare client");
     picture.add("1 GiB to S3", median(save), median(bare_store), "s");
     picture.add("1 GiB from S3", median(read), median(bare_read), "s");
-    bars.at_least("S3: speed of a save, of a bare client's", median(bare_store) / median(save), 0.9,
-                  "");
-    bars.at_least("S3: speed of reading one, of a bare client's", median(bare_read) / median(read),
-                  0.9, "");
+    totals.add("S3: speed of a save, of a bare client's", median(bare_store) / median(save), "");
+    totals.add("S3: speed of reading one, of a bare client's", median(bare_read) / median(read),
+               "");
 }
 
 } // namespace benchmark

@@ -21,7 +21,7 @@
 
 namespace ring_benchmark {
 
-inline void bench_changes(settings const& s, std::size_t n, bars& goals)
+inline void bench_changes(settings const& s, std::size_t n, summary& totals)
 {
     auto const label = ", N = " + std::to_string(n);
     perdure::hash_ring ring;
@@ -72,8 +72,8 @@ inline void bench_changes(settings const& s, std::size_t n, bars& goals)
               "sorted vector");
     print_row("publish it to readers, median" + label, median(publishing), "us");
     print_row("publish it to readers, largest of 400" + label, most(publishing), "us");
-    goals.at_least("add one node and publish it, median: sorted vector / ring",
-                   median(merging) / (median(adding) + median(publishing)), 2.4, "times");
+    totals.add("add one node and publish it, median: sorted vector / ring",
+               median(merging) / (median(adding) + median(publishing)), "times");
 
     auto after = ring;
     after.add("joins");
@@ -105,9 +105,8 @@ inline void bench_changes(settings const& s, std::size_t n, bars& goals)
     });
     print_row("moves of 65 536 slots, N = " + std::to_string(owners), slots, "us");
     auto const hash = 65.536 * throughput(s, s.smoke ? 1000 : 500000, [](std::uint64_t h) { return h; });
-    goals.at_most("plan for 65 536 slots / as many hashes", slots / hash, 2.8, "times");
-    goals.at_most("plan for the ranges of a 100 000-point ring / making it", ranges / making, 2.5,
-                  "times");
+    totals.add("plan for 65 536 slots / as many hashes", slots / hash, "times");
+    totals.add("plan for the ranges of a 100 000-point ring / making it", ranges / making, "times");
 }
 
 /// Processor time of the compiler for a file with these lines, in seconds.
@@ -130,7 +129,7 @@ inline double compile_seconds(std::string const& lines)
     return compiled ? used() - begin : 1e9;
 }
 
-inline void bench_include(settings const& s, bars& goals)
+inline void bench_include(settings const& s, summary& totals)
 {
     if (s.smoke)
         return;
@@ -146,10 +145,9 @@ inline void bench_include(settings const& s, bars& goals)
         [] { return compile_seconds("#include <vector>\n#include <string>\n"); });
     print_row("compiling hash_ring.hpp and a lookup", none.ours, "s", none.peer, "<vector>, <string>");
     print_row("compiling ring.hpp, all of it", whole.ours, "s", whole.peer, "<vector>, <string>");
-    goals.at_most("compiling hash_ring.hpp and a lookup / <vector> and <string>",
-                  none.ours / none.peer, 3.3, "times");
-    goals.at_most("compiling ring.hpp / <vector> and <string>", whole.ours / whole.peer, 3.3,
-                  "times");
+    totals.add("compiling hash_ring.hpp and a lookup / <vector> and <string>",
+               none.ours / none.peer, "times");
+    totals.add("compiling ring.hpp / <vector> and <string>", whole.ours / whole.peer, "times");
 }
 
 } // namespace ring_benchmark

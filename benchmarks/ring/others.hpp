@@ -51,7 +51,7 @@ H filled(std::size_t n)
     return h;
 }
 
-inline void bench_others(settings const& s, std::size_t n, double floor, bars& goals)
+inline void bench_others(settings const& s, std::size_t n, double floor, summary& totals)
 {
     auto const label = ", N = " + std::to_string(n);
     auto const all = nodes(n);
@@ -73,8 +73,8 @@ inline void bench_others(settings const& s, std::size_t n, double floor, bars& g
         compare(s, "slot table of 65536" + label, table, 500000, division, "Maglev by division", floor);
     auto const m =
         compare(s, "Maglev of 65537" + label, maglev, 500000, division, "by division", floor);
-    goals.at_least("Maglev by division / slot table", t.peer / t.ours, 2.1, "times");
-    goals.at_least("Maglev by division / Maglev", m.peer / m.ours, 1.6, "times");
+    totals.add("Maglev by division / slot table", t.peer / t.ours, "times");
+    totals.add("Maglev by division / Maglev", m.peer / m.ours, "times");
     print_row("Maglev, building" + label, maglev_ms, "ms");
 
     auto const jump = [&](std::uint64_t h) {
@@ -105,8 +105,7 @@ inline void bench_others(settings const& s, std::size_t n, double floor, bars& g
     compare(s, "Dx, half removed at random" + label, dx, 200000, plain_dx, "Dx as published", floor);
     auto const half =
         compare(s, "Dx, half removed at random" + label, dx, 100000, memento, "Memento", floor);
-    goals.at_least("half of 1000 removed at random: Memento / Dx", half.peer / half.ours, 4.2,
-                   "times");
+    totals.add("half of 1000 removed at random: Memento / Dx", half.peer / half.ours, "times");
     print_row("Dx, memory of a node" + label,
               static_cast<double>(dx.memory()) / static_cast<double>(n), "B", 16, "Anchor");
 

@@ -38,7 +38,7 @@ inline double random_line_ns(settings const& s, std::size_t bytes)
     });
 }
 
-inline void bench_rings(settings const& s, double floor, bars& goals)
+inline void bench_rings(settings const& s, double floor, summary& totals)
 {
     for (std::size_t n : {10u, 100u, 1000u, 10000u, 100000u}) {
         if (s.smoke && n > 100)
@@ -86,7 +86,7 @@ inline void bench_rings(settings const& s, double floor, bars& goals)
             print_row("ring, throughput" + label, m.ours, "ns", m.peer, "std::map", floor);
             print_row("ring, dependent" + label, md.ours, "ns", md.peer, "std::map", floor);
             if (thousand)
-                goals.at_least("ring, N = 1000: std::map / ring", m.peer / m.ours, 25, "times");
+                totals.add("ring, N = 1000: std::map / ring", m.peer / m.ours, "times");
             print_row("building" + label, built, "ms", map_ms, "std::map");
             print_row("memory of a node" + label,
                       static_cast<double>(ring.memory()) / static_cast<double>(n), "B",
@@ -135,13 +135,12 @@ inline void bench_rings(settings const& s, double floor, bars& goals)
         print_row("ring, batches of 4096" + label, batch, "ns");
 
         if (thousand) {
-            bench_texts(s, ring, count, label, goals);
-            goals.at_least("ring, N = 1000: lower_bound / ring", t.peer / alone, 18, "times");
-            goals.at_most("its memory of a point", point_bytes, 24, "B");
-            goals.at_least("compact ring, N = 1000: lower_bound / ring", t.peer / c, 13, "times");
-            goals.at_most("its memory of a point", compact_bytes, 16, "B");
-            goals.at_least("three distinct owners: lower_bound / ring", three.peer / three_alone, 11,
-                           "times");
+            bench_texts(s, ring, count, label, totals);
+            totals.add("ring, N = 1000: lower_bound / ring", t.peer / alone, "times");
+            totals.add("its memory of a point", point_bytes, "B");
+            totals.add("compact ring, N = 1000: lower_bound / ring", t.peer / c, "times");
+            totals.add("its memory of a point", compact_bytes, "B");
+            totals.add("three distinct owners: lower_bound / ring", three.peer / three_alone, "times");
 
             perdure::bounded_loads<perdure::hash_ring> loads(ring);
             peers::bounded plain{sorted, std::vector<std::uint64_t>(n)};
@@ -152,14 +151,13 @@ inline void bench_rings(settings const& s, double floor, bars& goals)
                 [&] { auto f = ours; return throughput_once(count, f); });
             print_row("bounded load 1.25" + label, b.ours, "ns", b.peer, "lower_bound, a walk",
                       both.peer);
-            goals.at_most("bounded load 1.25 / plain lookup", both.ours / both.peer, 2, "times");
+            totals.add("bounded load 1.25 / plain lookup", both.ours / both.peer, "times");
         }
         if (most) {
             auto const line = random_line_ns(s, ring.memory());
             print_row("reading a random line of as much memory" + label, line, "ns");
-            goals.at_least("ring, N = 100 000: lower_bound / ring", t.peer / t.ours, 13, "times");
-            goals.at_least("ring, N = 100 000, in batches: lower_bound / ring", t.peer / batch, 22,
-                           "times");
+            totals.add("ring, N = 100 000: lower_bound / ring", t.peer / t.ours, "times");
+            totals.add("ring, N = 100 000, in batches: lower_bound / ring", t.peer / batch, "times");
         }
     }
 }

@@ -4,8 +4,8 @@
 #ifndef PERDURE_BENCHMARKS_RING_SUPPORT_HPP
 #define PERDURE_BENCHMARKS_RING_SUPPORT_HPP
 
-#include "support/bars.hpp"
 #include "support/measure.hpp"
+#include "support/summary.hpp"
 #include <perdure/ring/detail/multiply.hpp>
 #include <perdure/ring/node_index.hpp>
 

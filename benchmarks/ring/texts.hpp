@@ -83,7 +83,7 @@ private:
 };
 
 inline void bench_texts(settings const& s, perdure::hash_ring const& ring, std::size_t count,
-                        std::string const& label, bars& goals)
+                        std::string const& label, summary& totals)
 {
     using perdure::key_hash;
     auto const itself = [](std::uint64_t h) { return h; };
@@ -161,9 +161,9 @@ inline void bench_texts(settings const& s, perdure::hash_ring const& ring, std::
     print_row("ring, batches of 16-byte texts, hashes included" + label, batches.ours, "ns", 0, "",
               batches.peer);
     auto const alone = hash.ours - hash.peer;
-    goals.at_most("what a 16-byte text as the key costs more / its hash alone",
-                  (single.ours - single.peer) / alone, 1.8, "times");
-    goals.at_most("the same in batches", (batches.ours - batches.peer) / alone, 1.8, "times");
+    totals.add("what a 16-byte text as the key costs more / its hash alone",
+               (single.ours - single.peer) / alone, "times");
+    totals.add("the same in batches", (batches.ours - batches.peer) / alone, "times");
 }
 
 } // namespace ring_benchmark

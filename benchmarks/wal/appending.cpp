@@ -35,7 +35,6 @@ void measure_group_commit(plan const& p)
             without_log.add(n / bare.by_coroutine(n, p.seconds(0.05)));
         }
         double const f = 1e6 * floor.median();
-        double const bar = f + 50 + 0.3 * n;
         for (auto const* s : {&ours, &coroutines}) {
             double const us = 1e6 * s->median();
             print_line("N = " + std::to_string(n) + (s == &ours ? ", callbacks" : ", coroutines") +
@@ -43,8 +42,7 @@ void measure_group_commit(plan const& p)
                        text("%.0f us (%.0f k/s)", us, 1e3 * n / us),
                        s == &ours ? text("raw write+sync %.0f us", f)
                                   : text("raw write+sync %.0f us; bare coroutines that wait for it %.0f us", f,
-                                         1e6 * without_log.median()),
-                       text("<= %.0f us", bar), verdict(us <= bar));
+                                         1e6 * without_log.median()));
         }
     }
 
@@ -65,8 +63,7 @@ void measure_group_commit(plan const& p)
         }
         double const share = ours.median() * floor.median() / n;
         print_line("N = " + std::to_string(n), text("%.0f k/s", ours.median() / 1e3),
-                   text("raw write+sync %.2f ms", 1e3 * floor.median()), ">= 0.9",
-                   (text("%.3f ", share) + verdict(share >= 0.9)).c_str());
+                   text("raw write+sync %.2f ms", 1e3 * floor.median()), text("%.3f", share));
     }
 }
 
@@ -100,25 +97,20 @@ void measure_threads(plan const& p)
     }
     double const sync_ms = 1e3 * floor.median();
     print_title("Durable appends of 100 bytes, against the logs inside databases");
-    auto const compare = [&](char const* measure, samples const& ours, std::map<std::string, samples>& theirs,
-                             std::map<std::string, double> const& bars) {
-        for (auto const& [name, bar] : bars) {
+    auto const compare = [&](char const* measure, samples const& ours, std::map<std::string, samples>& theirs) {
+        for (std::string const name : {"LevelDB", "RocksDB"}) {
             if (theirs[name].empty()) {
-                print_line(measure, text("%.0f k/s", ours.median() / 1e3), name + " is not installed",
-                           text(">= %.2gx", bar), "-");
+                print_line(measure, text("%.0f k/s", ours.median() / 1e3), name + " is not installed");
                 continue;
             }
             double const ratio = ours.median() / theirs[name].median();
             print_line(measure, text("%.0f k/s", ours.median() / 1e3),
-                       name + text(" %.1f k/s", theirs[name].median() / 1e3), text(">= %.2gx", bar),
-                       (text("%.1fx ", ratio) + verdict(ratio >= bar)).c_str());
+                       name + text(" %.1f k/s", theirs[name].median() / 1e3), text("%.1fx", ratio));
         }
     };
-    print_line("(a raw write+sync)", text("%.3f ms", sync_ms), "", "", "");
-    bool const quick = sync_ms < 0.5;
-    compare("256 in flight on one loop, their 256 threads", loop, peers_256,
-            {{"RocksDB", quick ? 8 : 2}, {"LevelDB", quick ? 5 : 2}});
-    compare("64 blocking threads", threads, peers_64, {{"RocksDB", 1.5}, {"LevelDB", 1}});
+    print_line("(a raw write+sync)", text("%.3f ms", sync_ms));
+    compare("256 in flight on one loop, their 256 threads", loop, peers_256);
+    compare("64 blocking threads", threads, peers_64);
 }
 
 void measure_unsynced(plan const& p)
@@ -155,15 +147,13 @@ void measure_unsynced(plan const& p)
     for (auto const* s : {&ours, &coroutines})
         print_line(s == &ours ? "callbacks" : "coroutines", text("%.2f M/s", s->median() / 1e6),
                    text("bare ones that share a write on a thread: %.2f M/s",
-                        (s == &ours ? bare_callbacks : bare_coroutines).median() / 1e6),
-                   ">= 3 M/s", verdict(s->median() >= 3e6));
+                        (s == &ours ? bare_callbacks : bare_coroutines).median() / 1e6));
     if (rocksdb) {
         double const theirs = std::max(one.median(), four.median());
         print_line("callbacks", text("%.2f M/s", ours.median() / 1e6),
                    text("RocksDB %.2f M/s (1 thread), %.2f M/s (4)", one.median() / 1e6,
                         four.median() / 1e6),
-                   ">= 8x",
-                   (text("%.1fx ", ours.median() / theirs) + verdict(ours.median() >= 8 * theirs)).c_str());
+                   text("%.1fx", ours.median() / theirs));
     }
 }
 

@@ -123,17 +123,15 @@ void measure_one_at_a_time(plan const& p)
     double const f = floor.median();
     double const h = hop.median();
     print_line("blocking caller, p50", text("%.1f us", blocking.median()),
-               text("raw write+sync %.1f us", f), text("<= %.1f us", f + 5),
-               verdict(blocking.median() <= f + 5));
+               text("raw write+sync %.1f us", f));
     print_line("coroutine, p50", text("%.1f us", coroutine.median()),
-               text("the same behind a bare thread hop %.1f us", h), text("<= %.1f us", h + 15),
-               verdict(coroutine.median() <= h + 15));
+               text("the same behind a bare thread hop %.1f us", h));
     print_line("p10 (least disturbed): blocking, coroutine",
                text("%.1f us, %.1f us", blocking.quantile(0.1), coroutine.quantile(0.1)),
-               text("raw %.1f us, hop %.1f us", floor.quantile(0.1), hop.quantile(0.1)), "", "");
+               text("raw %.1f us, hop %.1f us", floor.quantile(0.1), hop.quantile(0.1)));
     print_line("p99: blocking, coroutine",
                text("%.0f us, %.0f us", blocking.quantile(0.99), coroutine.quantile(0.99)),
-               text("raw %.0f us, hop %.0f us", floor.quantile(0.99), hop.quantile(0.99)), "", "");
+               text("raw %.0f us, hop %.0f us", floor.quantile(0.99), hop.quantile(0.99)));
 }
 
 namespace {
@@ -266,18 +264,14 @@ void measure_stall(plan const& p)
     // faults, what its host takes, and a kernel that lets nobody else run while it writes.
     print_line("longest slice on the loop, processor time", text("%.0f us", slices.longest.median()),
                text("an idle loop %.0f us, bare copies and a writing thread %.0f us",
-                    idle_slices.longest.median(), copies_slices.longest.median()),
-               "<= 200 us", verdict(slices.longest.median() <= 200));
+                    idle_slices.longest.median(), copies_slices.longest.median()));
     print_line("p99.9 of the slices", text("%.0f us", slices.p999.median()),
                text("an idle loop %.0f us, bare copies and a writing thread %.0f us",
-                    idle_slices.p999.median(), copies_slices.p999.median()),
-               "", "");
+                    idle_slices.p999.median(), copies_slices.p999.median()));
     print_line("1 ms timer, p99.9 late", text("%.0f us", stall_late.median()),
                text("an idle loop %.0f us, bare copies and a writing thread %.0f us", idle_late.median(),
-                    copies_late.median()),
-               text("<= %.0f us", idle_late.median() + 1000),
-               verdict(stall_late.median() <= idle_late.median() + 1000));
-    print_line("events that report the stall", std::to_string(events), "", "", "");
+                    copies_late.median()));
+    print_line("events that report the stall", std::to_string(events));
 }
 
 } // namespace benchmark

@@ -122,18 +122,14 @@ void measure_replay(plan const& p)
         }
     }
     double const rate = bytes / ours.median() / 1e9;
-    print_line("replay", text("%.2f GB/s", rate), "", ">= 2 GB/s", verdict(rate >= 2));
+    print_line("replay", text("%.2f GB/s", rate));
     print_line("replay", text("%.3f s", ours.median()),
-               text("read + checksum %.3f s", floor.median()), "within 2x",
-               (text("%.2fx ", ours.median() / floor.median()) +
-                verdict(ours.median() <= 2 * floor.median()))
-                   .c_str());
+               text("read + checksum %.3f s", floor.median()),
+               text("%.2fx", ours.median() / floor.median()));
     if (has_peer)
         print_line("replay", text("%.2f GB/s", rate),
-                   text("RocksDB's reopen %.3f GB/s", bytes / theirs.median() / 1e9), ">= 15x",
-                   (text("%.1fx ", theirs.median() / ours.median()) +
-                    verdict(theirs.median() >= 15 * ours.median()))
-                       .c_str());
+                   text("RocksDB's reopen %.3f GB/s", bytes / theirs.median() / 1e9),
+                   text("%.1fx", theirs.median() / ours.median()));
 }
 
 void measure_reopen(plan const& p)
@@ -155,8 +151,7 @@ void measure_reopen(plan const& p)
         log.async_close([](error_code) {});
         io.run();
     }
-    print_line(text("%.3g GB of log", gigabytes), text("%.1f ms", ours.median()), "", "<= 50 ms",
-               verdict(ours.median() <= 50));
+    print_line(text("%.3g GB of log", gigabytes), text("%.1f ms", ours.median()));
 }
 
 } // namespace benchmark

@@ -72,18 +72,16 @@ struct plan {
 
 inline void print_title(char const* title)
 {
-    std::printf("\n%s\n\n| measure | perdure | compared with | bar | |\n|---|---|---|---|---|\n", title);
+    std::printf("\n%s\n\n| measure | perdure | compared with | ratio |\n|---|---|---|---|\n", title);
 }
 
 inline void print_line(std::string const& measure, std::string const& ours,
-                       std::string const& compared, std::string const& bar, char const* verdict)
+                       std::string const& compared = "", std::string const& ratio = "")
 {
-    std::printf("| %s | %s | %s | %s | %s |\n", measure.c_str(), ours.c_str(), compared.c_str(),
-                bar.c_str(), verdict);
+    std::printf("| %s | %s | %s | %s |\n", measure.c_str(), ours.c_str(), compared.c_str(),
+                ratio.c_str());
     std::fflush(stdout);
 }
-
-inline char const* verdict(bool met) { return met ? "met" : "NOT MET"; }
 
 inline std::string text(char const* format, double a, double b = 0, double c = 0)
 {
