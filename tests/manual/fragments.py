@@ -22,7 +22,7 @@ FLAGS = ["-std=c++20", "-fsyntax-only", f"-I{ROOT}/include", "-Wall", "-Wextra",
          "-Wno-unused-variable", "-Wno-unused-but-set-variable", "-Wno-unused-parameter",
          # These only save time.
          "-DPERDURE_SEPARATE_COMPILATION", "-DBOOST_ASIO_SEPARATE_COMPILATION", "-DBOOST_BEAST_SEPARATE_COMPILATION",
-         "-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_BOOST_DATE_TIME", "-DNDEBUG"]
+         "-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_BOOST_DATE_TIME"]
 BLOCK = re.compile(r"(?:<!-- from ([^#\s]+)\S* -->\n+)?^ *```(\S*)\n(.*?)^ *```", re.S | re.M)
 OTHER_LANGUAGES = {"sh", "cmake", "yaml"}
 errors: list[str] = []
@@ -46,9 +46,10 @@ def numbered(path: Path, text: str, first: int = 1) -> list[Line]:
 
 
 def is_built(source: Path) -> bool:
-    """CMake's files name a source with or without its suffix."""
+    """CMake's files name a source in a call, or without its suffix in a loop."""
+    call = rf"^ *perdure_\w+\([^)]*\b{source.stem}\.cpp\b|^ *foreach\([^)]* {source.stem}[ )\n]"
     lists = [*source.parent.glob("CMakeLists.txt"), *source.parent.glob("*.cmake")]
-    return source.suffix == ".cpp" and any(re.search(rf"[( ]{source.stem}(\.cpp)?[ )\n]", file.read_text()) for file in lists)
+    return source.suffix == ".cpp" and source.is_file() and any(re.search(call, file.read_text(), re.M) for file in lists)
 
 
 def fragments_of(page: Path) -> Iterator[list[Line]]:
