@@ -6,7 +6,7 @@
 # because a file costs less to compile than the templates that it has in common with others.
 # ALONE keeps a file out of these programs. Use it if the file adds to another namespace, replaces a function, or needs its own flags.
 # Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer), search (CI also runs it with all its seeds).
-# support/run.py lists those that tests/run.sh leaves out.
+# support/run.py lists those that tests/run.sh leaves out. One is `large`, for files that take long to compile or that wait for sockets.
 find_package(Catch2 3 CONFIG QUIET)
 if(NOT Catch2_FOUND)
   find_package(Catch2 2.13.5 CONFIG REQUIRED)
@@ -22,6 +22,7 @@ target_include_directories(perdure_test_main PUBLIC
   ${CMAKE_CURRENT_SOURCE_DIR} ${PROJECT_SOURCE_DIR} ${PROJECT_SOURCE_DIR}/benchmarks)
 
 # perdure_share_program(<name> <folders>): the tests of these folders compile as one source file, and link into test_<name>.
+# The folder large_X stands for the files of X with the label `large`.
 function(perdure_share_program name)
   set(target test_${name})
   set(file ${CMAKE_CURRENT_BINARY_DIR}/${target}.cpp)
@@ -48,7 +49,12 @@ perdure_share_program(storage wal snapshot durable headers)
 perdure_share_program(loop world simulation detector retry metrics)
 perdure_share_program(availability availability)
 perdure_share_program(keys bytes core ring placement repair)
+perdure_share_program(search search)
 perdure_share_program(programs programs)
+if(NOT PERDURE_SANITIZER) # Sanitizers run the large files too, and fewer programs compile faster.
+  perdure_share_program(large_groups large_replicated large_standby large_transaction large_workflow large_evidence large_durable)
+  perdure_share_program(large_others large_wal large_snapshot large_world large_simulation large_detector large_availability large_ring)
+endif()
 
 function(perdure_test source)
   cmake_parse_arguments(arg "ALONE" "" "PARTS;LABELS;LINK" ${ARGN})
@@ -64,6 +70,9 @@ function(perdure_test source)
     return()
   endif()
   perdure_program(${target} SOURCES ${source} PARTS ${arg_PARTS} LINK perdure_test_main ${arg_LINK})
+  if("large" IN_LIST arg_LABELS AND NOT PERDURE_SANITIZER)
+    set(folder large_${folder})
+  endif()
   set(program ${perdure_program_of_${folder}})
   if(arg_ALONE OR NOT program)
     set(program ${target})

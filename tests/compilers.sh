@@ -20,7 +20,7 @@ USAGE
 try=all_tests
 case ${1:-} in --short) try=short; shift ;; --help|-h) usage; exit 0 ;; -*) usage >&2; exit 2 ;; esac
 
-all_tests() { tests/run.sh --compiler "$1"; }
+all_tests() { tests/run.sh --compiler "$1" --with large; }
 
 # One cell of the table. Not the tests, but everything that a user includes.
 short() {

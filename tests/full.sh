@@ -46,7 +46,7 @@ packages | projects that use the package, a subdirectory, a copy or pkg-config |
 packages | the vcpkg port | packaging/vcpkg/run.sh
 released | released programs and data | tests/released.sh
 compilers | Debian's compilers | tests/compilers.sh
-compilers | newest GCC and Boost | tests/run.sh --compiler newest-gcc
+compilers | newest GCC and Boost | tests/run.sh --compiler newest-gcc --with large
 compilers availability placement ring | arithmetic under the address sanitizer | tests/run.sh --compiler newest-clang --sanitizer address --all availability/ placement/ ring/
 foreign | formats on a big-endian and on a 32-bit machine | tests/foreign.sh
 windows | Windows, by MinGW-w64 and Wine | tests/windows.sh

@@ -24,7 +24,6 @@ foreach(source
     phase_type.cpp
     posterior.cpp
     propagate.cpp
-    propagate_models.cpp
     proportion.cpp
     quorum.cpp
     recovery_time.cpp
@@ -39,6 +38,7 @@ foreach(source
     what_if.cpp)
   perdure_test(${source} PARTS availability LABELS core)
 endforeach()
+perdure_test(propagate_models.cpp PARTS availability LABELS core large)
 
 file(GLOB fragments CONFIGURE_DEPENDS *.cmake)
 foreach(fragment IN LISTS fragments)

@@ -7,7 +7,7 @@ foreach(source
     structure_expression.cpp
     structure_fault_tree.cpp
     structure_importance.cpp
-    structure_published.cpp
     structure_system_times.cpp)
   perdure_test(${source} PARTS availability LABELS core)
 endforeach()
+perdure_test(structure_published.cpp PARTS availability LABELS core large)

@@ -20,7 +20,7 @@ constexpr errc every_errc[] = {
     errc::no_snapshot, errc::no_good_snapshot, errc::cannot_decode, errc::wrong_type, errc::cannot_encode, errc::wrong_log,
     errc::stale_epoch, errc::quorum_lost, errc::timed_out, errc::wrong_cluster, errc::overloaded,
     errc::not_authentic, errc::wrong_member, errc::unknown_member, errc::duplicate_member, errc::unavailable,
-    errc::lease_expired};
+    errc::lease_expired, errc::broken_invariant};
 
 } // namespace
 

@@ -1,9 +1,9 @@
-perdure_test(workflow_search.cpp PARTS workflow simulation LABELS sim search)
-perdure_test(operation_search.cpp PARTS replicated simulation LABELS sim search)
+perdure_test(workflow_search.cpp PARTS workflow simulation LABELS sim search large)
+perdure_test(operation_search.cpp PARTS replicated simulation LABELS sim search large)
 perdure_test(call_search.cpp PARTS retry detector simulation LABELS sim long ALONE)
-perdure_test(cut_write_search.cpp PARTS wal simulation LABELS sim search)
-perdure_test(conformance.cpp PARTS workflow simulation LABELS sim)
-perdure_test(explored.cpp PARTS replicated LABELS core)
+perdure_test(cut_write_search.cpp PARTS wal simulation LABELS sim search large)
+perdure_test(conformance.cpp PARTS workflow simulation LABELS sim large)
+perdure_test(explored.cpp PARTS replicated LABELS core large)
 
 # Built and run by tests/soak.sh only, because real processes take real time.
 if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND NOT PERDURE_SANITIZER)

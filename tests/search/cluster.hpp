@@ -140,7 +140,8 @@ public:
     void play(std::uint64_t steps, duration longest, std::function<void()> const& check = {})
     {
         auto length = run_.random_for("steps");
-        for (auto end = step_ + steps / 4 + length.below(steps - steps / 4); step_ != end; ++step_) {
+        for (auto end = step_ + steps / 4 + length.below(steps - steps / 4); step_ != end;
+             ++step_) {
             auto const name = text(step_);
             if (!run_.makes(name))
                 continue;
@@ -160,6 +161,8 @@ public:
         note(simulator_.now(), " the faults end");
         for (std::size_t slot = 0; slot != mends_.size(); ++slot)
             mend_now(slot);
+        for (auto& m : machines_)
+            m.faults.sync_repeats = 0;
     }
 
     /// Runs until `done()`, and returns false if that takes longer than `bound`.
@@ -197,7 +200,8 @@ private:
     {
         simulation::options o;
         o.disk = disk;
-        o.disk.capacity = std::min<std::uint64_t>(disk.capacity, 16 << 20); // fill_disk() takes that memory.
+        o.disk.capacity =
+            std::min<std::uint64_t>(disk.capacity, 16 << 20); // fill_disk() takes that memory.
         o.handlers_per_instant_max = 100'000;
         r.draw("disk.sync_tail", o.disk.sync_tail, {0ms, 5ms, 20ms});
         r.draw("network.delay_tail", o.network.delay_tail, {0ms, 2ms, 20ms});

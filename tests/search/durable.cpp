@@ -46,8 +46,9 @@ struct sliced_ledger : books {
     auto slices() const
     {
         using perdure::ordered_slices, perdure::slices_in_turn;
-        return slices_in_turn(slices_in_turn(perdure::sequence_slices(history, 8), ordered_slices(texts, 2)),
-                              slices_in_turn(ordered_slices(orders, 2), ordered_slices(accounts, 2)));
+        return slices_in_turn(
+            slices_in_turn(perdure::sequence_slices(history, 8), ordered_slices(texts, 2)),
+            slices_in_turn(ordered_slices(orders, 2), ordered_slices(accounts, 2)));
     }
     void load_slices(perdure::portable_iarchive& archive)
     {
@@ -104,19 +105,22 @@ private:
     }
     void check_closed() override
     {
-        execute(write_command(), [](error_code ec) { require(!!ec, "a closed state takes commands"); });
+        execute(write_command(),
+                [](error_code ec) { require(!!ec, "a closed state takes commands"); });
     }
 
     void open() override
     {
         object_ = std::make_shared<store>(machine_.world(), options_);
         state().async_open(machine_.handler<perdure::durable_report>(
-            "open", [this, of = generation()](error_code ec, perdure::durable_report const& report) {
+            "open",
+            [this, of = generation()](error_code ec, perdure::durable_report const& report) {
                 if (!opened(of, ec, text(report)))
                     return;
                 note("  opened: ", report);
                 using enum perdure::recovery_outcome;
-                if (is_damaged_ && (report.log.outcome == damaged || report.log.outcome == torn_tail))
+                if (is_damaged_ &&
+                    (report.log.outcome == damaged || report.log.outcome == torn_tail))
                     forget_lost_commands();
                 model_.observe_current(state().state(), "the opened state");
             }));
@@ -147,7 +151,8 @@ private:
             });
     }
 
-    void execute(command const& c, std::function<void(error_code)> const& done = [](error_code) {})
+    void execute(
+        command const& c, std::function<void(error_code)> const& done = [](error_code) {})
     {
         auto const id = id_of(c);
         state().async_execute(c, completion(id, [this, id, done](error_code ec) {
@@ -161,7 +166,8 @@ private:
     void snapshot(std::function<void(error_code)> const& done)
     {
         state().async_snapshot(machine_.handler<perdure::snapshot_info>(
-            "snapshot", [this, done, of = generation()](error_code ec, perdure::snapshot_info const&) {
+            "snapshot",
+            [this, done, of = generation()](error_code ec, perdure::snapshot_info const&) {
                 done(ec);
                 write_failed(of, ec);
             }));
@@ -171,9 +177,10 @@ private:
     {
         state().async_query(
             [](State const& s) -> std::uint64_t { return s.history.size(); },
-            machine_.handler<std::uint64_t>("query", [before = model_.length()](error_code ec, std::uint64_t length) {
-                require(ec || length >= before, "a query misses acknowledged commands");
-            }));
+            machine_.handler<std::uint64_t>(
+                "query", [before = model_.length()](error_code ec, std::uint64_t length) {
+                    require(ec || length >= before, "a query misses acknowledged commands");
+                }));
     }
 
     void replace(client& c) { c = {{++last_client_, 1}}; }
@@ -182,7 +189,8 @@ private:
     {
         // A client that was forgotten may have its first command applied again.
         auto const may_be_forgotten = options_.sessions.clients < 10;
-        if (c.identity.client == 0 || (may_be_forgotten && c.unanswered && c.identity.sequence == 1))
+        if (c.identity.client == 0 ||
+            (may_be_forgotten && c.unanswered && c.identity.sequence == 1))
             replace(c);
         if (!c.unanswered)
             c.unanswered = model_.next(random_);
@@ -191,7 +199,8 @@ private:
             completion(id_of(*c.unanswered), [=, this, &c, sent = c.identity](error_code ec) {
                 if (sent.client != c.identity.client || sent.sequence != c.identity.sequence)
                     return;
-                require(ec != errc::session_expired || may_be_forgotten, "a session expired within its limits");
+                require(ec != errc::session_expired || may_be_forgotten,
+                        "a session expired within its limits");
                 if (!ec || ec == errc::apply_threw || ec == errc::result_forgotten)
                     c = {{sent.client, sent.sequence + 1}};
                 else if (ec == errc::session_expired || ec == errc::record_too_large)
@@ -227,7 +236,8 @@ private:
             cluster_.fault("execute_once", 15, in_program([this] {
                                execute_once(clients_[random_.below(clients_.size())]);
                            }));
-            cluster_.fault("execute_with_key", 15, in_program([this] { execute_with_key(random_.chance(0.5)); }));
+            cluster_.fault("execute_with_key", 15,
+                           in_program([this] { execute_with_key(random_.chance(0.5)); }));
         }
         // Each snapshot that is kept must be usable, so all but the oldest may rot.
         cluster_.fault("rot_snapshots", 1, [this](random_stream& random) {

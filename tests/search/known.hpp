@@ -7,11 +7,10 @@
 #include "search/outcome.hpp"
 #include "support/test_data.hpp"
 
-#include <regex.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <fstream>
+#include <regex.h>
 #include <sstream>
 #include <stdexcept>
 #include <string>

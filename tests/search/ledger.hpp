@@ -105,7 +105,10 @@ struct books {
         history.push_back(id_of(c));
         return history.size();
     }
-    void serialize(auto& archive, unsigned) { archive& history& texts& orders& accounts& first_link; }
+    void serialize(auto& archive, unsigned)
+    {
+        archive& history& texts& orders& accounts& first_link;
+    }
 
     /// The name of a container that differs, or null.
     char const* difference(books const& other) const

@@ -60,7 +60,8 @@ private:
     }
     void check_closed() override
     {
-        append(1, durability::disk, [](error_code ec) { require(!!ec, "a closed log takes records"); });
+        append(1, durability::disk,
+               [](error_code ec) { require(!!ec, "a closed log takes records"); });
     }
 
     void open() override
@@ -68,13 +69,15 @@ private:
         object_ = std::make_shared<log>(machine_.world(), options_);
         renew_hold();
         state().async_open(machine_.handler<perdure::recovery_report>(
-            "open", [this, of = generation()](error_code ec, perdure::recovery_report const& report) {
+            "open",
+            [this, of = generation()](error_code ec, perdure::recovery_report const& report) {
                 if (!opened(of, ec, text(report)) || !is_open_)
                     return;
                 note("  opened: ", report);
                 renew_hold();
                 using enum perdure::recovery_outcome;
-                check_records(is_damaged_ && (report.outcome == damaged || report.outcome == torn_tail));
+                check_records(is_damaged_ &&
+                              (report.outcome == damaged || report.outcome == torn_tail));
             }));
     }
 
@@ -96,21 +99,31 @@ private:
     {
         std::map<position, std::string> found;
         error_code ec;
-        state().replay([&](position at, std::span<std::byte const> bytes) { found.emplace(at, perdure::as_text(bytes)); }, ec);
+        state().replay(
+            [&](position at, std::span<std::byte const> bytes) {
+                found.emplace(at, perdure::as_text(bytes));
+            },
+            ec);
         for (auto const& [at, record] : found) {
-            require(given_.contains(record), "a record appeared from nowhere, or a refused one came back; at ", at);
-            require(!durable_.contains(at) || durable_[at] == record, "a record has changed; at ", at);
+            require(given_.contains(record),
+                    "a record appeared from nowhere, or a refused one came back; at ", at);
+            require(!durable_.contains(at) || durable_[at] == record, "a record has changed; at ",
+                    at);
         }
         if (has_reported_loss || (ec && is_damaged_)) {
-            std::erase_if(durable_, [&](auto const& entry) { return !found.contains(entry.first); });
+            std::erase_if(durable_,
+                          [&](auto const& entry) { return !found.contains(entry.first); });
             return release();
         }
         if (ec)
-            return require(ec.category() != perdure::category(), "an intact log cannot be read: ", ec);
+            return require(ec.category() != perdure::category(),
+                           "an intact log cannot be read: ", ec);
         auto const first = state().first_position();
-        require(held_from_ == 0 || first <= held_from_, "held records are lost; the log begins at ", first);
+        require(held_from_ == 0 || first <= held_from_, "held records are lost; the log begins at ",
+                first);
         for (auto const& [at, record] : durable_)
-            require(found.contains(at) || (at < first && (at <= trimmed_ || !options_.retention.empty())),
+            require(found.contains(at) ||
+                        (at < first && (at <= trimmed_ || !options_.retention.empty())),
                     "acknowledged records are lost; at ", at);
         std::erase_if(durable_, [&](auto const& entry) { return entry.first < first; });
     }
@@ -122,7 +135,8 @@ private:
         given_.insert(record);
         state().async_append(
             record, how,
-            machine_.handler<position>(text("record ", id), [=, this, of = generation()](error_code ec, position at) {
+            machine_.handler<position>(text("record ", id), [=, this, of = generation()](
+                                                                error_code ec, position at) {
                 if (ec && at == 0)
                     given_.erase(record);
                 if (!ec && how == durability::disk) {
@@ -137,18 +151,20 @@ private:
     void trim(position up_to, std::function<void(error_code)> const& done)
     {
         trimmed_ = std::max(trimmed_, up_to);
-        state().async_trim(up_to, machine_.handler<>("trim", [=, this, of = generation()](error_code ec) {
-            done(ec);
-            write_failed(of, ec);
-        }));
+        state().async_trim(up_to,
+                           machine_.handler<>("trim", [=, this, of = generation()](error_code ec) {
+                               done(ec);
+                               write_failed(of, ec);
+                           }));
     }
 
     void replay()
     {
         auto const each = [this, of = generation()](position at, std::span<std::byte const> bytes) {
-            require(of == generation(), "a destroyed log calls its program");
+            require(!is_destroyed(of), "a destroyed log calls its program");
             auto const known = durable_.find(at);
-            require(known == durable_.end() || known->second == perdure::as_text(bytes), "a record has changed; at ", at);
+            require(known == durable_.end() || known->second == perdure::as_text(bytes),
+                    "a record has changed; at ", at);
             machine_.interrupt();
         };
         state().async_replay(state().first_position(), each, machine_.handler<position>("replay"));
@@ -161,10 +177,12 @@ private:
             return;
         trim(state().durable_position(), [this, of = generation()](error_code ec) {
             require(ec != errc::no_space, "a trim needs space");
-            if (of != generation() || !is_open_ || held_from_ != 0 || machine_.faults.read_only.empty())
+            if (of != generation() || !is_open_ || held_from_ != 0 ||
+                machine_.faults.read_only.empty())
                 return;
             auto const left = machine_.files("disk2/").size();
-            require(left <= 6 + (state().next_position() - trimmed_) * 2, "trimmed segments stay on the second disk; ", left);
+            require(left <= 6 + (state().next_position() - trimmed_) * 2,
+                    "trimmed segments stay on the second disk; ", left);
         });
     }
 
@@ -204,7 +222,8 @@ private:
         cluster_.fault("trim", 3, when_open([this](random_stream& random) {
                            trim(random.below(state().durable_position() + 1), [](error_code) {});
                        }));
-        cluster_.fault("trim_everything", 3, when_open([this](random_stream&) { trim_everything(); }));
+        cluster_.fault("trim_everything", 3,
+                       when_open([this](random_stream&) { trim_everything(); }));
         cluster_.fault("hold", 2, when_open([this](random_stream& random) {
                            release();
                            if (random.chance(0.3) || state().durable_position() == 0)

@@ -31,7 +31,9 @@ public:
     /// Runs at each start. Its result lives until the process ends.
     using program = std::function<std::shared_ptr<void>(machine&)>;
 
-    machine(simulation::cluster& all, std::string its_name) : name(std::move(its_name)), all_(all) {}
+    machine(simulation::cluster& all, std::string its_name) : name(std::move(its_name)), all_(all)
+    {
+    }
 
     std::string const name;
     file_faults faults;
@@ -159,7 +161,8 @@ public:
         note("  ", name, ": a bit flips in ", path, " at ", at, " of ", used);
         disk().flip(path, at);
         return [this, path, at, rotten = disk().contents(path)[at]] {
-            if (disk().exists(path) && disk().size(path) > at && disk().contents(path)[at] == rotten)
+            if (disk().exists(path) && disk().size(path) > at &&
+                disk().contents(path)[at] == rotten)
                 disk().flip(path, at);
         };
     }
@@ -192,7 +195,8 @@ private:
     {
         auto const operation = waiting_.extract(id);
         require(!operation.empty(), "a handler was called twice, or after its process ended");
-        constexpr auto broken_invariant = errc{90}; // The search also builds against 0.3.0, which lacks the name.
+        constexpr auto broken_invariant =
+            errc{90}; // The search also builds against 0.3.0, which lacks the name.
         require(ec != broken_invariant, "a check failed: ", ec.what());
         if (ec) {
             reached("error: " + ec.message());

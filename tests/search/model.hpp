@@ -87,8 +87,8 @@ public:
     /// Checks a state that must have everything.
     void observe_current(books const& state, std::string const& where)
     {
-        require(state.history.size() >= length(), "acknowledged commands are lost; ", where, " has ",
-                state.history.size(), " of ", length());
+        require(state.history.size() >= length(), "acknowledged commands are lost; ", where,
+                " has ", state.history.size(), " of ", length());
         observe(state, where);
     }
 
@@ -116,10 +116,11 @@ private:
 
     void settle(command_id id, std::uint64_t place, std::string const& where)
     {
-        require(!refused_.contains(id), "a refused command took effect; command ", id, " in ", where);
+        require(!refused_.contains(id), "a refused command took effect; command ", id, " in ",
+                where);
         auto const there = history_.emplace(place, id).first->second;
-        require(there == id, "two histories; place ", place, " had command ", there, ", and has ", id,
-                " in ", where);
+        require(there == id, "two histories; place ", place, " had command ", there, ", and has ",
+                id, " in ", where);
         auto const first = places_.emplace(id, place).first->second;
         require(first == place, "a command took effect twice; command ", id, " at ", first, " and ",
                 place, " in ", where);

@@ -7,8 +7,6 @@
 #include <perdure/error.hpp>
 #include <perdure/simulation/random.hpp>
 
-#include <unistd.h>
-
 #include <chrono>
 #include <cstdint>
 #include <cstdlib>
@@ -18,6 +16,7 @@
 #include <sstream>
 #include <string>
 #include <type_traits>
+#include <unistd.h>
 #include <utility>
 
 namespace search {
@@ -52,7 +51,13 @@ std::string text(auto const&... parts)
 }
 
 /// The first character of a line says what a run reports to the search. Other lines are output of a crash.
-enum class report : char { choice = '\1', used = '\2', note = '\3', reached = '\4', failure = '\5' };
+enum class report : char {
+    choice = '\1',
+    used = '\2',
+    note = '\3',
+    reached = '\4',
+    failure = '\5'
+};
 
 inline void send(report kind, std::string const& line)
 {

@@ -9,8 +9,6 @@
 #include "support/catch.hpp"
 #include "support/seeds.hpp"
 
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
@@ -19,6 +17,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <sys/resource.h>
 #include <utility>
 #include <vector>
 
@@ -94,8 +93,9 @@ private:
         std::string keep;
         for (auto const& choice : o.choices)
             keep += (keep.empty() ? "" : ",") + choice;
-        return text(o.schedule, o.failure.empty() ? "passed" : o.failure, "\nreplay: PERDURE_SEED=",
-                    seed, " PERDURE_KEEP=", keep, " tests/run.sh search/", name_, '\n');
+        return text(o.schedule, o.failure.empty() ? "passed" : o.failure,
+                    "\nreplay: PERDURE_SEED=", seed, " PERDURE_KEEP=", keep,
+                    " tests/run.sh search/", name_, '\n');
     }
 
     void replay(std::uint64_t seed) const

@@ -9,10 +9,10 @@
 #include <perdure/wal/options.hpp>
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <utility>
-#include <vector>
 
 namespace search {
 
@@ -27,7 +27,10 @@ public:
 
 protected:
     explicit storage_service(run const& r)
-        : run_(r), disk_(draw_disk(r)), cluster_(r, disk_), machine_(cluster_["a"]),
+        : run_(r),
+          disk_(draw_disk(r)),
+          cluster_(r, disk_),
+          machine_(cluster_["a"]),
           keeps_old_objects_(r.has("keep_old_objects", 2))
     {
     }
@@ -56,12 +59,14 @@ protected:
     }
 
     /// Repeats an operation until it succeeds. A disk with random errors gets more tries.
-    void must_work(std::string const& what, std::function<void(std::function<void(error_code)>)> const& start)
+    void must_work(std::string const& what,
+                   std::function<void(std::function<void(error_code)>)> const& start)
     {
         auto const result = std::make_shared<std::optional<error_code>>();
         for (int tries = has_random_errors() ? 200 : 8; tries != 0; --tries) {
             auto const is_open = cluster_.wait([this] { return is_open_; }, 60s);
-            require(is_open, "it does not open after the faults: ", last_error_, "; ", machine_.pending());
+            require(is_open, "it does not open after the faults: ", last_error_, "; ",
+                    machine_.pending());
             result->reset();
             machine_.post([&, result] {
                 is_open_ ? start([result](error_code ec) { *result = ec; })
@@ -79,6 +84,11 @@ protected:
     /// Identifies the present object, so that late handlers of older ones change nothing.
     std::uint64_t generation() const { return generation_; }
 
+    bool is_destroyed(std::uint64_t of) const
+    {
+        return of != generation_ && !old_objects_.contains(of);
+    }
+
     /// Judges the result of an opening. Returns whether the object is open and still the present one.
     bool opened(std::uint64_t of, error_code ec, std::string const& detail)
     {
@@ -89,7 +99,8 @@ protected:
         is_open_ = !ec && !is_closing_;
         if (!ec || is_closing_)
             return !ec;
-        if (log_options().mode == perdure::recovery_mode::strict && ec != errc::locked && !is_disk_error(ec))
+        if (log_options().mode == perdure::recovery_mode::strict && ec != errc::locked &&
+            !is_disk_error(ec))
             log_options().mode = perdure::recovery_mode::tail; // The report advises that.
         else
             require(is_disk_error(ec) || (is_damaged_ && ec != errc::locked),
@@ -103,7 +114,8 @@ protected:
     {
         if (of != generation_ || ec != errc::log_failed)
             return;
-        require(has_random_errors() || has_disk_failed_, "the log stopped, although no write failed");
+        require(has_random_errors() || has_disk_failed_,
+                "the log stopped, although no write failed");
         reopen();
     }
 
@@ -135,7 +147,7 @@ protected:
     void reopen()
     {
         if (keeps_old_objects_ && is_closed_)
-            old_objects_.push_back(object_);
+            old_objects_.emplace(generation_, object_);
         ++generation_;
         is_open_ = is_closing_ = is_closed_ = false;
         object_.reset();
@@ -154,7 +166,8 @@ private:
     }
     static bool is_disk_error(error_code ec)
     {
-        return ec == errc::no_space || ec == errc::log_failed || ec.category() != perdure::category();
+        return ec == errc::no_space || ec == errc::log_failed ||
+               ec.category() != perdure::category();
     }
 
     void end_process()
@@ -227,7 +240,8 @@ private:
         cluster_.fault("rot_log", 1, [this](random_stream& random) {
             std::function<void()> undo = [] {};
             auto const rot = [&] {
-                if (auto const all = machine_.paths(perdure::wal_format::segment_suffix); !all.empty())
+                if (auto const all = machine_.paths(perdure::wal_format::segment_suffix);
+                    !all.empty())
                     undo = machine_.rot(all[random.below(all.size())], random);
             };
             restart_with(rot, [&] { undo(); });
@@ -235,7 +249,7 @@ private:
     }
 
     bool const keeps_old_objects_;
-    std::vector<std::shared_ptr<void>> old_objects_;
+    std::map<std::uint64_t, std::shared_ptr<void>> old_objects_; ///< By generation.
     std::uint64_t generation_ = 0, openings_ = 0;
     bool is_closing_ = false, is_closed_ = false;
     error_code last_error_;

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import NoReturn
 
 # Tests with these labels run only on request: .ci/run asks for the first row, and tests/full.sh for all.
-SLOW = {"compiler", "fuzz", "long", "programs", "tools", "tutorial",
+SLOW = {"compiler", "fuzz", "large", "long", "programs", "tools", "tutorial",
         "benchmark", "example", "headers", "packages", "services", "system"}
 LONGER_SEARCHES = {"PERDURE_THOROUGH", "PERDURE_SEEDS", "PERDURE_CYCLES", "PERDURE_BOUNDS"}  # These variables lift the time limit.
 SKIPPED = r"(?:warning:\s+skipped: |SKIPPED:\s+explicitly with message:\s+)(.*)"  # As Catch2 2 and 3 print it.

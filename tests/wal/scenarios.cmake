@@ -1,6 +1,6 @@
 perdure_test(scenarios.cpp PARTS wal simulation LABELS sim)
-perdure_test(scenarios_damage.cpp PARTS wal simulation LABELS sim)
-perdure_test(scenarios_faults.cpp PARTS wal LABELS asio)
+perdure_test(scenarios_damage.cpp PARTS wal simulation LABELS sim large)
+perdure_test(scenarios_faults.cpp PARTS wal LABELS asio large)
 
 # Every scenario has a test, or a reason why not.
 find_package(Python3 COMPONENTS Interpreter QUIET)

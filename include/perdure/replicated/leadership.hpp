@@ -194,7 +194,7 @@ public:
         } else {
             BOOST_ASSERT(best_first_ + best_entries_.size() == best_.second + 1);
             auto const at = log.chosen();
-            if (best_.second < at ||
+            if (best_.second < at || best_first_ > at + 1 ||
                 (at >= best_first_ &&
                  best_entries_[static_cast<std::size_t>(at - best_first_)].proposed !=
                      log.proposed(at)))

@@ -9,6 +9,7 @@
 #include <perdure/snapshot/portable_oarchive.hpp>
 
 #include <boost/archive/archive_exception.hpp>
+#include <boost/system/system_error.hpp>
 
 #include <concepts>
 #include <cstdint>

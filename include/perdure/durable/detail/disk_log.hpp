@@ -350,7 +350,7 @@ private:
     void pass_on(position at, std::span<std::byte const> record)
     {
         decided_command const one{at, record};
-        if (!missed_)
+        if (owner_ && !missed_) // on_progress may have destroyed the state.
             missed_ = owner_->decided({&one, 1});
     }
 

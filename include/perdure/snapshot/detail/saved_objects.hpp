@@ -8,6 +8,7 @@
 
 #include <boost/archive/detail/basic_pointer_oserializer.hpp>
 #include <boost/core/demangle.hpp>
+#include <boost/system/system_error.hpp>
 
 #include <cstddef>
 #include <cstdint>

@@ -86,7 +86,8 @@ public:
             return true;
         }
         auto const first = written(ended);
-        if (ended.size() - first < kept + std::clamp<std::uint64_t>(kept / 8, 64, ids_at_once))
+        if (ended.size() - first < kept ||
+            ended.size() - first - kept < std::clamp<std::uint64_t>(kept / 8, 64, ids_at_once))
             return false;
         BOOST_ASSERT(at_once_ != 0);
         auto const last = (std::min<std::uint64_t>)(ended.size() - kept, first + at_once_);

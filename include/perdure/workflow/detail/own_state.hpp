@@ -14,6 +14,8 @@
 #include <perdure/snapshot/portable_oarchive.hpp>
 #include <perdure/workflow/journal.hpp>
 
+#include <boost/system/system_error.hpp>
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
