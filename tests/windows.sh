@@ -101,10 +101,11 @@ for part in "${parts[@]}"; do
     if [[ $part == wal ]]; then flags+=(-DEDQUOT=ENOSPC); fi # The tests know of quotas.
 
     mapfile -t tests < <(grep -LE "$left_out" "tests/$part"/*.cpp || true)
-    # Files that do not go with others, and those that compile as one, of 64 kB at most each.
+    # Files that do not go with others, and those that compile as one.
     printf '%s\n' "${tests[@]}" | grep -Ff <(marked ALONE) >"$build/$part.list" || true
     mapfile -t tests < <(printf '%s\n' "${tests[@]}" | grep -vFf <(marked ALONE))
-    number=0 bytes=0 sources=
+    number=0 bytes=0 sources= bytes_max=64000
+    if [[ $part == snapshot ]]; then bytes_max=32000; fi # Its long names would overflow an object's string table.
     flush() {
         if [[ -z $sources ]]; then return; fi
         cmake "-DOUTPUT=$build/$part$((++number)).cpp.new" "-DSOURCES=${sources#,}" -P tests/support/together.cmake
@@ -114,7 +115,7 @@ for part in "${parts[@]}"; do
     }
     for source in "${tests[@]}"; do
         size=$(stat -c %s "$source")
-        if (( bytes + size > 64000 )); then flush; fi
+        if (( bytes + size > bytes_max )); then flush; fi
         sources+=,$PWD/$source bytes=$((bytes + size))
     done
     flush

@@ -99,11 +99,11 @@ public:
     {
         fault("fill_disk", 2, among, [this](machine& m, random_stream& random) {
             m.fill_disk(random.below(one_of<std::uint64_t>(random, {1, 5'000, 50'000})));
-            mend_later(random, 5s, m.name + " has space again", [&m] { m.make_room(); });
+            mend_later(random, 60s, m.name + " has space again", [&m] { m.make_room(); });
         });
         fault("no_descriptors", 2, among, [this](machine& m, random_stream& random) {
             m.faults.no_descriptors = true;
-            mend_later(random, 5s, m.name + " has descriptors again",
+            mend_later(random, 60s, m.name + " has descriptors again",
                        [&m] { m.faults.no_descriptors = false; });
         });
     }
@@ -200,8 +200,8 @@ private:
     {
         simulation::options o;
         o.disk = disk;
-        o.disk.capacity =
-            std::min<std::uint64_t>(disk.capacity, 16 << 20); // fill_disk() takes that memory.
+        if (r.drew("fill_disk")) // The filling takes that much memory.
+            o.disk.capacity = std::min<std::uint64_t>(disk.capacity, 16 << 20);
         o.handlers_per_instant_max = 100'000;
         r.draw("disk.sync_tail", o.disk.sync_tail, {0ms, 5ms, 20ms});
         r.draw("network.delay_tail", o.network.delay_tail, {0ms, 2ms, 20ms});

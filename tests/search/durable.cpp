@@ -69,8 +69,10 @@ public:
           model_(r, {.unreadable = true, .long_lists = !perdure::fuzzy_state<State>})
     {
         draw(r, cluster_, options_);
-        if (r.has("large_state", 0.3))
-            account::ballast_bytes = 200'000;
+        if (perdure::fuzzy_state<State> && !r.drew("fill_disk") && r.has("large_state", 2)) {
+            account::ballast_bytes = 400'000;
+            options_.slices = {.calls = 1, .chunks_ahead = 1};
+        }
     }
 
     void run_all()
@@ -189,7 +191,7 @@ private:
     {
         // A client that was forgotten may have its first command applied again.
         auto const may_be_forgotten = options_.sessions.clients < 10;
-        if (c.identity.client == 0 ||
+        if (c.identity.client == 0 || (!c.unanswered && random_.chance(0.2)) ||
             (may_be_forgotten && c.unanswered && c.identity.sequence == 1))
             replace(c);
         if (!c.unanswered)

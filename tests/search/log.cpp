@@ -30,7 +30,7 @@ public:
     {
         draw(r, cluster_, options_);
         r.draw("record_bytes", record_bytes_, {0, 3'000, 20'000}, 3);
-        if (options_.retention.empty() && r.has("log.retention", 2))
+        if (options_.retention.empty() && r.has("log.retention"))
             options_.retention = r.random_for("retention").chance(0.5)
                                      ? perdure::retention_limits{.records_max = 5}
                                      : perdure::retention_limits{.age_max = 1h};
@@ -153,6 +153,8 @@ private:
         trimmed_ = std::max(trimmed_, up_to);
         state().async_trim(up_to,
                            machine_.handler<>("trim", [=, this, of = generation()](error_code ec) {
+                               // A full disk is the usual reason for a trim.
+                               require(ec != errc::no_space, "a trim needs space");
                                done(ec);
                                write_failed(of, ec);
                            }));
@@ -170,13 +172,11 @@ private:
         state().async_replay(state().first_position(), each, machine_.handler<position>("replay"));
     }
 
-    /// A full disk is the usual reason for a trim, so a trim must give back space without needing any.
     void trim_everything()
     {
         if (held_from_ != 0 || has_random_errors())
             return;
-        trim(state().durable_position(), [this, of = generation()](error_code ec) {
-            require(ec != errc::no_space, "a trim needs space");
+        trim(state().durable_position(), [this, of = generation()](error_code) {
             if (of != generation() || !is_open_ || held_from_ != 0 ||
                 machine_.faults.read_only.empty())
                 return;

@@ -36,7 +36,7 @@ public:
             kinds_.insert(kinds_.end(), 4, kind::account);
         if (allowed.throwing && r.has("commands_throw"))
             rare_.push_back(kind::throwing);
-        if (allowed.unreadable && r.has("commands_unreadable", 0.3))
+        if (allowed.unreadable && r.has("commands_unreadable", 0.15))
             rare_.push_back(kind::unreadable);
         if (allowed.long_lists && r.has("long_lists", 0.5))
             rare_.push_back(kind::chain);
@@ -45,7 +45,7 @@ public:
     /// A command with a new id.
     command next(random_stream& random)
     {
-        auto const& from = !rare_.empty() && random.chance(0.05) ? rare_ : kinds_;
+        auto const& from = !rare_.empty() && random.chance(0.1) ? rare_ : kinds_;
         auto const what = from[random.below(from.size())];
         return given_.emplace_back(make(what, given_.size() + 1, random));
     }

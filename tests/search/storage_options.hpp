@@ -19,9 +19,9 @@ namespace search {
 
 inline void draw(run const& r, cluster&, perdure::retention_limits& o)
 {
-    r.draw("log.retention.records_max", o.records_max, {1, 20}, 0.2);
-    r.draw("log.retention.bytes_max", o.bytes_max, {1, 50'000}, 0.2);
-    r.draw("log.retention.age_max", o.age_max, {1ms, 1s}, 0.2);
+    r.draw("log.retention.records_max", o.records_max, {1, 20}, 0.07);
+    r.draw("log.retention.bytes_max", o.bytes_max, {1, 50'000}, 0.07);
+    r.draw("log.retention.age_max", o.age_max, {1ms, 1s}, 0.07);
 }
 
 inline void draw(run const& r, cluster&, perdure::log_packing& o)

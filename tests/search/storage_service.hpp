@@ -8,9 +8,11 @@
 #include "search/run.hpp"
 #include <perdure/wal/options.hpp>
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -78,6 +80,8 @@ protected:
                 return;
             cluster_.simulator().run_for(300ms);
         }
+        for (auto const& path : machine_.paths(""))
+            note("  ", path, ": ", machine_.disk().size(path), " bytes");
         fail(what, " does not work after the faults: ", **result);
     }
 
@@ -95,7 +99,8 @@ protected:
         if (of != generation_)
             return false;
         ++openings_;
-        last_error_ = ec;
+        auto const* const history =
+            std::exchange(last_error_, ec) ? "after a failed opening; " : "";
         is_open_ = !ec && !is_closing_;
         if (!ec || is_closing_)
             return !ec;
@@ -104,7 +109,7 @@ protected:
             log_options().mode = perdure::recovery_mode::tail; // The report advises that.
         else
             require(is_disk_error(ec) || (is_damaged_ && ec != errc::locked),
-                    "an intact store does not open: ", ec, "; ", detail);
+                    "an intact store does not open: ", ec, "; ", history, detail);
         close_and_reopen(100ms);
         return false;
     }
@@ -160,7 +165,8 @@ private:
         simulation::disk_options o;
         r.draw("disk.write_error", o.write_error, {0.002, 0.01}, 0.5);
         r.draw("disk.sync_error", o.sync_error, {0.002, 0.01}, 0.5);
-        r.draw("disk.told_late", o.told_late, {0.8});
+        if (o.write_error != 0)
+            r.draw("disk.told_late", o.told_late, {0.8}, 3);
         r.draw("disk.page_evicted", o.page_evicted, {0.3});
         return o;
     }
@@ -193,6 +199,23 @@ private:
         });
     }
 
+    /// Starts the process, and kills it after so many changes of the disk, as a supervisor with a short timeout does.
+    void kill_opening_after(std::uint64_t changes)
+    {
+        machine_.kill();
+        std::optional<duration> at;
+        machine_.disk().watch([&](simulation::disk const&, simulation::interval when) {
+            if (--changes == 0)
+                at = when.end;
+        });
+        machine_.start();
+        auto& simulator = cluster_.simulator();
+        if (cluster_.wait([&] { return at.has_value(); }, 1s))
+            simulator.run_for(std::max(*at - simulator.now(), duration()));
+        machine_.disk().watch({});
+        machine_.kill();
+    }
+
     void add_program_actions()
     {
         cluster_.fault("close", 3, [this](random_stream& random) {
@@ -214,17 +237,15 @@ private:
         cluster_.shortages({&machine_});
         cluster_.work("restart", 1, [this](random_stream&) { machine_.restart(); });
         cluster_.fault("kill_while_opening", 2, [this](random_stream& random) {
-            auto const timeout = cluster::span(random, 100ms);
-            for (auto starts = 1 + random.below(8); starts != 0; --starts) {
-                machine_.restart();
-                cluster_.simulator().run_for(random.between(timeout / 2, timeout));
-            }
+            auto const changes = 1 + random.below(30);
+            for (auto starts = 1 + random.below(8); starts != 0; --starts)
+                kill_opening_after(changes);
             machine_.restart();
         });
         cluster_.fault("disk_fails", 2, [this](random_stream& random) {
             has_disk_failed_ = true;
             machine_.faults.read_only = "disk1/log";
-            cluster_.mend_later(random, 10s, "the disk works again",
+            cluster_.mend_later(random, 2min, "the disk works again",
                                 [this] { machine_.faults.read_only.clear(); });
         });
         cluster_.fault("unmount", 2, [this](random_stream&) {
@@ -242,7 +263,8 @@ private:
             auto const rot = [&] {
                 if (auto const all = machine_.paths(perdure::wal_format::segment_suffix);
                     !all.empty())
-                    undo = machine_.rot(all[random.below(all.size())], random);
+                    undo = machine_.rot(
+                        random.chance(0.5) ? all.back() : all[random.below(all.size())], random);
             };
             restart_with(rot, [&] { undo(); });
         });
