@@ -69,7 +69,8 @@ public:
           model_(r, {.unreadable = true, .long_lists = !perdure::fuzzy_state<State>})
     {
         draw(r, cluster_, options_);
-        if (perdure::fuzzy_state<State> && !r.drew("fill_disk") && r.has("large_state", 2)) {
+        if (perdure::fuzzy_state<State> && !r.drew("fill_disk") && !r.drew("disk.capacity") &&
+            r.has("large_state", 2)) {
             account::ballast_bytes = 400'000;
             options_.slices = {.calls = 1, .chunks_ahead = 1};
         }

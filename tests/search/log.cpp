@@ -186,6 +186,24 @@ private:
         });
     }
 
+    /// An operator reads the whole log of a stopped process.
+    void verify()
+    {
+        machine_.kill();
+        auto const before = machine_.files();
+        if (machine_.paths(perdure::wal_format::segment_suffix).empty())
+            return machine_.start();
+        auto const usual = options_;
+        options_.read_only = options_.verify_everything = true;
+        start_and_wait();
+        machine_.kill();
+        // Pages whose write failed change when they leave the cache.
+        require(disk_.page_evicted != 0 || machine_.files() == before,
+                "an opening for reading has changed files");
+        options_ = usual;
+        machine_.start();
+    }
+
     void check_age_limit()
     {
         if (options_.retention.age_max == 0ms || has_random_errors())
@@ -218,6 +236,7 @@ private:
         cluster_.work("append", 20, appends(durability::disk));
         cluster_.fault("append_to_system", 8, appends(durability::os));
         cluster_.fault("append_to_memory", 8, appends(durability::memory));
+        cluster_.fault("verify", 1, [this](random_stream&) { verify(); });
         cluster_.fault("replay", 5, when_open([this](random_stream&) { replay(); }));
         cluster_.fault("trim", 3, when_open([this](random_stream& random) {
                            trim(random.below(state().durable_position() + 1), [](error_code) {});

@@ -124,14 +124,20 @@ protected:
         reopen();
     }
 
+    /// Starts the process, and waits for the result of its opening.
+    void start_and_wait()
+    {
+        machine_.start();
+        cluster_.wait([this, before = openings_] { return openings_ != before; }, 60s);
+    }
+
     /// Restarts the process with damaged files, and waits for the opening. Losses that it reports are allowed.
     void restart_with(std::function<void()> const& damage, std::function<void()> const& repair)
     {
         machine_.cut_power();
         damage();
         is_damaged_ = true;
-        machine_.start();
-        cluster_.wait([this, before = openings_] { return openings_ != before; }, 60s);
+        start_and_wait();
         machine_.cut_power();
         repair();
         is_damaged_ = false;
@@ -163,6 +169,7 @@ private:
     static simulation::disk_options draw_disk(run const& r)
     {
         simulation::disk_options o;
+        r.draw("disk.capacity", o.capacity, {16 << 20});
         r.draw("disk.write_error", o.write_error, {0.002, 0.01}, 0.5);
         r.draw("disk.sync_error", o.sync_error, {0.002, 0.01}, 0.5);
         if (o.write_error != 0)
