@@ -37,7 +37,6 @@ import sys
 root = pathlib.Path(__file__).resolve().parents[2]
 include = root / "include"
 os.environ.setdefault("CPLUS_INCLUDE_PATH", "/usr/include/postgresql")  # Debian keeps libpq's headers apart.
-seconds_goals = {"perdure/ring.hpp": 0.5, "perdure/ring/hash_ring.hpp": 0.5}
 pure = ("ring", "placement", "availability", "bytes")
 core_limit = 60_000
 share_limit = 0.20
@@ -229,8 +228,6 @@ def main():
                 f"#include <{header}>\n", below_text,
                 "#include <vector>\n#include <string>\n"], 9 if options.headers else 3)
             row += f" {mine:>7.2f} {below:>7.2f} {mine / below - 1:>6.0%} {mine - base:>7.2f}"
-            if header in seconds_goals:
-                row += f"  goal {seconds_goals[header]} s: {'met' if mine - base <= seconds_goals[header] else 'NOT MET'}"
         rows.append(row)
     if not options.check:
         print(f"{'header':<56} {'lines':>8} {'ours':>7} {'added':>6}"
