@@ -1,0 +1,304 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TESTS_SEARCH_WORKFLOW_OUTSIDE_HPP
+#define PERDURE_TESTS_SEARCH_WORKFLOW_OUTSIDE_HPP
+
+#include "search/run.hpp"
+#include "search/workflow_job.hpp"
+#include <perdure/workflow/result.hpp>
+#include <perdure/workflow/steps.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <stdexcept>
+#include <string>
+
+namespace search::workflow {
+
+inline constexpr char const* not_parked = "a workflow is not parked, although its program does not fit its journal; ";
+
+/// The oracle: the world that steps change. It also hears all that coroutines see, and all that callers are told.
+class outside {
+public:
+    /// Workflows and steps are plain functions, so they find it here. Each seed has its own process.
+    static inline outside* current = nullptr;
+
+    std::deque<job> jobs;
+    std::deque<request> requests;
+    std::function<duration()> now, unix_time;
+
+    // -- the circumstances, which decide the promises that hold
+    std::uint64_t results_kept = 0, ids_kept = 0;
+    std::uint32_t task_failures_max = 0;
+    bool refuses_concurrent_keys = false;
+    bool may_cut_off = false; ///< Machines may freeze, or lose their network or disk space.
+    bool has_died = false;    ///< A process has ended without closing.
+    bool has_moved = false;   ///< The workflows have had a second epoch.
+
+    moment next_moment() { return ++clock_; }
+    /// Grows whenever a workflow advances.
+    std::uint64_t progress() const { return progress_; }
+    request& at(long number) { return requests.at(static_cast<std::size_t>(number)); }
+
+    // -- coroutines
+
+    /// Returns false for a second workflow with the same id.
+    bool enters(job& j, long round, std::uint64_t seed)
+    {
+        j.round = std::max(j.round, round);
+        if (j.seeds.try_emplace(round, seed).first->second == seed)
+            return true;
+        require(round == 0, "a replay has other random numbers; ", j.id);
+        require(jobs.size() > ids_kept, "an id starts a second workflow; ", j.id);
+        j.is_reborn = true;
+        return false;
+    }
+
+    /// The number of a request, which is the same in each replay.
+    long asks(job& j, long round, std::size_t place, int turn, instruction const& how)
+    {
+        auto const [known, is_new] = j.requests.try_emplace({round, place, turn}, static_cast<long>(requests.size()));
+        if (is_new) {
+            require(!j.has_ended(), "a replay asks for more than the workflow did; ", j.id);
+            requests.push_back({.of = &j, .how = &how, .round = round, .place = place, .asked = next_moment()});
+        }
+        return known->second;
+    }
+
+    /// Returns whether the outcome is news, and not a replay.
+    bool sees(request& r, long outcome)
+    {
+        if (r.outcome) {
+            require(r.outcome == outcome, "a replay sees another outcome; ", name_of(r));
+            return false;
+        }
+        r.outcome = outcome;
+        ++progress_;
+        note("  ", now(), ' ', name_of(r), " gives ", outcome);
+        require(r.of->saw_cancellation || !precedes(r.of->cancelled, r.asked),
+                "a workflow misses its cancellation; ", name_of(r));
+        return true;
+    }
+
+    void sees_result(request& r, long result)
+    {
+        sees(r, result);
+        require(r.how->what == verb::change ? result == 1 : r.results.contains(result),
+                "a step has a result that no attempt returned; ", name_of(r));
+    }
+
+    void sees_failure(request& r, std::string const& error)
+    {
+        if (!sees(r, request::failed) || may_fail(r))
+            return;
+        require(!r.how->once, "a once-step fails, although no process died; ", name_of(r), ": ", error);
+        require(r.refusals == 0, "a task fails because of its copies; ", name_of(r), ": ", error);
+        fail("a step fails without a reason; ", name_of(r), ": ", error);
+    }
+
+    void sees_signal(request& r, long value)
+    {
+        auto& j = *r.of;
+        if (!sees(r, value) || j.is_reborn)
+            return;
+        auto const found = j.signals.find(value);
+        require(found != j.signals.end() && found->second.fits && found->second.name == r.how->name,
+                "a workflow hears a value that nobody sent; ", name_of(r));
+        auto& s = found->second;
+        require(!s.is_refused, "a workflow hears a signal that was refused; ", name_of(r));
+        require(!s.heard_in_round, s.has_key ? "a signal with a key" : "a signal", " counts twice",
+                s.heard_in_round == r.round ? "; " : ", in two rounds; ", name_of(r));
+        s.heard_in_round = r.round;
+        auto const older = j.unheard(s.name, s.sent);
+        require(older == 0, "a signal overtakes an older one; ", name_of(r), " skips ", older);
+    }
+
+    void sees_timeout(request& r)
+    {
+        if (!sees(r, request::failed) || r.of->is_reborn)
+            return;
+        auto const waiting = r.of->unheard(r.how->name, r.asked);
+        require(waiting == 0, "a wait times out, although its signal came before it; ", name_of(r), " skips ", waiting);
+    }
+
+    static void sees_return(job& j, long result, std::string const& idle_signal)
+    {
+        require(!j.error && j.result.value_or(result) == result, "a replay ends in another way; ", j.id);
+        j.result = result;
+        j.idle_signal = idle_signal;
+    }
+
+    static void sees_exception(job& j, std::string const& error)
+    {
+        require(!j.result && j.error.value_or(error) == error, "a replay ends in another way; ", j.id);
+        j.error = error;
+    }
+
+    // -- steps
+
+    /// An attempt begins. Returns its number, from 1.
+    int begins(request& r, perdure::step_info const& info)
+    {
+        auto const& how = *r.how;
+        ++progress_;
+        note("  ", now(), ' ', name_of(r), " begins in epoch ", info.epoch);
+        check_key(r.key, info.key);
+        ++r.begun;
+        require(!how.once || r.begun == 1, how.what == verb::task ? "a once-task" : "a once-step",
+                " begins twice; ", name_of(r));
+        if (how.what == verb::step) {
+            require(has_moved || r.begun <= static_cast<int>(how.attempts), "a step has too many attempts; ", name_of(r));
+            require(r.outcome.value_or(request::failed) == request::failed || info.epoch < r.results.at(*r.outcome),
+                    "a step runs again after its result was recorded; ", name_of(r));
+        } else if (r.begun == 1 && r.of->left_by_cancellation && is_calm()) {
+            require(now() < *r.of->left_by_cancellation + 500ms, "a cancelled workflow begins more tasks; ", name_of(r));
+        }
+        if (how.what == verb::task && refuses_concurrent_keys && r.running != 0) {
+            ++r.refusals;
+            throw std::runtime_error("a request with this key is in progress");
+        }
+        return r.begun;
+    }
+
+    /// As the manual advises, the service refuses an effect that comes after its undo.
+    void acts(request const& r, perdure::step_info const& info) const
+    {
+        if (!r.is_undone || r.how->undo != undo_kind::even_if_failed || r.how->what == verb::task)
+            return;
+        auto const is_former = info.epoch < r.undo_epoch;
+        require(is_former && (may_cut_off || r.how->stubborn), is_former ? "a step of a former epoch" : "a step",
+                " has an effect after its undo; ", name_of(r));
+    }
+
+    void undoes(request& r, perdure::step_info const& info)
+    {
+        auto& j = *r.of;
+        ++progress_;
+        note("  ", now(), ' ', name_of(r), " is undone in epoch ", info.epoch);
+        check_key(r.undo_key, info.key);
+        require(r.key.empty() || info.undoes == r.key, "an undo gets another key than its step had; ", name_of(r));
+        require(j.error && r.round == j.round, "a step is undone, although its workflow has not failed; ", name_of(r));
+        for (auto const& [where, number] : j.requests)
+            if (auto const& later = at(number); r.outcome && r.how->when == awaited::at_once && later.place > r.place &&
+                                                later.how->what != verb::change && !j.may_be_given_up)
+                require(later.is_undone || !needs_undo(later), "steps are undone in the wrong order; ", name_of(r));
+        if (++r.undos_begun <= r.how->undo_throws) {
+            j.failing_step = "undo " + r.how->name;
+            throw std::runtime_error("the undo fails as drawn");
+        }
+        r.is_undone = true;
+        r.undo_epoch = std::max(r.undo_epoch, info.epoch);
+    }
+
+    // -- callers
+
+    void hears_start(job& j, bool began)
+    {
+        if (j.started == 0) {
+            j.started = next_moment();
+            j.next_call = 0;
+            ++progress_;
+        }
+        require(!began || ++j.starts == 1 || jobs.size() > ids_kept, "an id starts a second workflow; ", j.id);
+    }
+
+    /// A signal or a cancellation that was sent at that moment has found no workflow.
+    static void hears_of_none(job const& j, moment sent)
+    {
+        require(!precedes(j.started, sent) || j.has_ended(), j.change ? not_parked : "",
+                "a live workflow is unknown; ", j.id);
+    }
+
+    /// `result` is null if it is forgotten.
+    void hears_end(job& j, moment asked, perdure::workflow_result const* result)
+    {
+        if (!result && !precedes(j.started, asked))
+            return;
+        progress_ += j.is_over ? 0U : 1U;
+        j.is_over = true;
+        if (j.is_reborn)
+            return;
+        auto const* const cause = j.change ? not_parked : "";
+        require(j.has_ended(), cause, "a workflow ends before its coroutine; ", j.id);
+        if (!result)
+            require(jobs.size() > results_kept, "a result is forgotten too early; ", j.id);
+        else if (result->failed())
+            require(j.error && result->error().starts_with(*j.error), cause, "a workflow has another error; ", j.id, ": ", result->error());
+        else
+            require(j.result == result->get<long>(), cause, "a workflow has another result; ", j.id);
+        for (auto const& [where, number] : j.requests)
+            if (auto const& r = at(number); r.how->what != verb::change && !j.may_be_given_up)
+                require(r.is_undone || !needs_undo(r), cause, "a failed workflow leaves a step that is not undone; ", name_of(r));
+    }
+
+    /// Checks all effects, after the last attempt has returned. `changes` is the own state of that set.
+    void check_effects(std::size_t set, std::map<long, long> const& changes)
+    {
+        for (auto const& j : jobs) {
+            if (j.set != set || j.is_reborn)
+                continue;
+            auto const lost = j.result ? j.unheard(j.idle_signal) : 0;
+            require(lost == 0, "an acknowledged signal is lost at the end of a workflow; ", j.id, " skips ", lost);
+            for (auto const& [where, number] : j.requests) {
+                auto const& r = at(number);
+                if (r.how->what == verb::change) {
+                    auto const made = changes.contains(number) ? changes.at(number) : 0;
+                    require(made == (needs_undo(r) ? 0 : 1), j.change ? not_parked : "", "a change of the own state counts ", made, " times; ", name_of(r));
+                } else if (r.how->what <= verb::task && j.result && r.round == j.round) {
+                    require(!r.results.empty() || may_fail(r), "a workflow succeeds without a step that it began; ", name_of(r));
+                }
+            }
+        }
+    }
+
+private:
+    static std::string name_of(request const& r)
+    {
+        return text(r.of->id, " round ", r.round, " place ", r.place);
+    }
+
+    bool is_calm() const { return !may_cut_off && !has_died && !has_moved; }
+
+    /// Whether the manual gives this step a reason to fail.
+    bool may_fail(request const& r) const
+    {
+        auto const& how = *r.how;
+        auto const is_disturbed = may_cut_off || has_died;
+        if (r.of->may_be_given_up || (how.once && (is_disturbed || r.failures != 0)))
+            return true;
+        if (how.what == verb::task)
+            return is_disturbed || how.silence_max != 0s || (r.refusals != 0 && has_moved) ||
+                   r.failures >= static_cast<int>(task_failures_max);
+        return r.failures >= static_cast<int>(how.attempts) || (may_cut_off && how.silence_max != 0s);
+    }
+
+    /// Whether the step is sure to be undone when its workflow has ended.
+    static bool needs_undo(request const& r)
+    {
+        auto const& how = *r.how;
+        if (!r.of->error || r.round != r.of->round || how.undo == undo_kind::none)
+            return false;
+        auto const cannot_fail = how.what != verb::task && how.throws == 0 && !how.once && how.silence_max == 0s;
+        return how.undo == undo_kind::even_if_failed || cannot_fail || r.outcome.value_or(request::failed) != request::failed;
+    }
+
+    void check_key(std::string& own, std::string const& given)
+    {
+        require(own.empty() || own == given, "the attempts of a step have two keys; ", own, " and ", given);
+        own = given;
+        require(key_owners_.try_emplace(given, &own).first->second == &own, "two steps have one key; ", given);
+    }
+
+    moment clock_ = 0;
+    std::uint64_t progress_ = 0;
+    std::map<std::string, std::string const*> key_owners_;
+};
+
+} // namespace search::workflow
+
+#endif
