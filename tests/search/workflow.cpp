@@ -29,7 +29,8 @@ using namespace search::workflow;
 
 class workflow_service {
 public:
-    explicit workflow_service(run const& r) : run_(r), cluster_(r), has_pool_(r.has("pool", 1.5)), writer_(r, has_pool_)
+    explicit workflow_service(run const& r)
+        : run_(r), cluster_(r), has_pool_(r.has("pool", 1.5)), writer_(r, has_pool_)
     {
         outside::current = &out_;
         out_.now = [this] { return cluster_.simulator().now(); };
@@ -40,7 +41,7 @@ public:
         if (has_pool_) {
             draw(r, cluster_, deployed_.pool.emplace());
             out_.task_failures_max = deployed_.pool->failures_max;
-            out_.refuses_concurrent_keys = r.has("exclusive_keys");
+            out_.refuses_concurrent_keys = r.has("exclusive_keys", 2);
         }
         add_servers(r.has("group", 2) ? 3 : 1);
         if (has_pool_)
@@ -52,16 +53,29 @@ public:
         add_caller_actions();
         add_program_actions();
         add_operator_actions();
-        cluster_.wait([this] { return !deployed_.group || std::ranges::any_of(servers_, &server::leads); }, 5s);
+        // Some promises hold only while no machine fails.
+        if (run_.random_for("machines fail").chance(0.65))
+            add_machine_faults();
+        cluster_.wait(
+            [this] { return !deployed_.group || std::ranges::any_of(servers_, &server::leads); },
+            5s);
         cluster_.play(60, 1s);
         await_all_ends();
-        cluster_.wait([this] { return std::ranges::none_of(out_.requests, &request::running); }, 10s);
+        cluster_.wait([this] { return std::ranges::none_of(out_.requests, &request::running); },
+                      10s);
         for (std::size_t set = 0; set != deployed_.sets; ++set)
             out_.check_effects(set, own_state(set));
         cluster_.finish(30s);
     }
 
 private:
+    /// As cluster::fault, in more seeds.
+    void often(std::string const& name, std::uint64_t weight, cluster::action a)
+    {
+        if (run_.drew(name, 3))
+            cluster_.work(name, weight, std::move(a));
+    }
+
     // -- machines
 
     site site_on(std::string const& name)
@@ -83,11 +97,14 @@ private:
         if (count != 1) {
             auto& group = deployed_.group.emplace();
             group.directory = "workflows";
+            group.consensus.election_timeout = 1s; // Ten round trips of the slowest network.
             group.storage.snapshot_every_bytes = deployed_.options.storage.snapshot_every_bytes;
             group.storage.log.segment_bytes = 65'536;
             group.storage.wall_clock = deployed_.options.wall_clock;
             for (perdure::member_id id = 1; id <= count; ++id)
-                group.members.push_back({id, cluster_.simulator().address(text("m", id)).to_string() + text(':', group_port)});
+                group.members.push_back(
+                    {id, cluster_.simulator().address(text("m", id)).to_string() +
+                             text(':', group_port)});
             deployed_.sets = run_.has("shared_group") ? 2 : 1;
         }
         for (perdure::member_id id = 1; id <= count; ++id)
@@ -101,7 +118,7 @@ private:
         std::vector<perdure::worker_options> options;
         for (auto const& s : servers_) {
             drawn.pool = s.host().address(pool_port);
-            options.insert(options.end(), deployed_.group ? 1 : 2, drawn);
+            options.insert(options.end(), deployed_.group ? 1 : 3, drawn);
         }
         for (auto const* const name : {"w1", "w2"})
             crews_.emplace_back(site_on(name), options);
@@ -127,7 +144,7 @@ private:
     job& add_job(script program)
     {
         auto const number = out_.jobs.size();
-        auto const id = deployed_.sets == 2 && run_.has("same_ids") ? number / 2 : number;
+        auto const id = deployed_.sets == 2 && run_.has("same_ids", 0.5) ? number / 2 : number;
         return out_.jobs.emplace_back(job{.number = static_cast<long>(number),
                                           .set = number % deployed_.sets,
                                           .id = text("job", id),
@@ -137,10 +154,11 @@ private:
     void start(server& s, job& j)
     {
         s.serve(j.set, [this, &s, &j](flows& f) {
-            f.async_start(j.id, s.program(), j.number, 0L)(s.handler<bool>("start " + j.id, [this, &j](error_code ec, bool began) {
-                if (!ec)
-                    out_.hears_start(j, began);
-            }));
+            f.async_start(j.id, s.program(), j.number, 0L)(
+                s.handler<bool>("start " + j.id, [this, &j](error_code ec, bool began) {
+                    if (!ec)
+                        out_.hears_start(j, began);
+                }));
         });
     }
 
@@ -148,10 +166,12 @@ private:
     {
         s.serve(j.set, [this, &s, &j](flows& f) {
             f.async_result(j.id, s.handler<perdure::workflow_result>(
-                "result of " + j.id, [this, &j, asked = out_.next_moment()](error_code ec, perdure::workflow_result const& result) {
-                    if (!ec || ec == errc::result_forgotten)
-                        out_.hears_end(j, asked, ec ? nullptr : &result);
-                }));
+                                     "result of " + j.id,
+                                     [this, &j, asked = out_.next_moment()](
+                                         error_code ec, perdure::workflow_result const& result) {
+                                         if (!ec || ec == errc::result_forgotten)
+                                             out_.hears_end(j, asked, ec ? nullptr : &result);
+                                     }));
         });
     }
 
@@ -169,17 +189,19 @@ private:
             if (signal.sent == 0)
                 signal.sent = sent;
             auto const what = text("signal ", signal.name, '=', value, " to ", j.id);
-            auto const done = s.handler<bool>(what, [this, &j, &signal, sent, what](error_code ec, bool found) {
-                if (ec)
-                    return;
-                note("  ", out_.now(), ' ', what, found ? " is acknowledged" : " is refused");
-                if (!found) {
-                    outside::hears_of_none(j, sent);
-                    signal.is_refused = !signal.has_key;
-                } else if (signal.acknowledged == 0) {
-                    signal.acknowledged = out_.next_moment();
-                }
-            });
+            auto const done =
+                s.handler<bool>(what, [this, &j, &signal, sent, what](error_code ec, bool found) {
+                    if (ec)
+                        return;
+                    note("  ", out_.now(), ' ', what, found ? " is acknowledged" : " is refused");
+                    if (!found) {
+                        outside::hears_of_none(j, sent);
+                        signal.is_refused = !signal.has_key;
+                    } else if (signal.acknowledged == 0) {
+                        signal.acknowledged = out_.next_moment();
+                        j.next_signal = 0;
+                    }
+                });
             if (signal.has_key)
                 f.async_signal_once(text(value), j.id, signal.name, value, done);
             else if (signal.fits)
@@ -191,20 +213,47 @@ private:
         });
     }
 
+    /// Sends a few signals, mostly those that the script waits for, and at its pace.
+    void send_signals(server& s, job& j, random_stream& random)
+    {
+        instruction wait{.name = "a", .takes = 100ms};
+        for (auto const& i : j.program.instructions)
+            if (i.what == verb::signal && random.chance(0.8))
+                wait = i;
+        auto delay = 0ns;
+        for (auto left = one_of(random, {1, 2, 4}); left != 0; --left) {
+            workflow::signal signal{.name = wait.name};
+            signal.has_key = random.chance(0.5) && run_.has("signal_once");
+            signal.fits =
+                !(random.chance(0.2) && !signal.has_key && run_.has("other_signal_types", 0.3));
+            auto const send = [this, &j, value = add_signal(j, signal)](server& to) {
+                send_signal(to, j, value);
+            };
+            cluster_.simulator().after(delay, [&s, send] { send(s); });
+            if (signal.has_key)
+                cluster_.simulator().after(delay + cluster::span(random, 2s),
+                                           [this, &j, send] { send(next_server(j.set)); });
+            delay += random.chance(0.5) ? wait.takes : 0ns;
+            delay += cluster::span(random, 20ms);
+        }
+    }
+
     void cancel(server& s, job& j)
     {
         j.may_be_cancelled = true;
         s.serve(j.set, [this, &s, &j](flows& f) {
-            f.async_cancel(j.id, s.handler<bool>("cancel " + j.id, [this, &j, sent = out_.next_moment()](error_code ec, bool found) {
-                if (!ec && !found)
-                    outside::hears_of_none(j, sent);
-                else if (!ec && j.cancelled == 0)
-                    j.cancelled = out_.next_moment();
-            }));
+            f.async_cancel(j.id,
+                           s.handler<bool>("cancel " + j.id, [this, &j, sent = out_.next_moment()](
+                                                                 error_code ec, bool found) {
+                               if (!ec && !found)
+                                   outside::hears_of_none(j, sent);
+                               else if (!ec && j.cancelled == 0)
+                                   j.cancelled = out_.next_moment();
+                           }));
         });
     }
 
-    /// An action for a workflow with a script. It prefers those that have not ended.
+    /// An action for a workflow with a script. It prefers those that have not ended, and the latest one.
     cluster::action for_job(std::function<void(server&, job&, random_stream&)> act)
     {
         return [this, act = std::move(act)](random_stream& random) {
@@ -213,7 +262,7 @@ private:
             for (auto& j : out_.jobs)
                 if (!j.program.instructions.empty() && (takes_any || !j.has_ended()))
                     some.push_back(&j);
-            auto const choice = random();
+            auto const choice = random.chance(0.4) ? some.size() - 1 : random();
             if (some.empty())
                 return;
             auto& j = *some[choice % some.size()];
@@ -227,36 +276,35 @@ private:
         cluster_.work("start", 8, [this](random_stream& random) {
             auto& j = add_job(writer_(random));
             note("  ", j.id, ": ", j.program);
-            start(any_server(random), j);
+            auto& s = any_server(random);
+            start(s, j);
+            if (random.chance(0.3))
+                send_signals(s, j, random);
         });
         cluster_.work("repeat_start", 3, [this](random_stream& random) {
             auto& s = any_server(random);
             for (int left = out_.jobs.empty() ? 0 : 3; left != 0; --left)
                 start(s, out_.jobs[random.below(out_.jobs.size())]);
         });
-        cluster_.fault("crowd", 2, [this](random_stream& random) {
+        often("crowd", 2, [this](random_stream& random) {
             auto& s = any_server(random);
             for (int left = out_.jobs.size() < 200 ? 80 : 0; left != 0; --left)
                 start(s, add_job({}));
         });
-        cluster_.work("result", 3, for_job([this](server& s, job& j, random_stream&) { ask_for_result(s, j); }));
-        cluster_.work("signal", 12, for_job([this](server& s, job& j, random_stream& random) {
-            workflow::signal signal{.name = one_of(random, {"a", "a", "b"})};
-            signal.has_key = random.chance(0.5) && run_.has("signal_once");
-            signal.fits = !(random.chance(0.2) && !signal.has_key && run_.has("other_signal_types", 0.4));
-            auto const value = add_signal(j, signal);
-            send_signal(s, j, value);
-            if (signal.has_key)
-                cluster_.mend_later(random, 2s, text("signal ", value, " is repeated"),
-                                    [this, &j, value] { send_signal(next_server(j.set), j, value); });
-        }));
-        cluster_.fault("cancel", 3, for_job([this](server& s, job& j, random_stream&) { cancel(s, j); }));
+        cluster_.work("result", 3,
+                      for_job([this](server& s, job& j, random_stream&) { ask_for_result(s, j); }));
+        cluster_.work("signal", 8, for_job([this](server& s, job& j, random_stream& random) {
+                          send_signals(s, j, random);
+                      }));
+        often("cancel", 3, for_job([this](server& s, job& j, random_stream&) { cancel(s, j); }));
         cluster_.fault("give_up", 3, for_job([](server& s, job& j, random_stream&) {
-            j.may_be_given_up |= !j.failing_step.empty();
-            s.serve(j.set, [&s, &j, step = j.failing_step](flows& f) {
-                f.async_give_up(j.id, step, s.handler<bool>("give up " + j.id, [](error_code, bool) {}));
-            });
-        }));
+                           j.may_be_given_up |= !j.failing_step.empty();
+                           s.serve(j.set, [&s, &j, step = j.failing_step](flows& f) {
+                               f.async_give_up(
+                                   j.id, step,
+                                   s.handler<bool>("give up " + j.id, [](error_code, bool) {}));
+                           });
+                       }));
     }
 
     // -- programs and operators
@@ -274,9 +322,9 @@ private:
         cluster_.fault("move", 1, at_any_step(&server::move));
         if (deployed_.sets == 2)
             cluster_.fault("close_one_set", 2, at_any_step([this](server& s) {
-                if (std::ranges::none_of(servers_, &server::has_left))
-                    s.leave();
-            }));
+                               if (std::ranges::none_of(servers_, &server::has_left))
+                                   s.leave();
+                           }));
         if (has_pool_)
             cluster_.fault("drain", 3, [this](random_stream& random) {
                 auto& c = crews_[random.below(crews_.size())];
@@ -284,7 +332,7 @@ private:
             });
     }
 
-    void add_operator_actions()
+    void add_machine_faults()
     {
         cluster_.process_faults(machines_);
         out_.may_cut_off = run_.drew("freeze");
@@ -295,8 +343,13 @@ private:
         if (!deployed_.group) {
             cluster_.shortages({&servers_[0].host()});
             out_.may_cut_off |= run_.drew("no_descriptors");
-        } else if (run_.drew("hand_over", 4)) {
-            cluster_.work("hand_over", 3, [this](random_stream& random) {
+        }
+    }
+
+    void add_operator_actions()
+    {
+        if (deployed_.group) {
+            often("hand_over", 3, [this](random_stream& random) {
                 auto& s = any_server(random);
                 s.serve(0, [&s, to = static_cast<perdure::member_id>(1 + random.below(3))](flows&) {
                     s.member(0).async_hand_over(to, s.host().handler<>("hand over"));
@@ -307,10 +360,12 @@ private:
             if (std::exchange(deployed_.version, 2) == 2)
                 return;
             for (auto const& s : servers_)
-                cluster_.mend_later(random, 5s, s.host().name + " gets version 2", [&s] { s.host().restart(); });
+                cluster_.mend_later(random, 5s, s.host().name + " gets version 2",
+                                    [&s] { s.host().restart(); });
         });
         if (run_.drew("deploy_mistake", 0.5))
-            cluster_.work("deploy_mistake", 1, [this](random_stream& random) { deploy_mistake(random); });
+            cluster_.work("deploy_mistake", 1,
+                          [this](random_stream& random) { deploy_mistake(random); });
     }
 
     /// Deploys a program that differs before a step which the journal has, and later goes back.
@@ -320,8 +375,8 @@ private:
             return;
         auto const what = static_cast<program_change::kind>(run_.random_for("mistake").below(4));
         for (auto const& r : out_.requests)
-            if (r.outcome && r.how->what <= verb::task && r.round == r.of->round && !r.of->is_over &&
-                r.place < r.of->program.instructions.size()) {
+            if (r.outcome && r.how->what <= verb::task && r.round == r.of->round &&
+                !r.of->is_over && r.place < r.of->program.instructions.size()) {
                 r.of->change = {what, r.round, random.below(r.place + 1)};
                 note("  ", r.of->id, ": mistake ", what, " at place ", r.of->change->place);
             }
@@ -346,26 +401,29 @@ private:
             for (auto& j : out_.jobs) {
                 if (j.is_over)
                     continue;
-                if (idle == 80 || round == 1200)
+                if (idle == 80 || round == 7200)
                     fail_as_stuck(j);
-                if (j.started != 0)
-                    feed(j);
+                if (j.started != 0 && round >= j.next_signal)
+                    feed(j, round + 24);
                 // A call may take the group's whole patience, and early repetitions would only add load.
                 if (round < j.next_call)
                     continue;
                 j.next_call = round + 24;
-                j.started == 0 ? start(next_server(j.set), j) : ask_for_result(next_server(j.set), j);
+                j.started == 0 ? start(next_server(j.set), j)
+                               : ask_for_result(next_server(j.set), j);
             }
             cluster_.simulator().run_for(500ms);
         }
     }
 
-    void feed(job& j)
+    void feed(job& j, int next_round)
     {
         for (auto const& i : j.program.instructions)
             if (i.what == verb::signal && i.takes == 0s && !j.has_ended() && j.unheard(i.name) == 0)
-                for (int turn = 0; turn != i.count; ++turn)
+                for (int turn = 0; turn != i.count; ++turn) {
                     send_signal(next_server(j.set), j, add_signal(j, {.name = i.name}));
+                    j.next_signal = next_round;
+                }
     }
 
     [[noreturn]] void fail_as_stuck(job const& j) const
@@ -426,5 +484,5 @@ void workflows(run const& r)
 
 TEST_CASE("search: workflows")
 {
-    search::seed_search("workflow", workflows)(1000);
+    search::seed_search("workflow", workflows)(900);
 }

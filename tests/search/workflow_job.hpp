@@ -78,9 +78,9 @@ struct job {
     moment started = 0, cancelled = 0; ///< When the call was acknowledged.
     int starts = 0;                    ///< Calls that reported that it began now.
     bool may_be_cancelled = false, may_be_given_up = false;
-    std::map<long, signal> signals{}; ///< By their values.
-    int next_call = 0; ///< After the faults: the turn in which a caller tries again.
-    bool is_over = false;             ///< async_result has answered.
+    std::map<long, signal> signals{};   ///< By their values.
+    int next_call = 0, next_signal = 0; ///< After the faults: when callers try again.
+    bool is_over = false;               ///< async_result has answered.
 
     // -- its coroutine
     std::map<long, std::uint64_t> seeds{}; ///< The first random number of each round.

@@ -19,8 +19,8 @@ inline void draw(run const& r, cluster& c, perdure::workflow_options& o)
 {
     // Not drawn: directory, on_event, because the service sets them.
     constexpr auto most = std::numeric_limits<std::uint64_t>::max();
-    r.draw("results_kept", o.results_kept, {1, 1, 10}, 2);
-    r.draw("results_kept.huge", o.results_kept, {most, most - 4090}, 0.15);
+    r.draw("results_kept", o.results_kept, {1, 1, 10}, 5);
+    r.draw("results_kept.huge", o.results_kept, {most, most - 4090}, 0.1);
     r.draw("ids_kept", o.ids_kept, {0, 10, most});
     r.draw("check_replay", o.check_replay, {true});
     o.wall_clock = [&c] { return c.unix_time(); };
@@ -43,7 +43,8 @@ inline void draw(run const& r, cluster&, perdure::worker_options& o)
 {
     // Not drawn: pool, because the service sets it.
     // Not drawn: security, because the worker only passes it to its peer link.
-    r.draw("pool.silence_max", o.silence_max, {500ms, 10s}); // The manual asks for the pool's value.
+    r.draw("pool.silence_max", o.silence_max,
+           {500ms, 10s}); // The manual asks for the pool's value.
 }
 
 } // namespace search

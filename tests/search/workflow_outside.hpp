@@ -20,7 +20,8 @@
 
 namespace search::workflow {
 
-inline constexpr char const* not_parked = "a workflow is not parked, although its program does not fit its journal; ";
+inline constexpr char const* not_parked =
+    "a workflow is not parked, although its program does not fit its journal; ";
 
 /// The oracle: the world that steps change. It also hears all that coroutines see, and all that callers are told.
 class outside {
@@ -62,10 +63,12 @@ public:
     /// The number of a request, which is the same in each replay.
     long asks(job& j, long round, std::size_t place, int turn, instruction const& how)
     {
-        auto const [known, is_new] = j.requests.try_emplace({round, place, turn}, static_cast<long>(requests.size()));
+        auto const [known, is_new] =
+            j.requests.try_emplace({round, place, turn}, static_cast<long>(requests.size()));
         if (is_new) {
             require(!j.has_ended(), "a replay asks for more than the workflow did; ", j.id);
-            requests.push_back({.of = &j, .how = &how, .round = round, .place = place, .asked = next_moment()});
+            requests.push_back(
+                {.of = &j, .how = &how, .round = round, .place = place, .asked = next_moment()});
         }
         return known->second;
     }
@@ -80,7 +83,9 @@ public:
         r.outcome = outcome;
         ++progress_;
         note("  ", now(), ' ', name_of(r), " gives ", outcome);
-        require(r.of->saw_cancellation || !precedes(r.of->cancelled, r.asked),
+        // A signal may be older than the cancellation, even if its wait is not.
+        require(r.of->saw_cancellation || r.how->what == verb::signal ||
+                    !precedes(r.of->cancelled, r.asked),
                 "a workflow misses its cancellation; ", name_of(r));
         return true;
     }
@@ -96,7 +101,8 @@ public:
     {
         if (!sees(r, request::failed) || may_fail(r))
             return;
-        require(!r.how->once, "a once-step fails, although no process died; ", name_of(r), ": ", error);
+        require(!r.how->once, "a once-step fails, although no process died; ", name_of(r), ": ",
+                error);
         require(r.refusals == 0, "a task fails because of its copies; ", name_of(r), ": ", error);
         fail("a step fails without a reason; ", name_of(r), ": ", error);
     }
@@ -123,19 +129,22 @@ public:
         if (!sees(r, request::failed) || r.of->is_reborn)
             return;
         auto const waiting = r.of->unheard(r.how->name, r.asked);
-        require(waiting == 0, "a wait times out, although its signal came before it; ", name_of(r), " skips ", waiting);
+        require(waiting == 0, "a wait times out, although its signal came before it; ", name_of(r),
+                " skips ", waiting);
     }
 
     static void sees_return(job& j, long result, std::string const& idle_signal)
     {
-        require(!j.error && j.result.value_or(result) == result, "a replay ends in another way; ", j.id);
+        require(!j.error && j.result.value_or(result) == result, "a replay ends in another way; ",
+                j.id);
         j.result = result;
         j.idle_signal = idle_signal;
     }
 
     static void sees_exception(job& j, std::string const& error)
     {
-        require(!j.result && j.error.value_or(error) == error, "a replay ends in another way; ", j.id);
+        require(!j.result && j.error.value_or(error) == error, "a replay ends in another way; ",
+                j.id);
         j.error = error;
     }
 
@@ -152,11 +161,14 @@ public:
         require(!how.once || r.begun == 1, how.what == verb::task ? "a once-task" : "a once-step",
                 " begins twice; ", name_of(r));
         if (how.what == verb::step) {
-            require(has_moved || r.begun <= static_cast<int>(how.attempts), "a step has too many attempts; ", name_of(r));
-            require(r.outcome.value_or(request::failed) == request::failed || info.epoch < r.results.at(*r.outcome),
+            require(has_moved || r.begun <= static_cast<int>(how.attempts),
+                    "a step has too many attempts; ", name_of(r));
+            require(r.outcome.value_or(request::failed) == request::failed ||
+                        info.epoch < r.results.at(*r.outcome),
                     "a step runs again after its result was recorded; ", name_of(r));
         } else if (r.begun == 1 && r.of->left_by_cancellation && is_calm()) {
-            require(now() < *r.of->left_by_cancellation + 500ms, "a cancelled workflow begins more tasks; ", name_of(r));
+            require(now() < *r.of->left_by_cancellation + 500ms,
+                    "a cancelled workflow begins more tasks; ", name_of(r));
         }
         if (how.what == verb::task && refuses_concurrent_keys && r.running != 0) {
             ++r.refusals;
@@ -171,7 +183,8 @@ public:
         if (!r.is_undone || r.how->undo != undo_kind::even_if_failed || r.how->what == verb::task)
             return;
         auto const is_former = info.epoch < r.undo_epoch;
-        require(is_former && (may_cut_off || r.how->stubborn), is_former ? "a step of a former epoch" : "a step",
+        require(is_former && (may_cut_off || r.how->stubborn),
+                is_former ? "a step of a former epoch" : "a step",
                 " has an effect after its undo; ", name_of(r));
     }
 
@@ -181,12 +194,16 @@ public:
         ++progress_;
         note("  ", now(), ' ', name_of(r), " is undone in epoch ", info.epoch);
         check_key(r.undo_key, info.key);
-        require(r.key.empty() || info.undoes == r.key, "an undo gets another key than its step had; ", name_of(r));
-        require(j.error && r.round == j.round, "a step is undone, although its workflow has not failed; ", name_of(r));
+        require(r.key.empty() || info.undoes == r.key,
+                "an undo gets another key than its step had; ", name_of(r));
+        require(j.error && r.round == j.round,
+                "a step is undone, although its workflow has not failed; ", name_of(r));
         for (auto const& [where, number] : j.requests)
-            if (auto const& later = at(number); r.outcome && r.how->when == awaited::at_once && later.place > r.place &&
-                                                later.how->what != verb::change && !j.may_be_given_up)
-                require(later.is_undone || !needs_undo(later), "steps are undone in the wrong order; ", name_of(r));
+            if (auto const& later = at(number);
+                r.outcome && r.how->when == awaited::at_once && later.place > r.place &&
+                later.how->what != verb::change && !j.may_be_given_up)
+                require(later.is_undone || !needs_undo(later),
+                        "steps are undone in the wrong order; ", name_of(r));
         if (++r.undos_begun <= r.how->undo_throws) {
             j.failing_step = "undo " + r.how->name;
             throw std::runtime_error("the undo fails as drawn");
@@ -204,7 +221,8 @@ public:
             j.next_call = 0;
             ++progress_;
         }
-        require(!began || ++j.starts == 1 || jobs.size() > ids_kept, "an id starts a second workflow; ", j.id);
+        require(!began || ++j.starts == 1 || jobs.size() > ids_kept,
+                "an id starts a second workflow; ", j.id);
     }
 
     /// A signal or a cancellation that was sent at that moment has found no workflow.
@@ -228,12 +246,15 @@ public:
         if (!result)
             require(jobs.size() > results_kept, "a result is forgotten too early; ", j.id);
         else if (result->failed())
-            require(j.error && result->error().starts_with(*j.error), cause, "a workflow has another error; ", j.id, ": ", result->error());
+            require(j.error && result->error().starts_with(*j.error), cause,
+                    "a workflow has another error; ", j.id, ": ", result->error());
         else
-            require(j.result == result->get<long>(), cause, "a workflow has another result; ", j.id);
+            require(j.result == result->get<long>(), cause, "a workflow has another result; ",
+                    j.id);
         for (auto const& [where, number] : j.requests)
             if (auto const& r = at(number); r.how->what != verb::change && !j.may_be_given_up)
-                require(r.is_undone || !needs_undo(r), cause, "a failed workflow leaves a step that is not undone; ", name_of(r));
+                require(r.is_undone || !needs_undo(r), cause,
+                        "a failed workflow leaves a step that is not undone; ", name_of(r));
     }
 
     /// Checks all effects, after the last attempt has returned. `changes` is the own state of that set.
@@ -243,14 +264,17 @@ public:
             if (j.set != set || j.is_reborn)
                 continue;
             auto const lost = j.result ? j.unheard(j.idle_signal) : 0;
-            require(lost == 0, "an acknowledged signal is lost at the end of a workflow; ", j.id, " skips ", lost);
+            require(lost == 0, "an acknowledged signal is lost at the end of a workflow; ", j.id,
+                    " skips ", lost);
             for (auto const& [where, number] : j.requests) {
                 auto const& r = at(number);
                 if (r.how->what == verb::change) {
                     auto const made = changes.contains(number) ? changes.at(number) : 0;
-                    require(made == (needs_undo(r) ? 0 : 1), j.change ? not_parked : "", "a change of the own state counts ", made, " times; ", name_of(r));
+                    require(made == (needs_undo(r) ? 0 : 1), j.change ? not_parked : "",
+                            "a change of the own state counts ", made, " times; ", name_of(r));
                 } else if (r.how->what <= verb::task && j.result && r.round == j.round) {
-                    require(!r.results.empty() || may_fail(r), "a workflow succeeds without a step that it began; ", name_of(r));
+                    require(!r.results.empty() || may_fail(r),
+                            "a workflow succeeds without a step that it began; ", name_of(r));
                 }
             }
         }
@@ -274,7 +298,8 @@ private:
         if (how.what == verb::task)
             return is_disturbed || how.silence_max != 0s || (r.refusals != 0 && has_moved) ||
                    r.failures >= static_cast<int>(task_failures_max);
-        return r.failures >= static_cast<int>(how.attempts) || (may_cut_off && how.silence_max != 0s);
+        return r.failures >= static_cast<int>(how.attempts) ||
+               (may_cut_off && how.silence_max != 0s);
     }
 
     /// Whether the step is sure to be undone when its workflow has ended.
@@ -283,15 +308,19 @@ private:
         auto const& how = *r.how;
         if (!r.of->error || r.round != r.of->round || how.undo == undo_kind::none)
             return false;
-        auto const cannot_fail = how.what != verb::task && how.throws == 0 && !how.once && how.silence_max == 0s;
-        return how.undo == undo_kind::even_if_failed || cannot_fail || r.outcome.value_or(request::failed) != request::failed;
+        auto const cannot_fail =
+            how.what != verb::task && how.throws == 0 && !how.once && how.silence_max == 0s;
+        return how.undo == undo_kind::even_if_failed || cannot_fail ||
+               r.outcome.value_or(request::failed) != request::failed;
     }
 
     void check_key(std::string& own, std::string const& given)
     {
-        require(own.empty() || own == given, "the attempts of a step have two keys; ", own, " and ", given);
+        require(own.empty() || own == given, "the attempts of a step have two keys; ", own, " and ",
+                given);
         own = given;
-        require(key_owners_.try_emplace(given, &own).first->second == &own, "two steps have one key; ", given);
+        require(key_owners_.try_emplace(given, &own).first->second == &own,
+                "two steps have one key; ", given);
     }
 
     moment clock_ = 0;

@@ -42,7 +42,8 @@ class server {
 public:
     using call = std::function<void(flows&)>;
 
-    server(site s, perdure::member_id id, deployment const& deployed) : site_(std::move(s)), id_(id), deployed_(deployed)
+    server(site s, perdure::member_id id, deployment const& deployed)
+        : site_(std::move(s)), id_(id), deployed_(deployed)
     {
         host().install([this](machine&) {
             site_.has_changed_program = deployed_.has_changed_program;
@@ -66,7 +67,10 @@ public:
     bool is_open(std::size_t set) const { return sets_[set].is_open; }
     bool has_left() const { return has_left_; }
     bool leads() const { return deployed_.group && is_open(0) && member(0).status().leader == id_; }
-    group_flows& member(std::size_t set) const { return static_cast<group_flows&>(*sets_[set].object); }
+    group_flows& member(std::size_t set) const
+    {
+        return static_cast<group_flows&>(*sets_[set].object);
+    }
     std::vector<perdure::workflow_status> list(std::size_t set) const
     {
         return is_open(set) ? sets_[set].object->list() : std::vector<perdure::workflow_status>();
@@ -81,11 +85,15 @@ public:
 
     /// As machine::handler. It also opens new objects if a write error has stopped the workflows.
     template <class Result>
-    std::function<void(error_code, Result)> handler(std::string const& operation, std::type_identity_t<std::function<void(error_code, Result)>> f)
+    std::function<void(error_code, Result)>
+    handler(std::string const& operation,
+            std::type_identity_t<std::function<void(error_code, Result)>> f)
     {
-        return host().handler<Result>(operation, [this, f = std::move(f), of = generation_](error_code ec, Result result) {
+        return host().handler<Result>(operation, [this, f = std::move(f),
+                                                  of = generation_](error_code ec, Result result) {
             f(ec, std::move(result));
-            if (!ec || ec == errc::result_forgotten || deployed_.group || of != generation_ || is_closing_)
+            if (!ec || ec == errc::result_forgotten || deployed_.group || of != generation_ ||
+                is_closing_)
                 return;
             require(outside::current->may_cut_off, "a call fails, although no write failed: ", ec);
             reopen();
@@ -104,12 +112,13 @@ public:
             return;
         for (auto& set : sets_)
             set.is_open = false;
-        sets_[0].object->async_close(host().handler<>("close", [this, pause, of = generation_](error_code) {
-            host().post_after(pause, [this, of] {
-                if (of == generation_)
-                    reopen();
-            });
-        }));
+        sets_[0].object->async_close(
+            host().handler<>("close", [this, pause, of = generation_](error_code) {
+                host().post_after(pause, [this, of] {
+                    if (of == generation_)
+                        reopen();
+                });
+            }));
     }
 
     /// Closes the second set for the rest of this process's life. The server stays in the group.
@@ -181,7 +190,8 @@ private:
         }
         for (std::size_t set = 0; set != deployed_.sets; ++set)
             sets_[set].object->async_open(host().handler<perdure::workflow_report>(
-                "open", [this, set, of = generation_](error_code ec, perdure::workflow_report const&) {
+                "open",
+                [this, set, of = generation_](error_code ec, perdure::workflow_report const&) {
                     if (of != generation_ || is_closing_)
                         return;
                     if (ec)
@@ -204,7 +214,8 @@ private:
 /// A process with one worker for each entry of `options`.
 class crew {
 public:
-    crew(site s, std::vector<perdure::worker_options> options) : site_(std::move(s)), options_(std::move(options))
+    crew(site s, std::vector<perdure::worker_options> options)
+        : site_(std::move(s)), options_(std::move(options))
     {
         host().install([this](machine&) {
             hands_.resize(options_.size());
@@ -239,7 +250,8 @@ private:
 
     void hire(std::size_t i)
     {
-        auto& worker = hands_[i].worker = std::make_unique<perdure::worker>(host().world(), options_[i]);
+        auto& worker = hands_[i].worker =
+            std::make_unique<perdure::worker>(host().world(), options_[i]);
         worker->provide(site_);
         worker->add("work", work);
         for (std::size_t place = 0; place != script_writer::length_max; ++place)

@@ -53,7 +53,8 @@ inline request& enter_step(perdure::step_info const& info, long number)
 {
     auto& r = outside::current->at(number);
     auto const& change = r.of->change;
-    require(!info.service<site>().has_changed_program || !change || change->round != r.round, not_parked, r.of->id, " runs a step");
+    require(!info.service<site>().has_changed_program || !change || change->round != r.round,
+            not_parked, r.of->id, " runs a step");
     return r;
 }
 
@@ -95,12 +96,13 @@ inline perdure::asio::awaitable<long> work(perdure::step_info info, long number)
     auto const attempt = begin_attempt(r, info);
     ++r.running;
     std::shared_ptr<void> const running(nullptr, [&r](void*) { --r.running; });
-    auto const is_slow = ((r.how->seed >> ((number + attempt) % 64)) & 1) != 0;
+    auto const is_slow = ((r.how->slow_attempts >> ((number + attempt) % 64)) & 1) != 0;
     auto const takes = is_slow ? r.how->takes : r.how->takes / 100;
     if (r.how->silence_max != 0s && takes >= r.how->silence_max)
         ++r.failures;
     if (r.how->stubborn)
-        co_await perdure::asio::this_coro::reset_cancellation_state(perdure::asio::disable_cancellation());
+        co_await perdure::asio::this_coro::reset_cancellation_state(
+            perdure::asio::disable_cancellation());
     world::timer timer(info.service<site>().host->world());
     timer.expires_after(takes);
     co_await timer.async_wait(perdure::asio::use_awaitable);
@@ -116,7 +118,8 @@ inline void undo_result(perdure::step_info const& info, long result)
 {
     auto const number = result / results_per_request;
     auto const& r = outside::current->at(number);
-    require(r.results.contains(result), "an undo gets a result that no attempt returned; ", r.of->id);
+    require(r.results.contains(result), "an undo gets a result that no attempt returned; ",
+            r.of->id);
     undo(info, number);
 }
 
@@ -135,7 +138,9 @@ inline perdure::step<long> begin_step(perdure::steps& flow, instruction const& i
     auto const step = i.what == verb::task ? flow.each(i.name, std::vector{number}, work).front()
                       : i.takes == 0s      ? flow(i.name, quick_work, number)
                                            : flow(i.name, work, number);
-    step.retry({.attempts = i.attempts, .backoff = {.first = 50ms, .longest = 1s}, .silence_max = i.silence_max});
+    step.retry({.attempts = i.attempts,
+                .backoff = {.first = 50ms, .longest = 1s},
+                .silence_max = i.silence_max});
     if (i.once)
         step.once();
     if (i.undo == undo_kind::if_done)
@@ -148,7 +153,8 @@ inline perdure::step<long> begin_step(perdure::steps& flow, instruction const& i
 inline perdure::workflow<long> right_program(perdure::steps& flow, long number, long round);
 inline perdure::workflow<long> changed_program(perdure::steps& flow, long number, long round);
 
-inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long round, bool is_changed)
+inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long round,
+                                         bool is_changed)
 {
     auto& out = *outside::current;
     auto& j = out.jobs.at(static_cast<std::size_t>(number));
@@ -196,6 +202,8 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
                         } else {
                             out.sees_timeout(out.at(asked));
                             idle_signal = postponed.empty() ? i.name : "";
+                            if (i.pauses && turn + 1 != i.count)
+                                co_await flow.sleep(i.takes);
                         }
                     } else if (i.what == verb::sleep) {
                         auto const end = flow.now() + i.takes;
@@ -206,12 +214,14 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
                             } catch (std::exception const&) {
                                 if (!i.insists)
                                     throw;
-                                require(++tries < 1000, "a workflow never gives the thread back; ", j.id);
+                                require(++tries < 1000, "a workflow never gives the thread back; ",
+                                        j.id);
                             }
                         }
                         require(out.unix_time() >= end, "a sleep ends early; ", j.id);
                         out.sees(out.at(asked), static_cast<long>((flow.now() - end) / 1us));
-                    } else if (auto const step = begin_step(flow, i, asked); i.when != awaited::never) {
+                    } else if (auto const step = begin_step(flow, i, asked);
+                               i.when != awaited::never) {
                         (i.when == awaited::at_once ? due : postponed).emplace_back(step, asked);
                     }
                 }

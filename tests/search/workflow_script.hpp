@@ -22,8 +22,9 @@ enum class undo_kind { none, if_done, even_if_failed };
 struct instruction {
     verb what = verb::step;
     std::string name = "clean up";
-    int count = 1;    ///< Steps or tasks in parallel, or waits for a signal in a row.
-    duration takes{}; ///< Of a slow attempt or a sleep. A wait for a signal times out after it, unless it is 0.
+    int count = 1; ///< Steps or tasks in parallel, or waits for a signal in a row.
+    duration
+        takes{}; ///< Of a slow attempt or a sleep. A wait for a signal times out after it, unless it is 0.
     awaited when = awaited::at_once;
     undo_kind undo = undo_kind::none;
     std::uint32_t attempts = 1;
@@ -33,17 +34,22 @@ struct instruction {
     int undo_throws = 0; ///< So many attempts of the undo fail.
     int kills = 0;       ///< So many attempts kill their process.
     bool once = false;
-    bool catches = false;   ///< The workflow continues if the step fails.
-    bool insists = false;   ///< The workflow catches every exception of the sleep, and sleeps again.
+    bool catches = false; ///< The workflow continues if the step fails.
+    bool insists = false; ///< The workflow catches every exception of the sleep, and sleeps again.
+    bool pauses =
+        false; ///< The workflow sleeps after a wait for a signal has timed out, and then waits again.
     bool stubborn = false;  ///< An attempt does not stop when it is asked to.
     bool acts_last = false; ///< The effect comes at the end of an attempt, not at its start.
-    std::uint64_t seed = 0; ///< Decides which attempts are slow.
+    std::uint64_t slow_attempts =
+        0; ///< One bit for each attempt. The others take a hundredth of the time.
 
     friend std::ostream& operator<<(std::ostream& out, instruction const& i)
     {
         constexpr char const* verbs[] = {"step", "task", "change", "sleep", "signal", "throw"};
         out << verbs[static_cast<std::size_t>(i.what)];
-        auto const add = [&](bool has, auto const&... words) { out << (has ? text(' ', words...) : ""); };
+        auto const add = [&](bool has, auto const&... words) {
+            out << (has ? text(' ', words...) : "");
+        };
         add(!i.name.empty(), i.name);
         add(i.count != 1, 'x', i.count);
         add(i.takes != 0s, i.takes);
@@ -60,6 +66,7 @@ struct instruction {
         add(i.once, "once");
         add(i.catches, "catches");
         add(i.insists, "insists");
+        add(i.pauses, "pauses");
         add(i.stubborn, "stubborn");
         add(i.acts_last, "acts_last");
         return out;
@@ -108,19 +115,22 @@ private:
 
     instruction draw_instruction(random_stream random, std::size_t place) const
     {
-        instruction i{.name = "", .seed = random()};
+        instruction i{.name = "", .slow_attempts = random()};
+        if (random.chance(0.4))
+            i.slow_attempts = ~std::uint64_t();
         i.takes = one_of<duration>(random, {0ms, 5ms, 100ms, 1s, 3s});
         auto const count = one_of(random, {1, 1, 2, 6});
         i.since_version = uses(random, 0.3, "versions") ? 2 : 1;
         auto const kind = random.below(8);
         if (kind == 0) {
             i.what = verb::sleep;
-            i.insists = uses(random, 0.5, "catch_all", 0.3);
+            i.insists = uses(random, 0.5, "catch_all", 0.7);
         } else if (kind <= 2 && run_.has("signals", 4)) {
             i.what = verb::signal;
             i.name = one_of(random, {"a", "a", "b"});
             i.count = count;
-            if (!uses(random, 0.7, "signal_timeouts"))
+            i.pauses = random.chance(0.5);
+            if (!uses(random, 0.7, "signal_timeouts", 2))
                 i.takes = 0s;
         } else if (kind == 3 && run_.has("own_state")) {
             i.what = verb::change;
@@ -129,7 +139,7 @@ private:
         } else {
             i.what = kind >= 6 && has_pool_ ? verb::task : verb::step;
             i.name = run_.has("same_names") ? "work" : text("work", place);
-            i.count = count;
+            i.count = i.what == verb::task ? 3 * count : count;
             draw_work(random, i);
         }
         return i;
@@ -141,7 +151,7 @@ private:
         i.attempts = one_of<std::uint32_t>(random, {1, 2, 5});
         i.catches = random.chance(0.5);
         i.acts_last = random.chance(0.5);
-        auto const throws = one_of(random, {1, 1, 2, 6});
+        auto const throws = one_of(random, {1, 1, 2, 5});
         auto const kills = one_of(random, {1, 6});
         if (random.chance(0.3))
             i.when = awaited::at_the_end;
@@ -150,7 +160,8 @@ private:
         i.throws = uses(random, 0.4, "failing_steps", 4) ? throws : 0;
         i.undo_throws = uses(random, 0.3, "failing_undos") ? 2 : 0;
         i.kills = uses(random, 0.1, "deadly_steps", 0.5) ? kills : 0;
-        i.once = i.what == verb::task ? uses(random, 0.3, "once_tasks", 0.5) : uses(random, 0.3, "once_steps");
+        i.once = i.what == verb::task ? uses(random, 0.3, "once_tasks", 0.25)
+                                      : uses(random, 0.3, "once_steps", 2);
         i.silence_max = uses(random, 0.3, "silence_max") ? 300ms : 0ms;
         i.stubborn = uses(random, 0.5, "stubborn_steps");
     }
