@@ -5,6 +5,7 @@
 
 #include "search/cluster.hpp"
 #include "search/search.hpp"
+#include "search/workflow_callers.hpp"
 #include "search/workflow_options.hpp"
 #include "search/workflow_outside.hpp"
 #include "search/workflow_processes.hpp"
@@ -16,10 +17,8 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
-#include <memory>
-#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -60,11 +59,11 @@ public:
             [this] { return !deployed_.group || std::ranges::any_of(servers_, &server::leads); },
             5s);
         cluster_.play(60, 1s);
-        await_all_ends();
+        callers_.await_all_ends();
         cluster_.wait([this] { return std::ranges::none_of(out_.requests, &request::running); },
                       10s);
         for (std::size_t set = 0; set != deployed_.sets; ++set)
-            out_.check_effects(set, own_state(set));
+            out_.check_effects(set, callers_.own_state(set));
         cluster_.finish(30s);
     }
 
@@ -83,7 +82,7 @@ private:
         auto& m = cluster_[name];
         machines_.push_back(&m);
         return {.host = &m, .crash = [this, &m] {
-                    // More deaths in a row would pause a workflow for up to an hour.
+                    // The faults must end.
                     if (++deadly_attempts_ > 6)
                         return;
                     note("  the step kills ", m.name);
@@ -131,14 +130,6 @@ private:
         return s;
     }
 
-    /// A server that has not closed this set for good. Each call gives another one.
-    server& next_server(std::size_t set)
-    {
-        for (;;)
-            if (auto& s = servers_[++turn_ % servers_.size()]; set == 0 || !s.has_left())
-                return s;
-    }
-
     // -- callers
 
     job& add_job(script program)
@@ -149,108 +140,6 @@ private:
                                           .set = number % deployed_.sets,
                                           .id = text("job", id),
                                           .program = std::move(program)});
-    }
-
-    void start(server& s, job& j)
-    {
-        s.serve(j.set, [this, &s, &j](flows& f) {
-            f.async_start(j.id, s.program(), j.number, 0L)(
-                s.handler<bool>("start " + j.id, [this, &j](error_code ec, bool began) {
-                    if (!ec)
-                        out_.hears_start(j, began);
-                }));
-        });
-    }
-
-    void ask_for_result(server& s, job& j)
-    {
-        s.serve(j.set, [this, &s, &j](flows& f) {
-            f.async_result(j.id, s.handler<perdure::workflow_result>(
-                                     "result of " + j.id,
-                                     [this, &j, asked = out_.next_moment()](
-                                         error_code ec, perdure::workflow_result const& result) {
-                                         if (!ec || ec == errc::result_forgotten)
-                                             out_.hears_end(j, asked, ec ? nullptr : &result);
-                                     }));
-        });
-    }
-
-    long add_signal(job& j, workflow::signal s)
-    {
-        j.signals.emplace(++last_value_, std::move(s));
-        return last_value_;
-    }
-
-    void send_signal(server& s, job& j, long value)
-    {
-        s.serve(j.set, [this, &s, &j, value](flows& f) {
-            auto& signal = j.signals.at(value);
-            auto const sent = out_.next_moment();
-            if (signal.sent == 0)
-                signal.sent = sent;
-            auto const what = text("signal ", signal.name, '=', value, " to ", j.id);
-            auto const done =
-                s.handler<bool>(what, [this, &j, &signal, sent, what](error_code ec, bool found) {
-                    if (ec)
-                        return;
-                    note("  ", out_.now(), ' ', what, found ? " is acknowledged" : " is refused");
-                    if (!found) {
-                        outside::hears_of_none(j, sent);
-                        signal.is_refused = !signal.has_key;
-                    } else if (signal.acknowledged == 0) {
-                        signal.acknowledged = out_.next_moment();
-                        j.next_signal = 0;
-                    }
-                });
-            if (signal.has_key)
-                f.async_signal_once(text(value), j.id, signal.name, value, done);
-            else if (signal.fits)
-                f.async_signal(j.id, signal.name, value, done);
-            else if (value % 2 == 0)
-                f.async_signal(j.id, signal.name, 0.5, done);
-            else
-                f.async_signal(j.id, signal.name, what, done);
-        });
-    }
-
-    /// Sends a few signals, mostly those that the script waits for, and at its pace.
-    void send_signals(server& s, job& j, random_stream& random)
-    {
-        instruction wait{.name = "a", .takes = 100ms};
-        for (auto const& i : j.program.instructions)
-            if (i.what == verb::signal && random.chance(0.8))
-                wait = i;
-        auto delay = 0ns;
-        for (auto left = one_of(random, {1, 2, 4}); left != 0; --left) {
-            workflow::signal signal{.name = wait.name};
-            signal.has_key = random.chance(0.5) && run_.has("signal_once");
-            signal.fits =
-                !(random.chance(0.2) && !signal.has_key && run_.has("other_signal_types", 0.3));
-            auto const send = [this, &j, value = add_signal(j, signal)](server& to) {
-                send_signal(to, j, value);
-            };
-            cluster_.simulator().after(delay, [&s, send] { send(s); });
-            if (signal.has_key)
-                cluster_.simulator().after(delay + cluster::span(random, 2s),
-                                           [this, &j, send] { send(next_server(j.set)); });
-            delay += random.chance(0.5) ? wait.takes : 0ns;
-            delay += cluster::span(random, 20ms);
-        }
-    }
-
-    void cancel(server& s, job& j)
-    {
-        j.may_be_cancelled = true;
-        s.serve(j.set, [this, &s, &j](flows& f) {
-            f.async_cancel(j.id,
-                           s.handler<bool>("cancel " + j.id, [this, &j, sent = out_.next_moment()](
-                                                                 error_code ec, bool found) {
-                               if (!ec && !found)
-                                   outside::hears_of_none(j, sent);
-                               else if (!ec && j.cancelled == 0)
-                                   j.cancelled = out_.next_moment();
-                           }));
-        });
     }
 
     /// An action for a workflow with a script. It prefers those that have not ended, and the latest one.
@@ -277,26 +166,28 @@ private:
             auto& j = add_job(writer_(random));
             note("  ", j.id, ": ", j.program);
             auto& s = any_server(random);
-            start(s, j);
+            callers_.start(s, j);
             if (random.chance(0.3))
-                send_signals(s, j, random);
+                callers_.send_signals(s, j, random);
         });
         cluster_.work("repeat_start", 3, [this](random_stream& random) {
             auto& s = any_server(random);
             for (int left = out_.jobs.empty() ? 0 : 3; left != 0; --left)
-                start(s, out_.jobs[random.below(out_.jobs.size())]);
+                callers_.start(s, out_.jobs[random.below(out_.jobs.size())]);
         });
         often("crowd", 2, [this](random_stream& random) {
             auto& s = any_server(random);
             for (int left = out_.jobs.size() < 200 ? 80 : 0; left != 0; --left)
-                start(s, add_job({}));
+                callers_.start(s, add_job({}));
         });
-        cluster_.work("result", 3,
-                      for_job([this](server& s, job& j, random_stream&) { ask_for_result(s, j); }));
-        cluster_.work("signal", 8, for_job([this](server& s, job& j, random_stream& random) {
-                          send_signals(s, j, random);
+        cluster_.work("result", 3, for_job([this](server& s, job& j, random_stream&) {
+                          callers_.ask_for_result(s, j);
                       }));
-        often("cancel", 3, for_job([this](server& s, job& j, random_stream&) { cancel(s, j); }));
+        cluster_.work("signal", 8, for_job([this](server& s, job& j, random_stream& random) {
+                          callers_.send_signals(s, j, random);
+                      }));
+        often("cancel", 3,
+              for_job([this](server& s, job& j, random_stream&) { callers_.cancel(s, j); }));
         cluster_.fault("give_up", 3, for_job([](server& s, job& j, random_stream&) {
                            j.may_be_given_up |= !j.failing_step.empty();
                            s.serve(j.set, [&s, &j, step = j.failing_step](flows& f) {
@@ -389,77 +280,6 @@ private:
         });
     }
 
-    // -- after the faults
-
-    /// Callers repeat their starts, send the signals that workflows wait for, and ask for results.
-    void await_all_ends()
-    {
-        auto const all_over = [this] { return std::ranges::all_of(out_.jobs, &job::is_over); };
-        auto progress = out_.progress();
-        for (int round = 0, idle = 0; !all_over(); ++round) {
-            idle = std::exchange(progress, out_.progress()) == out_.progress() ? idle + 1 : 0;
-            for (auto& j : out_.jobs) {
-                if (j.is_over)
-                    continue;
-                if (idle == 80 || round == 7200)
-                    fail_as_stuck(j);
-                if (j.started != 0 && round >= j.next_signal)
-                    feed(j, round + 24);
-                // A call may take the group's whole patience, and early repetitions would only add load.
-                if (round < j.next_call)
-                    continue;
-                j.next_call = round + 24;
-                j.started == 0 ? start(next_server(j.set), j)
-                               : ask_for_result(next_server(j.set), j);
-            }
-            cluster_.simulator().run_for(500ms);
-        }
-    }
-
-    void feed(job& j, int next_round)
-    {
-        for (auto const& i : j.program.instructions)
-            if (i.what == verb::signal && i.takes == 0s && !j.has_ended() && j.unheard(i.name) == 0)
-                for (int turn = 0; turn != i.count; ++turn) {
-                    send_signal(next_server(j.set), j, add_signal(j, {.name = i.name}));
-                    j.next_signal = next_round;
-                }
-    }
-
-    [[noreturn]] void fail_as_stuck(job const& j) const
-    {
-        std::string where;
-        for (auto const& s : servers_) {
-            require(!s.leads() || !s.has_left() || j.set == 0,
-                    "no workflow runs, because the leader has closed its own; ", j.id);
-            if (!s.is_open(j.set))
-                where += text(s.host().name, " is not open. ");
-            for (auto const& status : s.list(j.set))
-                if (status.id == j.id)
-                    where += text(status, ". ");
-        }
-        fail("a workflow does not end after the faults; ", j.id, ": ", where);
-    }
-
-    std::map<long, long> own_state(std::size_t set)
-    {
-        using state = std::map<long, long>;
-        auto const found = std::make_shared<std::optional<state>>();
-        for (int tries = 0; tries != 6 && !*found; ++tries) {
-            auto& s = next_server(set);
-            s.serve(set, [&s, found](flows& f) {
-                f.async_query<counts>([](counts const& c) { return c.by_request; })(
-                    s.handler<state>("query", [found](error_code ec, state const& answer) {
-                        if (!ec)
-                            *found = answer;
-                    }));
-            });
-            cluster_.wait([&] { return found->has_value(); }, 5s);
-        }
-        require(found->has_value(), "a query does not work after the faults");
-        return **found;
-    }
-
     run const& run_;
     outside out_;
     deployment deployed_;
@@ -469,9 +289,8 @@ private:
     std::vector<machine*> machines_;
     bool const has_pool_;
     script_writer writer_;
+    callers callers_{run_, cluster_, out_, servers_};
     int deadly_attempts_ = 0;
-    std::size_t turn_ = 0;
-    long last_value_ = 0;
 };
 
 void workflows(run const& r)

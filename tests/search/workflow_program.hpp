@@ -189,15 +189,15 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
                     auto const asked = out.asks(j, round, place, turn, i);
                     idle_signal.clear();
                     if (i.what == verb::signal) {
-                        auto const signal = flow.signal<long>(i.name);
+                        auto const message = flow.signal<long>(i.name);
                         std::size_t first = 0;
                         if (i.takes != 0s) {
                             auto const late = flow.sleep(i.takes);
-                            auto const race = flow.first(signal, late);
+                            auto const race = flow.first(message, late);
                             first = co_await race;
                         }
                         if (first == 0) {
-                            auto const value = co_await signal;
+                            auto const value = co_await message;
                             out.sees_signal(out.at(asked), value);
                         } else {
                             out.sees_timeout(out.at(asked));
