@@ -1,0 +1,307 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// Workflows on one machine or in a group, with or without a work pool. The seed draws their programs.
+
+#include "search/cluster.hpp"
+#include "search/search.hpp"
+#include "search/workflow_callers.hpp"
+#include "search/workflow_options.hpp"
+#include "search/workflow_outside.hpp"
+#include "search/workflow_processes.hpp"
+#include "search/workflow_program.hpp"
+#include "search/workflow_script.hpp"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace {
+
+using namespace search;
+using namespace search::workflow;
+
+class workflow_service {
+public:
+    explicit workflow_service(run const& r)
+        : run_(r), cluster_(r), has_pool_(r.has("pool", 1.5)), writer_(r, has_pool_)
+    {
+        outside::current = &out_;
+        out_.now = [this] { return cluster_.simulator().now(); };
+        out_.unix_time = [this] { return duration(cluster_.unix_time()); };
+        draw(r, cluster_, deployed_.options);
+        out_.results_kept = deployed_.options.results_kept;
+        out_.ids_kept = deployed_.options.ids_kept;
+        if (has_pool_) {
+            draw(r, cluster_, deployed_.pool.emplace());
+            out_.task_failures_max = deployed_.pool->failures_max;
+            out_.refuses_concurrent_keys = r.has("exclusive_keys", 2);
+        }
+        add_servers(r.has("group", 2) ? 3 : 1);
+        if (has_pool_)
+            add_crews();
+    }
+
+    void run_all()
+    {
+        add_caller_actions();
+        add_program_actions();
+        add_operator_actions();
+        // Some promises hold only while no machine fails.
+        if (run_.random_for("machines fail").chance(0.65))
+            add_machine_faults();
+        cluster_.wait(
+            [this] { return !deployed_.group || std::ranges::any_of(servers_, &server::leads); },
+            5s);
+        cluster_.play(60, 1s);
+        callers_.await_all_ends();
+        cluster_.wait([this] { return std::ranges::none_of(out_.requests, &request::running); },
+                      10s);
+        for (std::size_t set = 0; set != deployed_.sets; ++set)
+            out_.check_effects(set, callers_.own_state(set));
+        cluster_.finish(30s);
+    }
+
+private:
+    /// As cluster::fault, in more seeds.
+    void often(std::string const& name, std::uint64_t weight, cluster::action a)
+    {
+        if (run_.drew(name, 3))
+            cluster_.work(name, weight, std::move(a));
+    }
+
+    // -- machines
+
+    site site_on(std::string const& name)
+    {
+        auto& m = cluster_[name];
+        machines_.push_back(&m);
+        return {.host = &m, .crash = [this, &m] {
+                    // The faults must end.
+                    if (++deadly_attempts_ > 6)
+                        return;
+                    note("  the step kills ", m.name);
+                    m.kill();
+                    cluster_.simulator().after(50ms, [&m] { m.start(); });
+                }};
+    }
+
+    void add_servers(perdure::member_id count)
+    {
+        if (count != 1) {
+            auto& group = deployed_.group.emplace();
+            group.directory = "workflows";
+            group.consensus.election_timeout = 1s; // Ten round trips of the slowest network.
+            group.storage.snapshot_every_bytes = deployed_.options.storage.snapshot_every_bytes;
+            group.storage.log.segment_bytes = 65'536;
+            group.storage.wall_clock = deployed_.options.wall_clock;
+            for (perdure::member_id id = 1; id <= count; ++id)
+                group.members.push_back(
+                    {id, cluster_.simulator().address(text("m", id)).to_string() +
+                             text(':', group_port)});
+            deployed_.sets = run_.has("shared_group") ? 2 : 1;
+        }
+        for (perdure::member_id id = 1; id <= count; ++id)
+            servers_.emplace_back(site_on(text("m", id)), id, deployed_);
+    }
+
+    void add_crews()
+    {
+        perdure::worker_options drawn;
+        draw(run_, cluster_, drawn);
+        std::vector<perdure::worker_options> options;
+        for (auto const& s : servers_) {
+            drawn.pool = s.host().address(pool_port);
+            options.insert(options.end(), deployed_.group ? 1 : 3, drawn);
+        }
+        for (auto const* const name : {"w1", "w2"})
+            crews_.emplace_back(site_on(name), options);
+    }
+
+    server& any_server(random_stream& random)
+    {
+        auto& s = servers_[random.below(3) % servers_.size()];
+        note("  on ", s.host().name);
+        return s;
+    }
+
+    // -- callers
+
+    job& add_job(script program)
+    {
+        auto const number = out_.jobs.size();
+        auto const id = deployed_.sets == 2 && run_.has("same_ids", 0.5) ? number / 2 : number;
+        return out_.jobs.emplace_back(job{.number = static_cast<long>(number),
+                                          .set = number % deployed_.sets,
+                                          .id = text("job", id),
+                                          .program = std::move(program)});
+    }
+
+    /// An action for a workflow with a script. It prefers those that have not ended, and the latest one.
+    cluster::action for_job(std::function<void(server&, job&, random_stream&)> act)
+    {
+        return [this, act = std::move(act)](random_stream& random) {
+            std::vector<job*> some;
+            auto const takes_any = random.chance(0.15);
+            for (auto& j : out_.jobs)
+                if (!j.program.instructions.empty() && (takes_any || !j.has_ended()))
+                    some.push_back(&j);
+            auto const choice = random.chance(0.4) ? some.size() - 1 : random();
+            if (some.empty())
+                return;
+            auto& j = *some[choice % some.size()];
+            note("  for ", j.id);
+            act(any_server(random), j, random);
+        };
+    }
+
+    void add_caller_actions()
+    {
+        cluster_.work("start", 8, [this](random_stream& random) {
+            auto& j = add_job(writer_(random));
+            note("  ", j.id, ": ", j.program);
+            auto& s = any_server(random);
+            callers_.start(s, j);
+            if (random.chance(0.3))
+                callers_.send_signals(s, j, random);
+        });
+        cluster_.work("repeat_start", 3, [this](random_stream& random) {
+            auto& s = any_server(random);
+            for (int left = out_.jobs.empty() ? 0 : 3; left != 0; --left)
+                callers_.start(s, out_.jobs[random.below(out_.jobs.size())]);
+        });
+        often("crowd", 2, [this](random_stream& random) {
+            auto& s = any_server(random);
+            for (int left = out_.jobs.size() < 200 ? 80 : 0; left != 0; --left)
+                callers_.start(s, add_job({}));
+        });
+        cluster_.work("result", 3, for_job([this](server& s, job& j, random_stream&) {
+                          callers_.ask_for_result(s, j);
+                      }));
+        cluster_.work("signal", 8, for_job([this](server& s, job& j, random_stream& random) {
+                          callers_.send_signals(s, j, random);
+                      }));
+        often("cancel", 3,
+              for_job([this](server& s, job& j, random_stream&) { callers_.cancel(s, j); }));
+        cluster_.fault("give_up", 3, for_job([](server& s, job& j, random_stream&) {
+                           j.may_be_given_up |= !j.failing_step.empty();
+                           s.serve(j.set, [&s, &j, step = j.failing_step](flows& f) {
+                               f.async_give_up(
+                                   j.id, step,
+                                   s.handler<bool>("give up " + j.id, [](error_code, bool) {}));
+                           });
+                       }));
+    }
+
+    // -- programs and operators
+
+    void add_program_actions()
+    {
+        auto const at_any_step = [this](std::function<void(server&)> const& f) {
+            return [this, f](random_stream& random) {
+                auto& s = any_server(random);
+                s.host().at_any_step(random, [&s, f] { f(s); });
+            };
+        };
+        cluster_.fault("close", 2, at_any_step([](server& s) { s.close_and_reopen(20ms); }));
+        cluster_.fault("destroy", 2, at_any_step(&server::reopen));
+        cluster_.fault("move", 1, at_any_step(&server::move));
+        if (deployed_.sets == 2)
+            cluster_.fault("close_one_set", 2, at_any_step([this](server& s) {
+                               if (std::ranges::none_of(servers_, &server::has_left))
+                                   s.leave();
+                           }));
+        if (has_pool_)
+            cluster_.fault("drain", 3, [this](random_stream& random) {
+                auto& c = crews_[random.below(crews_.size())];
+                c.host().post([&c, choice = random()] { c.drain(choice / 2, choice % 2 == 0); });
+            });
+    }
+
+    void add_machine_faults()
+    {
+        cluster_.process_faults(machines_);
+        out_.may_cut_off = run_.drew("freeze");
+        if (machines_.size() != 1) {
+            cluster_.network_faults(machines_);
+            out_.may_cut_off |= run_.drew("isolate") || run_.drew("block") || run_.drew("suspend");
+        }
+        if (!deployed_.group) {
+            cluster_.shortages({&servers_[0].host()});
+            out_.may_cut_off |= run_.drew("no_descriptors");
+        }
+    }
+
+    void add_operator_actions()
+    {
+        if (deployed_.group) {
+            often("hand_over", 3, [this](random_stream& random) {
+                auto& s = any_server(random);
+                s.serve(0, [&s, to = static_cast<perdure::member_id>(1 + random.below(3))](flows&) {
+                    s.member(0).async_hand_over(to, s.host().handler<>("hand over"));
+                });
+            });
+        }
+        cluster_.fault("upgrade", 2, [this](random_stream& random) {
+            if (std::exchange(deployed_.version, 2) == 2)
+                return;
+            for (auto const& s : servers_)
+                cluster_.mend_later(random, 5s, s.host().name + " gets version 2",
+                                    [&s] { s.host().restart(); });
+        });
+        if (run_.drew("deploy_mistake", 0.5))
+            cluster_.work("deploy_mistake", 1,
+                          [this](random_stream& random) { deploy_mistake(random); });
+    }
+
+    /// Deploys a program that differs before a step which the journal has, and later goes back.
+    void deploy_mistake(random_stream& random)
+    {
+        if (std::exchange(deployed_.has_changed_program, true))
+            return;
+        auto const what = static_cast<program_change::kind>(run_.random_for("mistake").below(4));
+        for (auto const& r : out_.requests)
+            if (r.outcome && r.how->what <= verb::task && r.round == r.of->round &&
+                !r.of->is_over && r.place < r.of->program.instructions.size()) {
+                r.of->change = {what, r.round, random.below(r.place + 1)};
+                note("  ", r.of->id, ": mistake ", what, " at place ", r.of->change->place);
+            }
+        for (auto const& s : servers_)
+            s.host().restart();
+        cluster_.mend_later(random, 20s, "the right program is back", [this] {
+            deployed_.has_changed_program = false;
+            for (auto const& s : servers_)
+                s.host().restart();
+        });
+    }
+
+    run const& run_;
+    outside out_;
+    deployment deployed_;
+    std::deque<server> servers_;
+    std::deque<crew> crews_;
+    cluster cluster_;
+    std::vector<machine*> machines_;
+    bool const has_pool_;
+    script_writer writer_;
+    callers callers_{run_, cluster_, out_, servers_};
+    int deadly_attempts_ = 0;
+};
+
+void workflows(run const& r)
+{
+    workflow_service service(r);
+    service.run_all();
+}
+
+} // namespace
+
+TEST_CASE("search: workflows")
+{
+    search::seed_search("workflow", workflows)(900);
+}
