@@ -112,10 +112,14 @@ inline outcome attempt(service play, run const& r)
             crash += line + '\n';
         }
     }
-    if (status != 0 && o.failure.empty())
-        o.failure = WIFSIGNALED(status) && WTERMSIG(status) == SIGXCPU
-                        ? "the process spins"
-                        : "the process crashed\n" + crash.substr(0, 4000);
+    if (status == 0 || !o.failure.empty())
+        return o;
+    if (WIFSIGNALED(status) && WTERMSIG(status) == SIGXCPU)
+        o.failure = "the process spins";
+    else if (crash.find("Assertion") != crash.npos) // A known crash must not hide it.
+        o.failure = "an assertion failed: " + crash.substr(0, 4000);
+    else
+        o.failure = "the process crashed\n" + crash.substr(0, 4000);
     return o;
 }
 
