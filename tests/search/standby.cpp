@@ -1,0 +1,270 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// A primary with standbys and a backup: its clients, its programs, and the promises at the end.
+
+#include "search/search.hpp"
+#include "search/standby_operator.hpp"
+
+#include <functional>
+#include <optional>
+#include <string>
+
+namespace {
+
+using namespace search;
+
+class standby_service final : standby_operator {
+public:
+    explicit standby_service(run const& r) : standby_operator(r) {}
+
+    void run_all()
+    {
+        add_client_actions();
+        add_program_actions();
+        add_operator_actions();
+        for (auto& n : nodes_)
+            n.install();
+        cluster_.simulator().run_for(200ms);
+        cluster_.play(80, 1s, [this] { compare_copies(); });
+
+        auto random = run_.random_for("the end");
+        for (auto* const host : hosts_)
+            host->faults = {};
+        finish_promotion(random);
+        must_catch_up();
+        must_work("a command", [this, c = small_command(random)](auto done) {
+            execute(*primary_, c, true, done);
+        });
+        must_catch_up();
+        check_states();
+        if (has_backups_)
+            check_backup(random);
+        for (auto& n : nodes_) {
+            n.primary = nullptr;
+            n.host.post([&n] { n.close_and_reopen(); });
+        }
+        cluster_.simulator().run_for(1s);
+        cluster_.finish(60s);
+    }
+
+private:
+    // -- clients
+
+    command small_command(random_stream& random)
+    {
+        for (;;)
+            if (auto c = model_.next(random); c.index() == 0 && std::get<0>(c).text.size() < 8'000)
+                return c;
+    }
+
+    void execute(
+        node& n, command const& c, bool with_key,
+        std::function<void(error_code)> const& done = [](error_code) {})
+    {
+        if (!n.lead() && !n.copy())
+            return done(errc::closed);
+        auto const id = id_of(c);
+        auto handler = n.host.handler<std::uint64_t>(
+            text("command ", id),
+            [=, this, &n, leads = n.lead() != nullptr, spell = n.waiting_spell(),
+             of = &n == primary_ ? model_.number() : 0](error_code ec, std::uint64_t place) {
+                require(ec || leads, "a standby takes a command");
+                if (!ec)
+                    model_.acknowledged(of, spell != 0 && spell == n.waiting_spell(), id, place,
+                                        now());
+                else if (!with_key && (ec == errc::standby_away || ec == errc::read_only ||
+                                       ec == errc::record_too_large || ec == errc::apply_threw))
+                    model_.refused(id);
+                n.handle(ec);
+                done(ec);
+            });
+        if (with_key)
+            n.state()->async_execute_once(text("key ", id), c, std::move(handler));
+        else
+            n.state()->async_execute(c, std::move(handler));
+    }
+
+    /// Reads from a standby what the primary has applied by now.
+    void read_own_writes(node& n)
+    {
+        if (!has_joined(n))
+            return;
+        n.copy()->async_reach(
+            primary_->state()->applied(),
+            n.host.handler<>("reach", [this, &n, of = model_.number(),
+                                       length =
+                                           primary_->state()->state().length()](error_code ec) {
+                if (!ec && of == model_.number() && has_joined(n) && n.copy()->status().last != 0)
+                    require(n.state()->state().length() >= length,
+                            "a standby lacks a command that it has reached");
+            }));
+    }
+
+    void read_with_age(node& n)
+    {
+        if (!has_joined(n))
+            return;
+        auto const status = n.copy()->status();
+        if (status.age && status.last != 0)
+            require(n.state()->state().length() >= model_.length_at(now() - *status.age - 1ms),
+                    "a standby is older than its age; ", status);
+    }
+
+    void add_client_actions()
+    {
+        // Clients mostly know the primary.
+        auto const at_primary = [this](std::function<void(node&, random_stream&)> f) {
+            return [this, f = std::move(f)](random_stream& random) {
+                auto& n = random.chance(0.8) ? *primary_ : any_node(random);
+                note("  on ", n.host.name);
+                n.host.post([f, &n, random]() mutable { f(n, random); });
+            };
+        };
+        std::uint64_t load = 20;
+        run_.draw("load", load, {4}, 2);
+        cluster_.work("execute", load, at_primary([this](node& n, random_stream& random) {
+                          for (auto left = one_of(random, {1, 1, 3, 10}); left != 0; --left)
+                              execute(n, model_.next(random), false);
+                      }));
+        cluster_.fault("execute_with_key", 10, at_primary([this](node& n, random_stream& random) {
+                           if (!keyed_ || random.chance(0.5))
+                               keyed_ = model_.next(random);
+                           execute(n, *keyed_, true);
+                       }));
+        cluster_.fault(
+            "wait_for", 3, at_primary([this](node& n, random_stream& random) {
+                n.wait_for(one_of(random, {perdure::standbys::none, settings_.primary.wait_for}));
+            }));
+        cluster_.work("snapshot", 4, at_primary([](node& n, random_stream& random) {
+                          snapshot(n, one_of(random, {1, 1, 3}));
+                      }));
+        cluster_.work("read", 3, [this](random_stream& random) {
+            auto& n = any_node(random);
+            n.host.post([this, &n] {
+                read_with_age(n);
+                read_own_writes(n);
+            });
+        });
+    }
+
+    static void snapshot(node& n, int count)
+    {
+        if (count == 0 || !n.state())
+            return;
+        n.state()->async_snapshot(n.host.handler<perdure::snapshot_info>(
+            "snapshot", [&n, count](error_code ec, perdure::snapshot_info const&) {
+                if (!ec)
+                    snapshot(n, count - 1);
+            }));
+    }
+
+    void add_program_actions()
+    {
+        auto const add = [this](std::string const& name, void (standby_node::*f)()) {
+            cluster_.fault(name, 2, [this, f](random_stream& random) {
+                auto& n = any_node(random);
+                note("  on ", n.host.name);
+                n.host.at_any_step(random, [&n, f] { (n.*f)(); });
+            });
+        };
+        add("close", &standby_node::close_and_reopen);
+        add("destroy", &standby_node::reopen);
+        add("destroy_state_first", &standby_node::destroy_state_first);
+        add("move", &standby_node::move);
+        add("reopen_backup", &standby_node::restart_backup);
+    }
+
+    // -- promises
+
+    void compare_copies()
+    {
+        for (auto& n : nodes_) {
+            if (has_joined(n) && n.copy()->status().last != 0)
+                require(agree(n.state()->state().history, primary_->state()->state().history),
+                        "a standby has other commands than its primary; ", n.status());
+            if (has_caught_up(n))
+                n.must_catch_up = false;
+        }
+    }
+
+    void finish_promotion(random_stream& random)
+    {
+        for (int tries = 0; promotion_is_open_; ++tries) {
+            require(tries != 20, "no standby can be promoted after the faults");
+            for (auto& n : nodes_) {
+                n.primary = primary_;
+                n.host.restart();
+            }
+            cluster_.simulator().run_for(settings_.standby.patience + 3s);
+            promote(random);
+        }
+        for (auto& n : nodes_) {
+            follow(n, *primary_);
+            n.host.start();
+        }
+    }
+
+    void must_catch_up()
+    {
+        auto const leads = [this] {
+            return primary_->lead() && primary_->trouble() != errc::deposed;
+        };
+        for (auto& n : nodes_) {
+            if (&n == primary_ || cluster_.wait([&] { return leads() && has_caught_up(n); }, 60s))
+                continue;
+            require(primary_->trouble() != errc::deposed,
+                    "the primary is deposed without a promotion; ", primary_->status());
+            fail("a standby does not follow after the faults: ", n.trouble(), "; ", n.status(),
+                 "; ", primary_->status());
+        }
+    }
+
+    void must_work(std::string const& what, call const& start)
+    {
+        error_code ec;
+        for (auto const end = now() + 60s; now() < end;) {
+            cluster_.wait([this] { return primary_->lead() != nullptr; }, 60s);
+            if (ec = result_of(*primary_, start); !ec)
+                return;
+            cluster_.simulator().run_for(700ms);
+        }
+        fail(what, " does not work after the faults: ", ec, "; ", primary_->status());
+    }
+
+    void check_states()
+    {
+        for (auto& n : nodes_) {
+            cluster_.wait([&] { return &n == primary_ ? n.lead() != nullptr : has_caught_up(n); },
+                          60s);
+            require(n.state() != nullptr, "a state is closed after the faults; ", n.status());
+            model_.observe_current(n.state()->state(), "the last state of " + n.host.name);
+            require(!n.must_put_aside || !n.host.files("disk1/aside/").empty(),
+                    "a former primary has deleted its commands");
+        }
+    }
+
+    void check_backup(random_stream& random)
+    {
+        // The operator gives a directory that went back a new prefix, if the old one is refused.
+        if (primary_->store->may_be_ahead &&
+            !cluster_.wait([this] { return primary_->backs_up(); }, 2s))
+            primary_->store = std::make_shared<backup_store>();
+        must_work("the backup", [this](auto done) { primary_->confirm_backup(done); });
+        restore(random, false);
+    }
+
+    std::optional<command> keyed_;
+};
+
+void standby(run const& r)
+{
+    standby_service(r).run_all();
+}
+
+} // namespace
+
+TEST_CASE("search: a primary with standbys and a backup")
+{
+    search::seed_search("standby", standby)(1000);
+}
