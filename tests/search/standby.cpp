@@ -70,9 +70,11 @@ private:
             [=, this, &n, leads = n.lead() != nullptr, spell = n.waiting_spell(),
              of = &n == primary_ ? model_.number() : 0](error_code ec, std::uint64_t place) {
                 require(ec || leads, "a standby takes a command");
+                auto const copied = spell != 0 && spell == n.waiting_spell();
+                if (!ec && copied && of == model_.number())
+                    check_copies(place);
                 if (!ec)
-                    model_.acknowledged(of, spell != 0 && spell == n.waiting_spell(), id, place,
-                                        now());
+                    model_.acknowledged(of, copied, id, place, now());
                 else if (!with_key && (ec == errc::standby_away || ec == errc::read_only ||
                                        ec == errc::record_too_large || ec == errc::apply_threw))
                     model_.refused(id);
@@ -177,6 +179,19 @@ private:
 
     // -- promises
 
+    /// A standby applies a command before it reports it, so an acknowledged one shows in its state.
+    void check_copies(std::uint64_t place) const
+    {
+        auto const lacks = [&](node const& n) {
+            return !n.must_catch_up && has_joined(n) && n.copy()->status().last != 0 &&
+                   n.state()->state().length() < place;
+        };
+        auto const may_lack =
+            settings_.primary.wait_for == perdure::standbys::one ? std::ssize(nodes_) - 2 : 0;
+        require(std::ranges::count_if(nodes_, lacks) <= may_lack,
+                "a command is acknowledged before the standbys have it; at ", place);
+    }
+
     void compare_copies()
     {
         for (auto& n : nodes_) {
@@ -266,5 +281,5 @@ void standby(run const& r)
 
 TEST_CASE("search: a primary with standbys and a backup")
 {
-    search::seed_search("standby", standby)(1000);
+    search::seed_search("standby", standby)(1200);
 }
