@@ -1,0 +1,429 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// A ledger in a replicated group, with a client and a second group. Faults come first, and then planned maintenance.
+
+#include "search/group_operator.hpp"
+#include "search/group_programs.hpp"
+#include "search/group_workload.hpp"
+#include "search/search.hpp"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <vector>
+
+namespace {
+
+using namespace search;
+
+class group_service final : group_operator {
+public:
+    explicit group_service(run const& r)
+        : group_operator(r),
+          workload_(r, cluster_, options_.storage.sessions),
+          checks_version_(r.has("apply_version"))
+    {
+        workload_.has_one_history = [this] {
+            check_own_group();
+            return !is_set_back_;
+        };
+        if (r.has("upgrade", 0.7))
+            for (auto const* const m : group())
+                old_.insert(m->id);
+        else if (r.has("client", 2)) // The manual says to upgrade clients last.
+            add_client();
+        if (r.has("second_group"))
+            for (auto const* const m : group())
+                neighbours_[m->id] = 8000;
+        r.draw("short_keys_for", options_.storage.sessions.keys_for, {1s});
+    }
+
+    void run_all()
+    {
+        add_actions();
+        allow_set_back();
+        play(60, client_host_ ? std::vector{client_host_} : std::vector<machine*>());
+        if (is_set_back_)
+            check_agreement();
+        else
+            maintain();
+        cluster_.finish(60s);
+    }
+
+private:
+    using target = group_workload::target;
+    using use_function = std::function<void(target const&, random_stream&)>;
+    static constexpr command_id foreign_command = 1'000'000;
+
+    // -- programs
+
+    std::unique_ptr<member_object> make(member& m, perdure::replicated_options const& o) override
+    {
+        if (m.may_stop)
+            return std::make_unique<ledger_member_of<new_ledger<true>>>(m.host.world(), o);
+        if (old_.contains(m.id))
+            return std::make_unique<ledger_member_of<old_ledger>>(m.host.world(), o);
+        return std::make_unique<ledger_member_of<new_ledger<false>>>(m.host.world(), o);
+    }
+    static ledger_member& ledger_of(member const& m)
+    {
+        return static_cast<ledger_member&>(*m.object);
+    }
+
+    void add_client()
+    {
+        client_host_ = &cluster_["client"];
+        options_.storage.sessions.clients =
+            10'000; // With fewer, the manual lets a client's command take effect twice.
+        perdure::replicated_client_options o{.group = options_.group};
+        draw(run_, cluster_, o);
+        client_host_->install([this, o](machine& host) {
+            auto own = o;
+            own.members = client_list_ = addresses();
+            if (options_.connections)
+                own.connections = std::make_shared<perdure::shared_connections>();
+            auto made = std::make_shared<ledger_client>(host.world(), own);
+            client_ = made.get();
+            return made;
+        });
+    }
+
+    /// The second group runs on the same machines, with the same ids. Nobody gives it the first group's commands.
+    std::shared_ptr<void> run_beside(member& m) override
+    {
+        if (!neighbours_.contains(m.id))
+            return nullptr;
+        perdure::replicated_options o{
+            .directory = "second", .self = m.id, .group = options_.group.empty() ? "" : "second"};
+        for (auto const& [id, port] : neighbours_)
+            o.members.push_back({id, members_[id - 1].host.address(port)});
+        auto made = std::make_shared<ledger_member_of<new_ledger<true>>>(m.host.world(), o);
+        made->open([&own = *made](error_code ec, perdure::replicated_report const&) {
+            if (!ec)
+                own.execute({}, search::write{foreign_command}, [](error_code, std::uint64_t) {});
+        });
+        return made;
+    }
+    /// Addresses get reused: a member that moves takes that of its neighbour, which moves too or is gone.
+    int next_port(member& m, random_stream& random) override
+    {
+        auto const neighbour = neighbours_.find(m.id);
+        if (neighbour == neighbours_.end() || neighbour->second != 8000)
+            return m.port + 1;
+        note("  it takes the address of a member of the second group");
+        if (options_.group.empty())
+            send(report::used, "address_of_unnamed_group");
+        if (random.chance(0.5))
+            neighbours_.erase(neighbour);
+        else
+            neighbour->second = m.port;
+        return 8000;
+    }
+
+    // -- actions
+
+    void use(member& m, random_stream& random, use_function const& f)
+    {
+        when_open(m, [this, &m, f, own = random_stream(random())]() mutable {
+            if (old_.empty() || m.status().leader != 0) // As the manual demands during an upgrade.
+                f({m.host, ledger_of(m)}, own);
+        });
+    }
+    void use_client(random_stream& random, use_function const& f)
+    {
+        client_host_->post([this, f, own = random_stream(random())]() mutable {
+            f({*client_host_, *client_, true}, own);
+        });
+    }
+    void use_any(random_stream& random, use_function const& f)
+    {
+        if (is_set_back_)
+            return; // Further results could differ by chance, and so excuse different histories.
+        if (client_host_ && random.chance(0.4))
+            use_client(random, f);
+        else
+            use(any_member(random), random, f);
+    }
+
+    void write_on(member& m, random_stream& random) override
+    {
+        workload_.execute({m.host, ledger_of(m)}, random);
+    }
+    void read_on(member& m) override { workload_.query({m.host, ledger_of(m)}); }
+
+    void add_actions()
+    {
+        cluster_.work("execute", 12, [this](random_stream& random) {
+            use_any(random, [this](target const& to, random_stream& own) {
+                for (auto n = one_of(own, {1, 1, 1, 2, 8}); n != 0; --n)
+                    workload_.execute(to, own);
+            });
+        });
+        cluster_.work("query", 5, [this](random_stream& random) {
+            auto const query = [this](target const& to, random_stream&) { workload_.query(to); };
+            for (auto* const m : group())
+                use(*m, random, query);
+            if (client_host_)
+                use_client(random, query);
+        });
+        cluster_.fault("execute_numbered", 8, [this](random_stream& random) {
+            use_any(random, [this](target const& to, random_stream& own) {
+                workload_.execute_numbered(to, own);
+            });
+        });
+        cluster_.fault("execute_with_key", 10, [this](random_stream& random) {
+            use_any(random, [this](target const& to, random_stream& own) {
+                workload_.execute_with_key(to, own);
+            });
+        });
+        cluster_.fault("change_options", 2, [this](random_stream& random) {
+            auto& m = any_member(random);
+            m.options.storage.sessions.results = one_of(random, {0U, 1U, 8U});
+            m.options.storage.snapshot_every_bytes = one_of(random, {0U, 2'000U});
+            m.options.consensus.message_bytes = one_of(random, {100U, 100'000U});
+            m.host.restart();
+        });
+        if (!old_.empty())
+            cluster_.work("change_program", 2, [this](random_stream& random) {
+                auto& m = any_member(random);
+                if (old_.erase(m.id) == 0 && may_go_back())
+                    old_.insert(m.id);
+                note(old_.contains(m.id) ? "  to the old one" : "  to the new one");
+                m.host.restart();
+            });
+    }
+    bool may_go_back()
+    {
+        std::erase_if(old_, [this](auto id) { return !members_[id - 1].role; });
+        return !old_.empty() && !is_changing();
+    }
+
+    // -- maintenance
+
+    void maintain()
+    {
+        auto const is_known = [this](auto const& listed) {
+            return members_[listed.id - 1].role && members_[listed.id - 1].address() == listed;
+        };
+        recover();
+        if (client_host_ && std::ranges::none_of(client_list_, is_known))
+            client_host_->restart(); // It may have had no chance to learn of the changes.
+        check_service();
+        procedure("go_back_empty", &group_service::go_back_empty);
+        if (!old_.empty()) {
+            for (auto* const m : group())
+                if (old_.contains(m->id))
+                    roll(*m, [&] { old_.erase(m->id); });
+            recover();
+            check_service();
+        }
+        procedure("replace_under_load", &group_service::replace_under_load);
+        procedure("move_all", &group_service::move_all);
+        procedure("wrong_program", &group_service::deploy_wrong_program);
+    }
+    void procedure(std::string const& name, void (group_service::*carry_out)())
+    {
+        if (!run_.has(name, 0.25))
+            return;
+        random_ = run_.random_for(name);
+        (this->*carry_out)();
+        recover();
+        check_service();
+    }
+
+    /// One step of a rolling upgrade, as docs/upgrading.md describes it.
+    void roll(member& m, std::function<void()> const& change)
+    {
+        call(m.host, "close", [&m](done_function const& done) { close(m, [done] { done({}); }); });
+        m.host.kill();
+        pass(2 * options_.consensus.election_timeout);
+        change();
+        m.host.start();
+        auto const& other = group().front() == &m ? *group().back() : *group().front();
+        auto const is_back = [&](auto const& seen) {
+            return seen.id == m.id && seen.reachable && seen.lag == 0;
+        };
+        if (!poll([&] { return m.is_open && std::ranges::any_of(other.status().members, is_back); },
+                  15s))
+            fail("a rolling upgrade does not continue;", statuses());
+    }
+    /// The manual's way back for members whose snapshots the old program cannot read.
+    void go_back_empty()
+    {
+        if (spare_disks() == 0)
+            return;
+        for (auto* const m : group())
+            if (m != group().front())
+                roll(*m, [&] {
+                    wipe(*m);
+                    if (may_go_back())
+                        old_.insert(m->id);
+                });
+    }
+
+    /// A member gets a new disk, which may be slower than the others. Commands never pause.
+    void replace_under_load()
+    {
+        if (spare_disks() == 0)
+            return;
+        auto const& disk = cluster_.simulator().options().disk;
+        auto const syncs = static_cast<int>(
+            20ms / (disk.sync_min + disk.sync_tail)); // Slow disks keep the load small.
+        auto& replaced = any_member(random_);
+        for (auto* const m : group())
+            m->host.faults.sync_repeats =
+                m == &replaced ? (syncs + 1) * one_of(random_, {1, 3}) : syncs;
+        wipe(replaced);
+        replaced.host.start();
+        auto& busy = group().front() == &replaced ? *group().back() : *group().front();
+        is_loaded_ = true;
+        for (int i = 0; i != 2; ++i)
+            keep_busy(busy);
+        if (!settle(4s + 12 * options_.consensus.election_timeout))
+            fail("the group does not recover under load: ", trouble(), ';', statuses());
+        is_loaded_ = false;
+        for (auto* const m : group())
+            m->host.faults.sync_repeats = 0;
+    }
+    void keep_busy(member& m)
+    {
+        use(m, random_, [this, &m](target const& to, random_stream& own) {
+            workload_.execute_small(to, own, [this, &m](error_code) {
+                if (is_loaded_)
+                    m.host.post_after(cluster::span(random_, 20ms), [this, &m] { keep_busy(m); });
+            });
+        });
+    }
+
+    void move_all()
+    {
+        if (group().size() < 2)
+            return; // Nobody could tell a client the new address.
+        for (auto* const m : group()) {
+            move_member(*m, random_);
+            recover();
+            check_service();
+        }
+    }
+
+    /// Members get a wrong program by mistake, one at a time. The operator notices that, and sets each up anew.
+    void deploy_wrong_program()
+    {
+        for (auto times = 1 + random_.below(3); times != 0 && spare_disks() != 0; --times) {
+            auto& m = any_member(random_);
+            workload_.allows_foreign_results = m.may_stop = true;
+            m.host.restart();
+            poll([&] { return m.is_open; }, 15s);
+            auto const is_noticed = [&] {
+                work_small();
+                return options_.stops_when_different ? !m.is_open : reports_difference(m);
+            };
+            if (!poll(is_noticed, 15s))
+                fail("a wrong program is not noticed;", statuses());
+            wipe(m);
+            m.may_stop = false;
+            m.host.start();
+            recover();
+        }
+    }
+    void work_small()
+    {
+        use(any_member(random_), random_, [this](target const& to, random_stream& own) {
+            workload_.execute_small(to, own, [](error_code) {});
+        });
+    }
+
+    // -- promises
+
+    void settled() override
+    {
+        if (checks_version_ && !may_go_back())
+            workload_.version = 2;
+    }
+    static bool reports_difference(member const& m)
+    {
+        return std::ranges::any_of(m.status().members,
+                                   [](auto const& seen) { return seen.differs != 0; });
+    }
+    void check_own_group() const
+    {
+        for (auto const& m : members_)
+            if (m.object && !ledger_of(m).state().history.empty())
+                require(ledger_of(m).state().history.front() != foreign_command,
+                        "a member has joined another group");
+    }
+    void check() override
+    {
+        check_own_group();
+        if (is_set_back_ || workload_.allows_foreign_results)
+            return;
+        for (auto const& m : members_)
+            if (m.is_open && reports_difference(m))
+                fail("members with equal programs report a difference;", statuses());
+    }
+
+    /// Each member and the client take commands and queries, and the states equal the model.
+    void check_service()
+    {
+        auto const exercise = [this](machine& host, std::string const& whose,
+                                     std::function<target()> const& to) {
+            must_work(host, whose + " command",
+                      [&](auto done) { workload_.execute_small(to(), random_, done); });
+            must_work(host, whose + " query", [&](auto done) { workload_.query(to(), done); });
+        };
+        for (auto* const m : group()) {
+            workload_.observe(ledger_of(*m).state(), m->host.name);
+            exercise(m->host, "a member's", [m] { return target{m->host, ledger_of(*m)}; });
+        }
+        workload_.observe(ledger_of(*group().back()).state(), "the last member");
+        if (client_host_)
+            exercise(*client_host_, "a client's", [this] {
+                return target{*client_host_, *client_, true};
+            });
+    }
+
+    /// Commands may be lost with a disk that was set back. But members must not answer as if different histories agreed.
+    void check_agreement()
+    {
+        pass(4s);
+        std::vector<command_id> first;
+        for (auto* const m : group()) {
+            if (!m->is_open || call(m->host, "query", [&](auto done) {
+                    workload_.query({m->host, ledger_of(*m)}, done);
+                }))
+                continue;
+            if (reports_difference(*m))
+                return;
+            auto const& history = ledger_of(*m).state().history;
+            auto const [left, right] = std::ranges::mismatch(first, history);
+            require(left == first.end() || right == history.end(),
+                    "members with different histories answer queries;", statuses());
+            first = history;
+        }
+    }
+
+    group_workload workload_;
+    bool const checks_version_;
+    random_stream random_{0};                      ///< Of the maintenance.
+    std::set<perdure::member_id> old_;             ///< The members that have the old program.
+    std::map<perdure::member_id, int> neighbours_; ///< The ports of the second group's members.
+    machine* client_host_ = nullptr;
+    ledger_client* client_ = nullptr; ///< While its process runs.
+    std::vector<perdure::member_address> client_list_;
+    bool is_loaded_ = false;
+};
+
+void group(run const& r)
+{
+    group_service(r).run_all();
+}
+
+} // namespace
+
+TEST_CASE("search: a replicated group")
+{
+    search::seed_search("group", group)(1000);
+}

@@ -1,0 +1,427 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TESTS_SEARCH_GROUP_OPERATOR_HPP
+#define PERDURE_TESTS_SEARCH_GROUP_OPERATOR_HPP
+
+#include "search/group_members.hpp"
+#include <perdure/wal/format.hpp>
+
+#include <algorithm>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace search {
+
+/** Changes a group's members and loses their disks, within the rules of the manual.
+ *
+ *  The operator makes one change at a time, and repeats it until its outcome is known. No more disks are lost than the
+ *  quorums can spare, until the group has settled again.
+ */
+class group_operator : protected group_members {
+protected:
+    using member_role = perdure::member_role;
+    using group_members::group_members;
+    ~group_operator() = default;
+
+    /// Starts a change of the state on an open member, from its loop.
+    virtual void write_on(member& m, random_stream& random) = 0;
+    /// The same for a read that must be current.
+    virtual void read_on(member& m) = 0;
+    /// Checks the service's promises. It is called between steps.
+    virtual void check() = 0;
+    /// All members have been in touch for a while, with their votes.
+    virtual void settled() {}
+    virtual int next_port(member& m, random_stream&) { return m.port + 1; }
+
+    /// The manual forbids this, so a service has to ask for it.
+    void allow_set_back()
+    {
+        add_mishap("set_back", [this](member& m, random_stream&) {
+            if (m.image.empty())
+                return void(m.image = m.host.files("disk"));
+            is_set_back_ = true;
+            m.host.cut_power();
+            m.host.replace_files("disk", m.image);
+        });
+    }
+
+    /// Starts the machines, plays the schedule, and ends all faults.
+    void play(std::uint64_t steps, std::vector<machine*> const& other_hosts = {})
+    {
+        add_faults(other_hosts);
+        add_changes();
+        add_mishaps();
+        start_machines();
+        if (!run_.has("faults_while_founding", 0.5))
+            settle(5s);
+        for (auto random = run_.random_for("grown"); grows_ && group().size() != members_.size();) {
+            recover();
+            add_member(member_role::voter, random);
+            recover();
+        }
+        has_faults_in_changes_ = run_.has("faults_in_changes", 2);
+        cluster_.play(steps, 2s, [this] { check(); });
+        has_faults_in_changes_ = false;
+        for (auto& m : members_)
+            m.host.faults.sync_repeats = 0;
+    }
+
+    /// Some members get a change of the state each.
+    void work(random_stream& random)
+    {
+        for (auto* const m : group())
+            if (random.chance(0.6))
+                when_open(
+                    *m, [this, m, own = random_stream(random())]() mutable { write_on(*m, own); });
+    }
+
+    /// Requires that the open change completes, and that the group settles.
+    void recover()
+    {
+        random_stream random(run_.seed(), "recover");
+        auto const is_changed = [&] {
+            repeat_change(random);
+            check();
+            return !change_;
+        };
+        if (!poll(is_changed, 15s + 2 * options_.patience))
+            fail("a change does not complete: ", change_->name, ';', statuses());
+        if (!settle(15s))
+            fail("the group does not recover: ", trouble(), ';', statuses());
+    }
+
+    /// Waits until the group has been without trouble for so long that no member's status is outdated.
+    bool settle(duration bound)
+    {
+        auto since = now();
+        auto const is_calm = [&] {
+            check();
+            if (!trouble().empty())
+                since = now();
+            return now() - since > 2 * options_.consensus.election_timeout;
+        };
+        if (change_ || is_set_back_ || !poll(is_calm, bound))
+            return false;
+        has_lost_disks_ = has_changed_ = false;
+        settled();
+        return true;
+    }
+
+    /// The first reason why an operator would not call the group healthy. Empty if there is none.
+    std::string trouble()
+    {
+        auto const all = group();
+        for (auto const* const m : all) {
+            if (!m->is_open)
+                return "a member is not open";
+            auto const s = m->status();
+            if (s.leader == 0)
+                return s.why_no_leader;
+            auto const is_same = [](perdure::member_status const& seen, member const* other) {
+                return seen.id == other->id && seen.address == other->address().address;
+            };
+            if (!std::ranges::equal(s.members, all, is_same))
+                return "it has other members than the operator was told";
+            for (auto const& seen : s.members)
+                if (!seen.reachable || seen.role != members_[seen.id - 1].role)
+                    return seen.reachable ? text("a member stays ", seen.role)
+                                          : "a member is silent";
+            if (s.age < 0s || s.age > 2 * options_.consensus.election_timeout)
+                return "a member lags";
+        }
+        return {};
+    }
+
+    /// The number of disks that may be lost now.
+    std::size_t spare_disks()
+    {
+        if ((has_lost_disks_ || has_changed_) && !settle(3s))
+            return 0;
+        auto const all = group();
+        auto const voters = static_cast<std::size_t>(
+            std::ranges::count(all, member_role::voter, [](member* m) { return *m->role; }));
+        auto const needed = std::max(voters / 2 + 1, options_.consensus.sizes.promises);
+        return voters - std::min(voters, needed);
+    }
+    /// The member stays down.
+    void wipe(member& m)
+    {
+        note(now(), ' ', m.host.name, " loses its disk");
+        has_lost_disks_ = true;
+        m.host.cut_power();
+        m.host.replace_files("disk", {});
+        m.is_damaged = false;
+    }
+    void move_member(member& m, random_stream& random)
+    {
+        m.port = next_port(m, random);
+        m.host.restart();
+        begin_change({"move", &m, m.role}, random);
+    }
+    bool is_changing() const { return change_.has_value(); }
+
+private:
+    struct change {
+        std::string name;
+        member* of;
+        std::optional<member_role> role; ///< Empty: a removal.
+        member const* caller = nullptr;  ///< Of the call that is under way.
+        std::uint64_t generation = 0;    ///< Of the caller's object.
+    };
+    using mishap = std::function<void(member&, random_stream&)>;
+
+    // -- changes of members
+
+    void add_changes()
+    {
+        change_action("add_member", [this](random_stream& random) {
+            add_member(random.chance(0.15) ? member_role::observer : member_role::voter, random);
+        });
+        change_action("remove_member", [this](random_stream& random) {
+            if (group().size() > 1)
+                begin_change(
+                    {"remove", random.chance(0.5) ? group().back() : &any_member(random), {}},
+                    random);
+        });
+        change_action("move_member", [this](random_stream& random) {
+            auto& m = any_member(random);
+            if (run_.drew("wipe") && random.chance(0.5) && spare_disks() != 0) {
+                send(report::used, "wipe");
+                wipe(m);
+            }
+            move_member(m, random);
+        });
+        cluster_.fault("hand_over", 2, [this](random_stream& random) {
+            auto& m = any_member(random);
+            when_open(m, [&m, to = any_member(random).id] {
+                m.object->group().async_hand_over(to, m.host.handler<>("hand over"));
+            });
+        });
+    }
+    void change_action(std::string name, cluster::action const& begin)
+    {
+        if (!run_.drew(name) && !run_.drew("changes"))
+            return;
+        cluster_.work(std::move(name), 3, [this, begin](random_stream& random) {
+            if (change_)
+                repeat_change(random);
+            else if (!is_set_back_ && (!has_lost_disks_ || settle(3s)))
+                begin(random);
+        });
+    }
+    void add_member(member_role role, random_stream& random)
+    {
+        auto const m = std::ranges::find(members_, false, &member::is_in_service);
+        if (m == members_.end())
+            return;
+        m->host.kill();
+        m->host.replace_files("disk", {});
+        put_into_service(*m);
+        m->host.start();
+        begin_change({"add", &*m, role}, random);
+    }
+    void begin_change(change c, random_stream& random)
+    {
+        has_changed_ = true;
+        change_ = std::move(c);
+        repeat_change(random);
+        if (!has_faults_in_changes_ || random.chance(0.3))
+            return;
+        auto const& o = cluster_.simulator().options();
+        pass(random.between(0s, 3 * (o.disk.sync_min + o.disk.sync_tail + o.network.delay_tail)));
+        auto& host = any_member(random).host;
+        if (random.chance(0.5)) {
+            note("  loses power");
+            host.cut_power();
+            cluster_.mend_later(random, 60s, host.name + " starts", [&host] { host.start(); });
+        } else {
+            cut_off(host);
+            cluster_.mend_later(random, 60s, "the network heals",
+                                [this] { cluster_.simulator().heal(); });
+        }
+    }
+    void repeat_change(random_stream& random)
+    {
+        if (!change_ || (change_->caller && change_->caller->generation == change_->generation))
+            return;
+        auto const all = group();
+        auto& m = *all[random.below(all.size())];
+        if (!m.is_open)
+            return;
+        note(now(), ' ', m.host.name, " is asked to ", change_->name, " member ", change_->of->id);
+        change_->caller = &m;
+        change_->generation = m.generation;
+        m.host.post([this, &m, of = m.generation] {
+            if (of != m.generation)
+                return;
+            auto done =
+                m.host.handler<>(change_->name + " a member", [this, &m, of](error_code ec) {
+                    if (of == m.generation)
+                        end_change(m, ec);
+                });
+            if (auto const address = change_->of->address(); change_->role)
+                m.object->group().async_add_member(address, *change_->role, std::move(done));
+            else
+                m.object->group().async_remove_member(address.id, std::move(done));
+        });
+    }
+    void end_change(member const& caller, error_code ec)
+    {
+        change_->caller = nullptr;
+        if (ec && ec != perdure::asio::error::invalid_argument)
+            return;
+        auto const done = *std::exchange(change_, std::nullopt);
+        if (!ec) {
+            note(now(), " the change has succeeded");
+            reached("changes of members");
+            done.of->role = done.role;
+            require_changed(caller, *done.of);
+        }
+        if (!done.of->role) { // The manual allows this at once.
+            done.of->is_in_service = false;
+            done.of->host.cut_power();
+        }
+    }
+    /// No member that is ahead of the caller may contradict it.
+    void require_changed(member const& caller, member const& changed) const
+    {
+        for (auto const& m : members_) {
+            if (!m.is_open || m.status().applied <= caller.status().applied)
+                continue;
+            auto const all = m.status().members;
+            auto const has = std::ranges::count(all, changed.id, &perdure::member_status::id) != 0;
+            if (has != changed.role.has_value())
+                fail("a change that succeeded has not happened; member ", changed.id, statuses());
+        }
+    }
+
+    // -- outages and disks
+
+    void cut_off(machine const& host)
+    {
+        note(now(), ' ', host.name, " is cut off");
+        cluster_.simulator().isolate(host.name);
+    }
+    void work_for_a_while(random_stream& random)
+    {
+        pass(random.between(0s, 1500ms));
+        work(random);
+        pass(cluster::span(random, 1s));
+    }
+    /// The others continue meanwhile. Then the process reads at once, before it has handled any message.
+    void add_long_pause(std::string name, void (simulation::cluster::*stop)(std::string_view),
+                        void (simulation::cluster::*resume)(std::string_view))
+    {
+        cluster_.fault(std::move(name), 1, [this, stop, resume](random_stream& random) {
+            auto& m = leader_or_any(random);
+            if (!m.host.is_up())
+                return;
+            (cluster_.simulator().*stop)(m.host.name);
+            work_for_a_while(random);
+            if (m.host.is_up())
+                (cluster_.simulator().*resume)(m.host.name);
+            if (m.is_open)
+                read_on(m);
+        });
+    }
+
+    void add_mishaps()
+    {
+        add_long_pause("long_freeze", &simulation::cluster::freeze, &simulation::cluster::thaw);
+        add_long_pause("long_suspend", &simulation::cluster::suspend, &simulation::cluster::resume);
+        cluster_.fault("wipe", 2, [this](random_stream& random) {
+            auto const spare = spare_disks();
+            auto const all = group();
+            auto const first = random.chance(0.5) ? 0 : random.below(all.size());
+            for (std::size_t i = 0; i != spare; ++i) {
+                auto& m = *all[(first + i) % all.size()];
+                wipe(m);
+                auto together = random;
+                cluster_.start_later(m.host, together);
+            }
+        });
+        add_mishap("rot", [this](member& m, random_stream& random) { rot(m, random); });
+        cluster_.fault("shift_quorum", 2, [this](random_stream& random) { shift_quorum(random); });
+    }
+    void add_mishap(std::string const& name, mishap const& befall)
+    {
+        if (run_.drew(name))
+            mishaps_.emplace_back(name, befall);
+        cluster_.fault(name, 1, [this, befall](random_stream& random) {
+            if (spare_disks() == 0)
+                return;
+            auto& m = any_member(random);
+            befall(m, random);
+            cluster_.start_later(m.host, random);
+        });
+    }
+    /// Flips a bit in a snapshot or in the log. The newest bytes get more than their share, because the fewest copies have them.
+    void rot(member& m, random_stream& random)
+    {
+        m.host.cut_power();
+        has_lost_disks_ = m.is_damaged = true;
+        auto const files = m.host.files("disk");
+        auto const ending = random.chance(0.2) ? ".snap" : perdure::wal_format::segment_suffix;
+        std::vector<std::pair<std::string, std::size_t>> used;
+        for (auto const& [path, bytes] : files) {
+            auto const last = std::find_if(bytes.rbegin(), bytes.rend(),
+                                           [](std::byte b) { return b != std::byte{}; });
+            if (path.ends_with(ending) && last != bytes.rend())
+                used.emplace_back(path, bytes.rend() - last);
+        }
+        if (used.empty())
+            return;
+        auto const is_new = random.chance(0.7);
+        while (is_new && used.size() > 1 && used.back().second <= perdure::wal_format::page_bytes)
+            used.pop_back(); // It has no records yet.
+        auto const& [path, size] = is_new ? used.back() : used[random.below(used.size())];
+        auto const at = size - 1 - random.below(is_new ? std::min<std::size_t>(size, 300) : size);
+        note("  ", m.host.name, ": a bit flips in ", path, " at ", at, " of ", size);
+        m.host.disk().flip(path, at);
+    }
+    /// Cuts off one member and then another, so that the two quorums share few members. One of these restarts.
+    void shift_quorum(random_stream& random)
+    {
+        auto const has_mishap = !mishaps_.empty() && spare_disks() != 0;
+        auto all = group();
+        if (all.size() < 3 || is_set_back_)
+            return;
+        auto const take = [&]() -> member& {
+            std::swap(all[random.below(all.size())], all.back());
+            auto& m = *all.back();
+            all.pop_back();
+            return m;
+        };
+        auto& shared = take();
+        shared.image = shared.host.files("disk");
+        cut_off(take().host);
+        work_for_a_while(random);
+        cut_off(take().host);
+        note("  ", shared.host.name, " loses power");
+        shared.host.cut_power();
+        if (has_mishap) {
+            auto const& [name, befall] = mishaps_[random.below(mishaps_.size())];
+            send(report::used, name);
+            note("  ", name);
+            befall(shared, random);
+        }
+        shared.host.start();
+        work_for_a_while(random);
+        cluster_.mend_later(random, 20s, "the network heals",
+                            [this] { cluster_.simulator().heal(); });
+    }
+
+    std::optional<change> change_;
+    bool has_faults_in_changes_ = false;
+    std::vector<std::pair<std::string, mishap>> mishaps_;
+    /// Since the group last settled. A group that is not founded yet can spare nothing either.
+    bool has_lost_disks_ = true, has_changed_ = false;
+};
+
+} // namespace search
+
+#endif

@@ -1,0 +1,119 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TESTS_SEARCH_GROUP_PROGRAMS_HPP
+#define PERDURE_TESTS_SEARCH_GROUP_PROGRAMS_HPP
+
+#include "search/group_members.hpp"
+#include "search/ledger.hpp"
+#include <perdure/replicated/client.hpp>
+#include <perdure/replicated/replicated.hpp>
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <variant>
+
+// The programs that keep a ledger in a group. Their results show which program and which version of `apply` made them.
+namespace search {
+
+struct ledger_result {
+    std::uint64_t place = 0; ///< In the history.
+    std::uint64_t version = 0;
+    bool is_foreign = false;
+
+    /// Members compare results only if these are numbers.
+    std::uint64_t packed() const { return place * 8 + version * 2 + (is_foreign ? 1 : 0); }
+    static ledger_result unpack(std::uint64_t n) { return {n / 8, n / 2 % 4, n % 2 != 0}; }
+};
+
+/// The program before an upgrade.
+struct old_ledger : books {
+    static constexpr bool apply_is_strong = true;
+    std::uint64_t apply(command const& c) { return ledger_result{books::apply(c), 1}.packed(); }
+};
+
+/// The program after it. A foreign one has other results: it runs in another group, or on a member by mistake.
+template <bool IsForeign>
+struct new_ledger : books {
+    static constexpr bool apply_is_strong = true;
+    static constexpr bool exactly_once = true;
+    static constexpr std::uint8_t apply_version = 2;
+    std::uint64_t apply(command const& c, std::uint8_t version = apply_version)
+    {
+        return ledger_result{books::apply(c), version, IsForeign}.packed();
+    }
+    std::uint64_t length() const { return ledger_result{history.size(), 0, IsForeign}.packed(); }
+    static constexpr std::tuple queries{&new_ledger::length};
+};
+
+/// Nothing for an ordinary command, a client's number, or an idempotency key.
+using identity = std::variant<std::monostate, perdure::client_command, std::string>;
+using result_function = std::function<void(error_code, std::uint64_t)>;
+
+/// A member or a client. The results are packed.
+struct ledger_access {
+    virtual ~ledger_access() = default;
+    virtual void execute(identity const& id, command const& c, result_function done) = 0;
+    virtual void query_length(result_function done) = 0;
+};
+
+template <class State>
+void execute_on(auto& object, identity const& id, command const& c, result_function done)
+{
+    if (id.index() == 0)
+        object.async_execute(c, std::move(done));
+    else if constexpr (!perdure::exactly_once_state<State>)
+        done(errc::unsupported_version, 0);
+    else if (auto const* const key = std::get_if<std::string>(&id))
+        object.async_execute_once(*key, c, std::move(done));
+    else
+        object.async_execute_once(std::get<perdure::client_command>(id), c, std::move(done));
+}
+
+struct ledger_member : member_object, ledger_access {
+    virtual books const& state() const = 0;
+};
+
+template <class State>
+struct ledger_member_of final
+    : member_object_of<perdure::basic_replicated<State, command, world>, ledger_member> {
+    using ledger_member_of::member_object_of::member_object_of;
+
+    books const& state() const override { return this->held->state(); }
+    void execute(identity const& id, command const& c, result_function done) override
+    {
+        execute_on<State>(*this->held, id, c, std::move(done));
+    }
+    void query_length(result_function done) override
+    {
+        this->held->async_query(
+            [](State const& s) { return ledger_result{s.history.size()}.packed(); },
+            std::move(done));
+    }
+};
+
+class ledger_client final : public ledger_access {
+    using state = new_ledger<false>;
+
+public:
+    ledger_client(world const& w, perdure::replicated_client_options const& o) : client_(w, o) {}
+
+    void execute(identity const& id, command const& c, result_function done) override
+    {
+        execute_on<state>(client_, id, c, std::move(done));
+    }
+    void query_length(result_function done) override
+    {
+        client_.async_query (&state::length)(std::move(done));
+    }
+
+private:
+    perdure::basic_replicated_client<state, command, world> client_;
+};
+
+} // namespace search
+
+#endif
