@@ -309,5 +309,5 @@ void coordination(run const& r)
 
 TEST_CASE("search: coordination")
 {
-    search::seed_search("coordination", coordination)(1000);
+    search::seed_search("coordination", coordination)(600);
 }

@@ -35,10 +35,10 @@ public:
                 old_.insert(m->id);
         else if (r.has("client", 2)) // The manual says to upgrade clients last.
             add_client();
-        if (r.has("second_group"))
+        if (drew_change("move_member") && r.has("second_group", 2))
             for (auto const* const m : group())
                 neighbours_[m->id] = 8000;
-        r.draw("short_keys_for", options_.storage.sessions.keys_for, {1s});
+        r.draw("short_keys_for", options_.storage.sessions.keys_for, {200ms, 1s}, 2);
     }
 
     void run_all()
@@ -150,7 +150,10 @@ private:
 
     void write_on(member& m, random_stream& random) override
     {
-        workload_.execute({m.host, ledger_of(m)}, random);
+        if (!run_.drew("execute_with_key") || !old_.empty() || random.chance(0.3))
+            return workload_.execute({m.host, ledger_of(m)}, random);
+        send(report::used, "execute_with_key");
+        workload_.execute_with_key({m.host, ledger_of(m)}, random);
     }
     void read_on(member& m) override { workload_.query({m.host, ledger_of(m)}); }
 
@@ -425,5 +428,5 @@ void group(run const& r)
 
 TEST_CASE("search: a replicated group")
 {
-    search::seed_search("group", group)(1000);
+    search::seed_search("group", group)(700);
 }

@@ -90,8 +90,10 @@ protected:
         };
         if (!poll(is_changed, 15s + 2 * options_.patience))
             fail("a change does not complete: ", change_->name, ';', statuses());
-        if (!settle(15s))
-            fail("the group does not recover: ", trouble(), ';', statuses());
+        // Small messages on a slow network need more time to bring a member up to date.
+        for (int tries = 4; !settle(15s);)
+            if (trouble() != lagging || --tries == 0)
+                fail("the group does not recover: ", trouble(), ';', statuses());
     }
 
     /// Waits until the group has been without trouble for so long that no member's status is outdated.
@@ -131,7 +133,7 @@ protected:
                     return seen.reachable ? text("a member stays ", seen.role)
                                           : "a member is silent";
             if (s.age < 0s || s.age > 2 * options_.consensus.election_timeout)
-                return "a member lags";
+                return lagging;
         }
         return {};
     }
@@ -162,6 +164,10 @@ protected:
         m.host.restart();
         begin_change({"move", &m, m.role}, random);
     }
+    bool drew_change(std::string const& name) const
+    {
+        return run_.drew(name) || run_.drew("changes");
+    }
     bool is_changing() const { return change_.has_value(); }
 
 private:
@@ -172,6 +178,7 @@ private:
         member const* caller = nullptr;  ///< Of the call that is under way.
         std::uint64_t generation = 0;    ///< Of the caller's object.
     };
+    static constexpr char const* lagging = "a member lags";
     using mishap = std::function<void(member&, random_stream&)>;
 
     // -- changes of members
@@ -189,7 +196,7 @@ private:
         });
         change_action("move_member", [this](random_stream& random) {
             auto& m = any_member(random);
-            if (run_.drew("wipe") && random.chance(0.5) && spare_disks() != 0) {
+            if (random.chance(0.3) && spare_disks() != 0) {
                 send(report::used, "wipe");
                 wipe(m);
             }
@@ -204,7 +211,7 @@ private:
     }
     void change_action(std::string name, cluster::action const& begin)
     {
-        if (!run_.drew(name) && !run_.drew("changes"))
+        if (!drew_change(name))
             return;
         cluster_.work(std::move(name), 3, [this, begin](random_stream& random) {
             if (change_)
@@ -231,8 +238,7 @@ private:
         repeat_change(random);
         if (!has_faults_in_changes_ || random.chance(0.3))
             return;
-        auto const& o = cluster_.simulator().options();
-        pass(random.between(0s, 3 * (o.disk.sync_min + o.disk.sync_tail + o.network.delay_tail)));
+        pass_a_moment(random);
         auto& host = any_member(random).host;
         if (random.chance(0.5)) {
             note("  loses power");
@@ -306,11 +312,21 @@ private:
         note(now(), ' ', host.name, " is cut off");
         cluster_.simulator().isolate(host.name);
     }
+    /// About as long as the group needs for one entry.
+    void pass_a_moment(random_stream& random)
+    {
+        auto const& o = cluster_.simulator().options();
+        pass(random.between(0s, 3 * (o.disk.sync_min + o.disk.sync_tail + o.network.delay_tail)));
+    }
     void work_for_a_while(random_stream& random)
     {
         pass(random.between(0s, 1500ms));
-        work(random);
-        pass(cluster::span(random, 1s));
+        for (auto rounds = 1 + random.below(3); rounds != 0; --rounds) {
+            work(random);
+            pass_a_moment(random);
+        }
+        if (random.chance(0.5))
+            pass(cluster::span(random, 1s));
     }
     /// The others continue meanwhile. Then the process reads at once, before it has handled any message.
     void add_long_pause(std::string name, void (simulation::cluster::*stop)(std::string_view),

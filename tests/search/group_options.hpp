@@ -10,6 +10,7 @@
 #include <perdure/replicated/client_options.hpp>
 #include <perdure/replicated/options.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
 
@@ -28,11 +29,14 @@ inline void draw(run const& r, cluster&, perdure::peer_link_options& o)
         o.on_event = [](perdure::peer_link_event const&) {};
 }
 
-inline void draw(run const& r, cluster&, perdure::replica_options& o)
+inline void draw(run const& r, cluster& c, perdure::replica_options& o)
 {
     // Not drawn: self, members, because the group fills them in.
     // Not drawn: sizes, because they depend on replicated_options::members, and are drawn there.
     r.draw("consensus.election_timeout", o.election_timeout, {200ms, 600ms});
+    // The option asks for at least ten round trips.
+    o.election_timeout =
+        std::max(o.election_timeout, 30 * c.simulator().options().network.delay_tail);
     r.draw("consensus.clock_drift", o.clock_drift, {0.0, 0.2});
     if (r.has("consensus.read_lease", 2))
         o.read_lease = o.election_timeout * 5 / 6 - 1ms;
