@@ -537,6 +537,8 @@ private:
         BOOST_ASSERT(!s.reading);
         auto& log = *wal_;
         if (!s.reader) {
+            if (!log.is_open()) // The state is closing it.
+                return;
             if (s.next <
                 log.first_position()) { // Trimmed meanwhile: it will ask anew, and get a copy.
                 s.following = false;

@@ -193,8 +193,9 @@ private:
         std::vector<std::string> ids;
         for (auto const& [id, journal] : state().living())
             ids.push_back(id);
+        // A workflow may destroy or close this object.
         for (auto const& id : ids)
-            if (id != ended_ids::journal_id())
+            if (!has_ended() && id != ended_ids::journal_id())
                 revive(id);
     }
 
