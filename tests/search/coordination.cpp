@@ -278,6 +278,10 @@ private:
     /// Each process gets the lock in turn, and no value stays bound to an ended lease.
     void check_lock()
     {
+        for (auto* const m :
+             group()) // A lock may have been granted just before its wait was cancelled.
+            when_open(*m, [m] { release(*m); });
+        pass(100ms);
         for (auto* const m : group()) {
             must_work(m->host, "a lock", [&](auto done) { take_lock(*m, done); });
             must_work(m->host, "a list", [&](auto done) {

@@ -238,12 +238,12 @@ private:
     }
 
     /// One step of a rolling upgrade, as docs/upgrading.md describes it.
-    void roll(member& m, std::function<void()> const& change)
+    void roll(member& m, std::function<void()> const& while_down)
     {
         call(m.host, "close", [&m](done_function const& done) { close(m, [done] { done({}); }); });
         m.host.kill();
         pass(2 * options_.consensus.election_timeout);
-        change();
+        while_down();
         m.host.start();
         auto const& other = group().front() == &m ? *group().back() : *group().front();
         auto const is_back = [&](auto const& seen) {
