@@ -16,6 +16,8 @@ checks() {
     done
     cat <<'CHECKS'
 searches replicated workflow retry | long searches across parts | PERDURE_THOROUGH=1 tests/run.sh evidence/
+searches wal | the search: logs | PERDURE_THOROUGH=1 tests/run.sh search/log
+searches replicated | the search: groups and coordination | PERDURE_THOROUGH=1 tests/run.sh search/{group,coordination}
 searches wal | log: 2 000 kills | PERDURE_CYCLES=2000 tests/run.sh wal/kill_soak
 searches durable | durable state, 2 000 seeds | PERDURE_SEEDS=2000 tests/run.sh durable/{simulated,simulated_faults,exactly_once_simulated,keys}
 searches replicated | groups, 2 000 seeds | PERDURE_SEEDS=2000 tests/run.sh replicated/replicated_search

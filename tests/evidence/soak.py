@@ -4,6 +4,7 @@
 """Runs the searches at new seeds, and kills real processes on the disk of this checkout. Prints one table: tests/evidence/README.md.
 
 All rows get about the same time. A dash means that a search does not count this; it still fails if a command is lost or doubled.
+The column `known` counts the seeds that met a fault in tests/search/known.
 Exit status: 0 nothing failed, 1 something did, 2 wrong usage, 3 the programs cannot be built.
 """
 import argparse
@@ -21,7 +22,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build" / "dev"
-COLUMNS = ["seeds", "kills", "acknowledged", "lost", "doubled", "failed"]
+COLUMNS = ["seeds", "kills", "acknowledged", "lost", "doubled", "known", "failed"]
 
 
 @dataclass
@@ -40,6 +41,8 @@ ROWS = [
     Row("log, killed", "wal/kill_soak", "*killed again*", real=True),
     Row("durable state, killed", "evidence/killed", "killed: a durable*", real=True),
     Row("group of three, killed", "evidence/killed", "killed: a group*", real=True),
+    *(Row(f"search: {service}", f"search/{service}", "search: *", 50)
+      for service in ("log", "durable", "standby", "group", "coordination", "workflow", "transaction")),
     Row("log, failing disk", "wal/simulated", "wal: on a disk that fails*"),
     Row("log, lasting faults", "wal/simulated_faults", "*whatever outlasts*"),
     Row("log, cut writes", "evidence/cut_write_search", "cut write search*", 50),

@@ -288,5 +288,5 @@ void durable(run const& r)
 
 TEST_CASE("search: a durable state")
 {
-    search::seed_search("durable", durable)(2000);
+    search::seed_search("durable", durable)(1200);
 }

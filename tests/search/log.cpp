@@ -270,5 +270,5 @@ void one_log(run const& r)
 
 TEST_CASE("search: a log")
 {
-    search::seed_search("log", one_log)(2000);
+    search::seed_search("log", one_log)(1200);
 }

@@ -131,6 +131,7 @@ private:
             }
             return;
         }
+        ++reached_["known"];
         if (auto& met = met_[known->name]; met.count++ == 0)
             met = {1, seed, processor_seconds()};
         if (!is_wanted(*known))
