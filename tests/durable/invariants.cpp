@@ -7,6 +7,7 @@
 #include "support/temporary_directory.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/durable/parts.hpp>
+#include <perdure/world/system_world.hpp>
 
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/io_context.hpp>

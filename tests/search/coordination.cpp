@@ -269,7 +269,7 @@ private:
     {
         for (auto* const m : group())
             must_work(m->host, "a change of a setting",
-                      [&](auto done) { set(*m, perdure::coordination_command::any, done); });
+                      [&](auto const& done) { set(*m, perdure::coordination_command::any, done); });
         for (auto const* const m : group())
             require(poll([&] { return !own(*m).is_watching || own(*m).watched == newest(); }, 5s),
                     "a watch misses the latest change");
@@ -283,8 +283,8 @@ private:
             when_open(*m, [m] { release(*m); });
         pass(100ms);
         for (auto* const m : group()) {
-            must_work(m->host, "a lock", [&](auto done) { take_lock(*m, done); });
-            must_work(m->host, "a list", [&](auto done) {
+            must_work(m->host, "a lock", [&](auto const& done) { take_lock(*m, done); });
+            must_work(m->host, "a list", [&](auto const& done) {
                 own(*m).held->async_list(
                     "bound/", handler<values>(*m, "list", [done](error_code ec, values const& all) {
                         require(all.values.empty(), "a value outlives its lease");

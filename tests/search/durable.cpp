@@ -80,13 +80,13 @@ public:
     {
         add_actions();
         play(100);
-        must_work("a command", [this](auto done) { execute(write_command(), done); });
-        must_work("a snapshot", [this](auto done) { snapshot(done); });
+        must_work("a command", [this](auto const& done) { execute(write_command(), done); });
+        must_work("a snapshot", [this](auto const& done) { snapshot(done); });
         machine_.cut_power();
         machine_.start();
         for (auto round = options_.snapshots.generations + 1; round != 0; --round) {
-            must_work("a command", [this](auto done) { execute(write_command(), done); });
-            must_work("a snapshot", [this](auto done) { snapshot(done); });
+            must_work("a command", [this](auto const& done) { execute(write_command(), done); });
+            must_work("a snapshot", [this](auto const& done) { snapshot(done); });
         }
         check_disk_use();
         cluster_.finish(60s);
@@ -143,7 +143,7 @@ private:
                 return c;
     }
 
-    auto completion(command_id id, std::function<void(error_code)> done)
+    auto completion(command_id id, std::function<void(error_code)> const& done)
     {
         return machine_.handler<std::uint64_t>(
             text("command ", id), [=, this, of = generation()](error_code ec, std::uint64_t place) {

@@ -374,8 +374,9 @@ private:
         auto const exercise = [this](machine& host, std::string const& whose,
                                      std::function<target()> const& to) {
             must_work(host, whose + " command",
-                      [&](auto done) { workload_.execute_small(to(), random_, done); });
-            must_work(host, whose + " query", [&](auto done) { workload_.query(to(), done); });
+                      [&](auto const& done) { workload_.execute_small(to(), random_, done); });
+            must_work(host, whose + " query",
+                      [&](auto const& done) { workload_.query(to(), done); });
         };
         for (auto* const m : group()) {
             workload_.observe(ledger_of(*m).state(), m->host.name);
@@ -394,7 +395,7 @@ private:
         pass(4s);
         std::vector<command_id> first;
         for (auto* const m : group()) {
-            if (!m->is_open || call(m->host, "query", [&](auto done) {
+            if (!m->is_open || call(m->host, "query", [&](auto const& done) {
                     workload_.query({m->host, ledger_of(*m)}, done);
                 }))
                 continue;

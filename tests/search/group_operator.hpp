@@ -92,8 +92,8 @@ protected:
             fail("a change does not complete: ", change_->name, ';', statuses());
         // Small messages on a slow network need more time to bring a member up to date.
         for (int tries = 4; !settle(15s);)
-            if (trouble() != lagging || --tries == 0)
-                fail("the group does not recover: ", trouble(), ';', statuses());
+            if (last_trouble_ != lagging || --tries == 0)
+                fail("the group does not recover: ", last_trouble_, ';', statuses());
     }
 
     /// Waits until the group has been without trouble for so long that no member's status is outdated.
@@ -102,8 +102,10 @@ protected:
         auto since = now();
         auto const is_calm = [&] {
             check();
-            if (!trouble().empty())
+            if (auto why = trouble(); !why.empty()) {
+                last_trouble_ = std::move(why);
                 since = now();
+            }
             return now() - since > 2 * options_.consensus.election_timeout;
         };
         if (change_ || is_set_back_ || !poll(is_calm, bound))
@@ -436,6 +438,7 @@ private:
     std::vector<std::pair<std::string, mishap>> mishaps_;
     /// Since the group last settled. A group that is not founded yet can spare nothing either.
     bool has_lost_disks_ = true, has_changed_ = false;
+    std::string last_trouble_; ///< A trouble may come and go.
 };
 
 } // namespace search

@@ -41,12 +41,12 @@ public:
         add_actions();
         play(100);
         machine_.post([this] { release(); });
-        must_work("an append", [this](auto done) { append(100, durability::disk, done); });
+        must_work("an append", [this](auto const& done) { append(100, durability::disk, done); });
         check_age_limit();
         machine_.cut_power();
         machine_.start();
-        must_work("an append", [this](auto done) { append(100, durability::disk, done); });
-        must_work("a trim", [this](auto done) { trim(state().durable_position(), done); });
+        must_work("an append", [this](auto const& done) { append(100, durability::disk, done); });
+        must_work("a trim", [this](auto const& done) { trim(state().durable_position(), done); });
         cluster_.finish(60s);
     }
 
@@ -210,7 +210,7 @@ private:
             return;
         for (int day = 0; day != 3; ++day) {
             cluster_.simulator().run_for(24h);
-            must_work("an append", [this](auto done) { append(1, durability::disk, done); });
+            must_work("an append", [this](auto const& done) { append(1, durability::disk, done); });
         }
         cluster_.simulator().run_for(1min);
         auto const segments = machine_.paths(perdure::wal_format::segment_suffix).size();

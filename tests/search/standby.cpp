@@ -33,7 +33,7 @@ public:
             host->faults = {};
         finish_promotion(random);
         must_catch_up();
-        must_work("a command", [this, c = small_command(random)](auto done) {
+        must_work("a command", [this, c = small_command(random)](auto const& done) {
             execute(*primary_, c, true, done);
         });
         must_catch_up();
@@ -265,7 +265,7 @@ private:
         if (primary_->store->may_be_ahead &&
             !cluster_.wait([this] { return primary_->backs_up(); }, 2s))
             primary_->store = std::make_shared<backup_store>();
-        must_work("the backup", [this](auto done) { primary_->confirm_backup(done); });
+        must_work("the backup", [this](auto const& done) { primary_->confirm_backup(done); });
         restore(random, false);
     }
 

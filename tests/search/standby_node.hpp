@@ -98,7 +98,7 @@ public:
     }
 
     /// `done` runs before it takes commands. With `number` 0, perdure chooses the epoch.
-    void promote(std::uint64_t number, std::function<void(error_code)> done)
+    void promote(std::uint64_t number, std::function<void(error_code)> const& done)
     {
         if (!copy())
             return done(errc::closed);

@@ -169,7 +169,7 @@ protected:
             next.copy()->status().epoch.number == highest_epoch_ ? 0 : highest_epoch_ + 1;
         ++highest_epoch_;
         promotion_is_open_ = true;
-        result_of(next, [this, &next, number](auto done) {
+        result_of(next, [this, &next, number](auto const& done) {
             next.promote(number, [this, &next, done](error_code ec) {
                 if (!ec)
                     promoted(next);

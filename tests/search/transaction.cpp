@@ -164,7 +164,7 @@ private:
         return options_.ids_kept >= perdure::transaction_options().ids_kept;
     }
 
-    void open(branch& b, auto& object, std::function<void()> then)
+    void open(branch& b, auto& object, std::function<void()> const& then)
     {
         auto done =
             b.host.template handler<>("open", [this, &b, then, of = b.generation](error_code ec) {
@@ -298,7 +298,8 @@ private:
     {
         cluster_.process_faults(hosts_);
         cluster_.fault("restart", 3, hosts_, [](machine& m, random_stream&) { m.restart(); });
-        auto const in_program = [this](std::string const& name, std::function<void(branch&)> f) {
+        auto const in_program = [this](std::string const& name,
+                                       std::function<void(branch&)> const& f) {
             cluster_.fault(name, 2, [this, f](random_stream& random) {
                 auto& b = any_branch(random);
                 note("  on ", b.host.name);
