@@ -24,6 +24,7 @@ searches replicated | groups, 2 000 seeds | PERDURE_SEEDS=2000 tests/run.sh repl
 searches replicated | rolling upgrades, 10 000 seeds | PERDURE_SEEDS=10000 tests/run.sh replicated/upgrade
 searches replicated | the replica, explored further | PERDURE_BOUNDS="2 1 1 1 0 0" tests/run.sh evidence/explored
 searches standby | backups, 500 seeds | PERDURE_SEEDS=500 tests/run.sh standby/backup
+searches transaction | a coordinator without a fence does harm | PERDURE_SEEDS=20000 tests/run.sh transaction/group -- '*without a fence*'
 searches placement | placement, 20 000 random clusters | PERDURE_SEEDS=20000 tests/run.sh placement/{load_report,loss,movement_plan,placement_codec,placement_map,replica_ring}
 searches simulation | Porcupine, 2 000 histories | tests/evidence/porcupine.sh 1000
 searches | soak, 30 minutes | tests/soak.sh 0.5

@@ -366,17 +366,14 @@ TEST_CASE(
 TEST_CASE("transaction group: who ends a transaction without a fence does harm",
           "[transaction][sim]")
 {
-    if (!thorough())
-        SKIP("a long search, which runs with PERDURE_THOROUGH=1");
-    // One seed in hundreds shows it, and any change of the schedule moves that seed. shared_log.cpp explores other mistakes.
-    auto const known = 2987;
-    auto seed = std::uint64_t(known);
-    while (seed != known + 2'000 &&
-           search(seed, mistake::no_fence) != "half of a transaction was made")
-        ++seed;
-    CHECK(seed != known + 2'000);
-    if (seed != known)
-        WARN("This case is faster if it begins at seed " << seed);
+    // About one seed in thousands shows it, and any change of the schedule moves that seed. shared_log.cpp explores other mistakes.
+    if (!std::getenv("PERDURE_SEEDS"))
+        SKIP("a long search, which tests/full.sh runs with PERDURE_SEEDS=20000");
+    bool does_harm = false;
+    for (auto const seed : searched_seeds(0))
+        does_harm =
+            does_harm || search(seed, mistake::no_fence) == "half of a transaction was made";
+    CHECK(does_harm);
 }
 
 TEST_CASE("transaction group: an id that is too large for the group leaves nothing in doubt",
