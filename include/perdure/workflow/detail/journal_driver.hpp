@@ -25,7 +25,7 @@
 
 namespace perdure::detail {
 
-/* Writes to the journals of workflows, and knows how workflows ended. Who runs the workflows derives from it.
+/* Writes to the journals of workflows, and knows how workflows ended. workflow_core derives from it.
  *
  * Invariants:
  *   1. each command completes once;
