@@ -151,6 +151,13 @@ struct durable_options {
 
     /// The time at which idempotency keys are given, in nanoseconds since 1970. Empty: the system's. Set it in simulations.
     std::function<std::int64_t()> wall_clock{};
+
+    /** Encrypts snapshots and backups with the keys of `log.packing`. Without it, they hold the
+     *  state as plain text even if the log is encrypted.
+     *
+     *  Plain snapshots and backups stay readable. perdure 0.3 cannot read encrypted ones.
+     */
+    bool encrypts_copies = false;
 };
 
 namespace detail {

@@ -4,17 +4,10 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMAND_ALTERNATIVES_HPP
 #define PERDURE_DURABLE_DETAIL_COMMAND_ALTERNATIVES_HPP
 
-#include <perdure/bytes/codec.hpp>
-#include <perdure/error.hpp>
-#include <perdure/world/detail/small_file.hpp>
-#include <perdure/world/files.hpp>
-
 #include <boost/core/demangle.hpp>
-#include <boost/system/errc.hpp>
 
 #include <algorithm>
 #include <cstddef>
-#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -22,7 +15,7 @@
 #include <vector>
 
 /* A variant is saved with the index of its alternative. An alternative that is inserted in the
- *  middle would make old records read as other commands. So the file `commands` lists the
+ *  middle would make old records read as other commands. So the manifest lists the
  *  alternatives: docs/formats/durable.md.
  */
 namespace perdure::detail {
@@ -36,13 +29,14 @@ inline std::vector<std::string> names_of(std::span<std::type_info const* const> 
     return names;
 }
 
-/// A line of the file. Its key is the command's version, after the state's name if it has one.
+/// The alternatives of one variant. The key is the command's version, after the state's name if it has one.
 struct listed_command {
     std::string key;
     std::vector<std::string> names;
+    friend bool operator==(listed_command const&, listed_command const&) = default;
 };
 
-/// The lines for all states in a log whose commands are a variant.
+/// The entries for all states in a log whose commands are a variant.
 template <class Types>
 std::vector<listed_command> listed_commands(Types const& types)
 {
@@ -70,94 +64,61 @@ inline std::string moved_alternative(std::vector<std::string> const& before,
     return {};
 }
 
-/// The file has one line for each version of the command's type: its key, then the names, separated
-/// by tabs. `Names` is a list of texts. It is a template parameter, so that merely including this
-/// header costs nothing.
-template <class Names>
-class alternatives_file {
-public:
-    explicit alternatives_file(std::string_view text)
-    {
-        for (auto const& line : split(text, '\n'))
-            if (auto fields = split(line, '\t'); fields.size() > 1)
-                lines_.push_back(std::move(fields));
+/// One line for each entry: its key, then the names, separated by tabs.
+inline std::string text_of_commands(std::vector<listed_command> const& all)
+{
+    std::string text;
+    for (auto const& [key, names] : all) {
+        text += key;
+        for (auto const& name : names)
+            (text += '\t') += name;
+        text += '\n';
     }
+    return text;
+}
 
-    /// Empty if the version is new.
-    Names names(std::string const& key) const
-    {
-        for (auto const& fields : lines_)
-            if (fields.front() == key)
-                return {fields.begin() + 1, fields.end()};
-        return {};
+/// The reverse of text_of_commands. Lines without names are dropped.
+inline std::vector<listed_command> commands_in(std::string_view text)
+{
+    auto const take = [](std::string_view& from, char separator) {
+        auto const part = from.substr(0, from.find(separator));
+        from.remove_prefix((std::min)(part.size() + 1, from.size()));
+        return part;
+    };
+    std::vector<listed_command> all;
+    while (!text.empty()) {
+        auto line = take(text, '\n');
+        listed_command one{std::string(take(line, '\t')), {}};
+        while (!line.empty())
+            one.names.emplace_back(take(line, '\t'));
+        if (!one.names.empty())
+            all.push_back(std::move(one));
     }
+    return all;
+}
 
-    void put(std::string const& key, Names names)
-    {
-        std::erase_if(lines_, [&](auto const& fields) { return fields.front() == key; });
-        names.insert(names.begin(), key);
-        lines_.push_back(std::move(names));
+/// Adds a program's commands to the stored ones. Returns the first alternative that has moved, and
+/// `stored` must then be discarded.
+inline std::string merge_commands(std::vector<listed_command>& stored,
+                                  std::vector<listed_command> const& program)
+{
+    for (auto const& now : program) {
+        auto const before = std::ranges::find(stored, now.key, &listed_command::key);
+        if (before == stored.end())
+            stored.push_back(now);
+        else if (auto moved = moved_alternative(before->names, now.names); !moved.empty())
+            return moved;
+        else
+            *before = now;
     }
-
-    std::string text() const
-    {
-        std::string out;
-        for (auto const& fields : lines_)
-            for (auto const& f : fields)
-                out += f + (&f == &fields.back() ? '\n' : '\t');
-        return out;
-    }
-
-private:
-    static Names split(std::string_view text, char at)
-    {
-        Names parts;
-        while (!text.empty()) {
-            auto const end = (std::min)(text.find(at), text.size());
-            parts.emplace_back(text.substr(0, end));
-            text.remove_prefix((std::min)(end + 1, text.size()));
-        }
-        return parts;
-    }
-
-    std::vector<Names> lines_;
-};
+    return {};
+}
 
 /// Why a state is not opened, for people.
 inline std::string text_of_moved(std::string const& alternative, std::string const& directory)
 {
     return "the command " + alternative + " stands at another place of the std::variant than in " +
            directory + "/commands: put new alternatives behind the old ones";
-}
-
-/** Compares the names with those of the file in `directory`, and writes them there if they differ.
- *  A file job.
- *
- *  Returns the alternative that has moved, and then writes nothing. If the file cannot be read or
- *  written, the check waits for the next opening.
- */
-template <world_file_operations Files>
-std::string check_alternatives(Files& files, std::string const& directory,
-                               std::vector<listed_command> const& commands)
-{
-    error_code ec;
-    auto const bytes = read_small_file(files, directory + "/commands", ec);
-    if (ec && ec != boost::system::errc::no_such_file_or_directory)
-        return {};
-    alternatives_file<std::vector<std::string>> known(as_text(bytes));
-    bool outdated = false;
-    for (auto const& [key, names] : commands) {
-        auto const before = known.names(key);
-        if (before == names)
-            continue;
-        if (auto moved = moved_alternative(before, names); !moved.empty())
-            return moved;
-        known.put(key, names);
-        outdated = true;
-    }
-    if (outdated)
-        write_small_file(files, directory, "commands", as_bytes(known.text()), ec);
-    return {};
 }
 
 } // namespace perdure::detail

@@ -10,6 +10,7 @@
 #include <perdure/error.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/position.hpp>
+#include <perdure/world/any_world.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -23,6 +24,8 @@
 namespace perdure::detail {
 
 struct durable_image;
+template <class World>
+class disk_log;
 
 /// What became of a command.
 struct decided_command {
@@ -109,6 +112,8 @@ public:
     /// The owner is gone.
     virtual void stop() = 0;
 
+    /// Null for the log of a group.
+    virtual disk_log<any_world>* disk() noexcept { return nullptr; }
     /// Of what is on this disk.
     virtual wal_format::log_id id() const = 0;
     virtual wal_counters counters() const = 0;

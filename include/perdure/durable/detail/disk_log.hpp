@@ -75,11 +75,8 @@ public:
 
     durable_log& records() noexcept { return *records_; }
     /// Null if they lie in a log of the program's own.
-    basic_wal<World>* wal() noexcept
-    {
-        auto* const usual = dynamic_cast<durable_log_of<basic_wal<World>>*>(records_.get());
-        return usual ? &usual->log() : nullptr;
-    }
+    basic_wal<any_world>* wal() noexcept { return records_ ? records_->wal() : nullptr; }
+    disk_log<any_world>* disk() noexcept override { return this; }
     wal_format::log_id id() const override { return records_->id(); }
     wal_counters counters() const override { return records_->counters(); }
     bool is_full() const override { return records_->is_full(); }

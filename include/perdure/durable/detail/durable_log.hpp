@@ -15,6 +15,7 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/bind_executor.hpp>
 
+#include <concepts>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -45,6 +46,8 @@ public:
     /// Whether it waits for space.
     virtual bool is_full() const { return false; }
 
+    /// Null for a log of the program's own.
+    virtual basic_wal<any_world>* wal() noexcept { return nullptr; }
     virtual wal_format::log_id id() const = 0;
     virtual position first_position() const = 0;
     virtual position next_position() const = 0;
@@ -131,6 +134,13 @@ public:
     bool is_full() const override { return engine().is_full(); }
 
     basic_wal<World>& log() noexcept { return log_; }
+    basic_wal<any_world>* wal() noexcept override
+    {
+        if constexpr (std::same_as<World, any_world>)
+            return &log_;
+        else
+            return nullptr;
+    }
 
     wal_format::log_id id() const override { return log_.id(); }
     position first_position() const override { return log_.first_position(); }

@@ -98,6 +98,8 @@ public:
     durable_options const& options() const noexcept override { return options_; }
     durable_types const& types() const noexcept override { return codec_.types; }
     std::shared_ptr<command_log> const& log() const noexcept override { return log_; }
+    disk_log<any_world>* disk() const noexcept override { return log_ ? log_->disk() : nullptr; }
+    detail::manifest const& manifest() const noexcept override { return opening_->identity; }
     position applied() const noexcept override { return applied_.reached(); }
     std::size_t under_way() const noexcept override { return pending_.size(); }
     std::size_t clients() const noexcept override { return applied_.sessions().size(); }

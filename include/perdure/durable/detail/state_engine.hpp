@@ -25,6 +25,9 @@
 namespace perdure::detail {
 
 class command_log;
+template <class World>
+class disk_log;
+struct manifest;
 class durable_parts;
 template <class State, class World, class Log, class Snapshots>
 class durable_parts_of; // parts.hpp
@@ -94,6 +97,10 @@ public:
     std::string const& directory() const noexcept { return options().directory; }
     /// Null once abandoned.
     virtual std::shared_ptr<command_log> const& log() const noexcept = 0;
+    /// The log if it is this machine's own. Null for a member of a group, and once abandoned.
+    virtual disk_log<any_world>* disk() const noexcept { return nullptr; }
+    /// The manifest of its directory, with the mark of this opening. Valid once it is open.
+    virtual detail::manifest const& manifest() const noexcept = 0;
     /// A follower refuses commands with errc::read_only.
     virtual void follow(bool) = 0;
     /// A stored snapshot is damaged, so the next one must not share its chunks.

@@ -7,8 +7,10 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/durable_snapshots.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
@@ -69,9 +71,10 @@ public:
                 return done(ec, "/log");
             // Their positions count in this log and in no other.
             options.snapshots.log_id = {log->id().high, log->id().low};
-            self->check_commands(types, std::move(done));
+            self->check_commands(types, *log, std::move(done));
         });
     }
+    manifest identity;
     void abandon() noexcept { options_ = nullptr; }
 
     /// What became of loading a snapshot. `ec` says whether the opening has to end.
@@ -141,22 +144,36 @@ public:
     }
 
 private:
-    /// A program that reads old commands as others would come to another state.
-    void check_commands(durable_types const& types, begun_function done)
+    void check_commands(durable_types const& types, command_log& log, begun_function done)
     {
-        auto commands = listed_commands(types);
-        if (commands.empty())
-            return done({}, nullptr);
-        world_.file_job([directory = options_->directory, commands = std::move(commands)](
-                            auto& files,
-                            error_code&) { return check_alternatives(files, directory, commands); },
-                        [self = this->shared_from_this(),
-                         done = std::move(done)](error_code, std::string const& moved) {
-                            if (moved.empty() || !self->options_)
-                                return done({}, nullptr);
-                            self->report_.detail = text_of_moved(moved, self->options_->directory);
-                            done(errc::wrong_type, nullptr);
-                        });
+        identity.of = log.disk() ? manifest::kind::alone : manifest::kind::member;
+        identity.log = log.id();
+        identity.type = options_->log.type;
+        identity.second_directory = options_->log.second_directory;
+        history_mark const mark{log.disk() ? log.disk()->records().next_position() : 1, world_.entropy() | 1};
+        world_.file_job(
+            [directory = state_directory(options_->directory), m = identity, mark,
+             commands = listed_commands(types)](auto& files, error_code& ec) mutable {
+                auto found = directory.read_identity(files, ec);
+                m.commands = found.commands;
+                auto moved = merge_commands(m.commands, commands);
+                if (found.manifest && found.manifest->log == m.log)
+                    m.history = found.manifest->history;
+                if (m.of == manifest::kind::alone)
+                    m.fork(mark);
+                error_code ignored;
+                if (!ec && moved.empty())
+                    directory.write_manifest(files, m, true, ignored);
+                return std::pair(m, moved);
+            },
+            [self = this->shared_from_this(),
+             done = std::move(done)](error_code ec, std::pair<manifest, std::string> const& r) {
+                self->identity = r.first;
+                if (r.second.empty() || !self->options_)
+                    return done(ec, "");
+                self->report_.detail = text_of_moved(r.second, self->options_->directory);
+                done(errc::wrong_type, nullptr);
+            });
     }
 
     World world_;

@@ -115,6 +115,7 @@ public:
     durable_options const& options() const noexcept override { return group_->options(); }
     durable_types const& types() const noexcept override { return group_->types(); }
     std::shared_ptr<command_log> const& log() const noexcept override { return group_->log(); }
+    detail::manifest const& manifest() const noexcept override { return group_->manifest(); }
     void follow(bool yes) override { group_->follow(yes); }
     void save_to(durable_snapshots& to, std::vector<std::byte> resume,
                  std::function<void(error_code, snapshot_info)> done) override
