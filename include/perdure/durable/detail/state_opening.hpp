@@ -7,10 +7,9 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/command_log.hpp>
-#include <perdure/durable/detail/disk_log.hpp>
-#include <perdure/durable/detail/durable_snapshots.hpp>
-#include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/detail/failure_history.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
@@ -18,6 +17,9 @@
 #include <perdure/time.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/wal/recovery_report.hpp>
+#include <perdure/world/files.hpp>
+
+#include <boost/system/errc.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -25,162 +27,268 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/* How a state comes back, and the report of that:
+/* Recovers a state. It decides first, and changes files afterwards:
  *
- *     begin(): open the log, look at the commands -> load a snapshot -> start(): what the log has behind it -> conclude()
+ *     read:   lock and scan the log -> read the manifest -> load a snapshot -> replay
+ *     write:  repair the log -> write the manifest -> put damaged snapshots aside -> start the log
  *
- * The program's functions are called between the steps and may destroy the state, so each step looks whether there is still somebody to tell.
+ * So an opening that refuses the data has changed none of it.
+ *
+ * This object is a member of its runner. The program's code may destroy the runner's owner, which
+ * takes the log from the parts. Each step checks for that, and keeps the runner alive.
  */
 template <class World>
-class state_opening : public std::enable_shared_from_this<state_opening<World>> {
+class state_opening {
 public:
-    using make_snapshots =
-        std::function<std::unique_ptr<durable_snapshots>(durable_options const&)>;
-    /// `in`: the directory that an error of the system is about, or null.
-    using begun_function = std::function<void(error_code, char const* in)>;
+    using done_function = std::function<void(error_code)>;
 
-    state_opening(World world, make_snapshots make)
-        : world_(std::move(world)), make_snapshots_(std::move(make))
+    state_opening(World& world, state_parts<durable_types>& parts, log_owner& owner)
+        : world_(world), parts_(parts), owner_(owner)
     {
     }
 
-    std::unique_ptr<durable_snapshots> snapshots(durable_options const& o) const
-    {
-        return make_snapshots_(o);
-    }
     durable_report const& report() const noexcept { return report_; }
+    failure_history const& history() const noexcept { return history_; }
+    std::uint64_t replayed_bytes() const noexcept { return replayed_bytes_; }
+    std::chrono::nanoseconds replay_time() const noexcept { return replay_time_; }
+    /// Whether the disk had no space for the manifest.
+    bool manifest_is_unsaved() const noexcept { return manifest_is_unsaved_; }
 
-    /// `options` stay until abandon().
-    void begin(durable_options& options, durable_types const& types,
-               std::shared_ptr<command_log> const& log, begun_function done)
+    void begin(std::shared_ptr<void> const& runner, done_function done)
     {
-        BOOST_ASSERT(!options_); // A state is opened once.
-        options_ = &options;
+        BOOST_ASSERT(!done_);
+        runner_ = runner;
+        done_ = std::move(done);
         since_ = world_.now();
-        if (!progress(durable_progress::stage::opening_log, 0, 0))
-            return;
-        log->open(report_, [self = this->shared_from_this(), &options, &types, log,
-                            done = std::move(done)](error_code ec) mutable {
-            if (ec || !self->options_)
-                return done(ec, "/log");
-            // Their positions count in this log and in no other.
-            options.snapshots.log_id = {log->id().high, log->id().low};
-            self->check_commands(types, *log, std::move(done));
-        });
-    }
-    manifest identity;
-    void abandon() noexcept { options_ = nullptr; }
-
-    /// What became of loading a snapshot. `ec` says whether the opening has to end.
-    durable_report const& loaded(snapshot_info const& info, snapshot_report const& report,
-                                 bool found, error_code& ec)
-    {
-        report_.snapshots = report;
-        if (found) {
-            report_.loaded = info;
-        } else if (ec == errc::no_good_snapshot || ec == errc::no_snapshot) {
-            ec = {}; // The log may reach back to the beginning.
-        } else if (ec == errc::wrong_log) {
-            report_.detail =
-                "the snapshots in " + options_->directory + "/snapshots belong to another log";
-            if (report_.log.outcome == recovery_outcome::created)
-                ec = errc::acknowledged_data_lost; // To which they belong, is gone.
-        }
-        return report_;
+        auto places = world_.blocking_files();
+        parts_.options.directory = absolute_path(places, parts_.options.directory);
+        parts_.manifest.second_directory =
+            absolute_path(places, parts_.options.log.second_directory);
+        if (progress(durable_progress::stage::opening_log, 0, 0))
+            parts_.log->open(report_, then("/log", [this] { read_manifest(); }));
     }
 
-    void start(command_log& log, log_owner& owner, position next,
-               std::vector<std::byte> const& resume, command_log::done_function done)
-    {
-        replaying_since_ = world_.now();
-        log.start(owner, report_, next, resume, std::move(done));
-    }
-
-    /// @returns false if nobody waits for the opening any more.
+    /// Returns false if the program has destroyed the state.
     bool progress(durable_progress::stage at, position next, position until)
     {
         until_ = until;
-        if (options_ && options_->on_progress)
-            options_->on_progress({at, next, until});
-        return options_ != nullptr;
+        if (parts_.log && parts_.options.on_progress)
+            parts_.options.on_progress({at, next, until});
+        return parts_.log != nullptr;
     }
 
-    /// Whether the program wants this command to be passed over.
-    bool skips(position at)
+    /// Returns why the state cannot be opened.
+    error_code replay(std::span<decided_command const> batch)
     {
-        auto const& all = options_->skip_commands;
-        bool const yes = std::find(all.begin(), all.end(), at) != all.end();
-        report_.commands_skipped += yes;
-        return yes;
+        error_code ec;
+        for (auto c = batch.begin(); c != batch.end() && !ec && parts_.log; ++c)
+            replay(*c, ec);
+        return ec;
     }
-    /// `ec` and `reason` say why this command could not be applied.
-    void replayed(position at, std::size_t bytes, std::string const& reason, error_code const& ec)
-    {
-        if (ec) {
-            report_.detail = "record " + std::to_string(at) + " of the log " + reason;
-            report_.refused = at;
-            return;
-        }
-        replayed_bytes_ += bytes;
-        if (++report_.commands_replayed % 4096 == 0)
-            progress(durable_progress::stage::replaying, at + 1, until_);
-    }
-    std::uint64_t replayed_bytes() const noexcept { return replayed_bytes_; }
-    std::chrono::nanoseconds replaying_for() const { return world_.now() - replaying_since_; }
 
-    /// Its last words, when the opening as a whole has ended.
-    durable_report const& conclude(error_code ec, char const* in)
+    /// Completes the report. `in` is the subdirectory that an error of the system is about.
+    void conclude(error_code const& ec, char const* in)
     {
         if (ec && in != nullptr && ec.category() != perdure::category() && report_.detail.empty())
-            report_.detail = options_->directory + in + ": " + ec.message();
+            report_.detail = parts_.options.directory + in + ": " + ec.message();
         report_.took = world_.now() - since_;
-        return report_;
+    }
+
+    /// Calls `done(error_code)` on the loop.
+    void save_manifest(done_function done)
+    {
+        world_.file_job(
+            [directory = directory(), m = parts_.manifest,
+             with_commands = commands_changed_](auto& files, error_code& ec) {
+                directory.write_manifest(files, m, with_commands, ec);
+                // A program's own log and store need no directory.
+                if (ec == boost::system::errc::no_such_file_or_directory)
+                    ec = {};
+            },
+            [this, runner = runner_.lock(), done = std::move(done)](error_code ec) {
+                manifest_is_unsaved_ = ec.failed();
+                if (parts_.log)
+                    done(ec);
+            });
+        manifest_is_unsaved_ = false;
     }
 
 private:
-    void check_commands(durable_types const& types, command_log& log, begun_function done)
+    state_directory directory() const { return state_directory(parts_.options.directory); }
+
+    /// A handler that continues with `next()`, or ends the opening with its error.
+    template <class F>
+    done_function then(char const* in, F next)
     {
-        identity.of = log.disk() ? manifest::kind::alone : manifest::kind::member;
-        identity.log = log.id();
-        identity.type = options_->log.type;
-        identity.second_directory = options_->log.second_directory;
-        history_mark const mark{log.disk() ? log.disk()->records().next_position() : 1, world_.entropy() | 1};
+        return [this, runner = runner_.lock(), in, next](error_code ec) {
+            if (!parts_.log)
+                return;
+            if (ec)
+                return end(ec, in);
+            next();
+        };
+    }
+
+    void end(error_code ec, char const* in = nullptr)
+    {
+        conclude(ec, in);
+        std::exchange(done_, nullptr)(ec);
+    }
+
+    // -- reading
+
+    void read_manifest()
+    {
         world_.file_job(
-            [directory = state_directory(options_->directory), m = identity, mark,
-             commands = listed_commands(types)](auto& files, error_code& ec) mutable {
-                auto found = directory.read_identity(files, ec);
-                m.commands = found.commands;
-                auto moved = merge_commands(m.commands, commands);
-                if (found.manifest && found.manifest->log == m.log)
-                    m.history = found.manifest->history;
-                if (m.of == manifest::kind::alone)
-                    m.fork(mark);
-                error_code ignored;
-                if (!ec && moved.empty())
-                    directory.write_manifest(files, m, true, ignored);
-                return std::pair(m, moved);
+            [directory = directory()](auto& files, error_code& ec) {
+                return directory.read_identity(files, ec);
             },
-            [self = this->shared_from_this(),
-             done = std::move(done)](error_code ec, std::pair<manifest, std::string> const& r) {
-                self->identity = r.first;
-                if (r.second.empty() || !self->options_)
-                    return done(ec, "");
-                self->report_.detail = text_of_moved(r.second, self->options_->directory);
-                done(errc::wrong_type, nullptr);
+            [this, next = then("/manifest", [this] { check_commands(); })](
+                error_code ec, state_directory::identity found) {
+                stored_ = std::move(found);
+                if (ec == errc::unsupported_version)
+                    report_.detail = "a newer program has written the manifest";
+                next(ec);
             });
     }
 
-    World world_;
-    make_snapshots make_snapshots_;
-    durable_options* options_ = nullptr; ///< Null when nobody waits any more.
+    /// A program that reads old commands as other ones would come to another state.
+    void check_commands()
+    {
+        auto& commands = parts_.manifest.commands = stored_.commands;
+        auto const moved = merge_commands(commands, listed_commands(parts_.codec.types));
+        if (!moved.empty()) {
+            report_.detail = text_of_moved(moved, parts_.options.directory);
+            return end(errc::wrong_type);
+        }
+        commands_changed_ = !stored_.has_commands_file || commands != stored_.commands;
+        load_snapshot();
+    }
+
+    void load_snapshot()
+    {
+        if (!progress(durable_progress::stage::loading_snapshot, 1, 0))
+            return;
+        auto const log = parts_.log->id();
+        parts_.options.snapshots.log_id = {log.high, log.low};
+        parts_.snapshots = parts_.make_snapshots(parts_.options);
+        parts_.snapshots->load([this, runner = runner_.lock()](error_code ec, durable_image* image,
+                                                               snapshot_info const& info,
+                                                               snapshot_report const& found) {
+            if (!parts_.log)
+                return;
+            report_.snapshots = found;
+            // Without a good snapshot, the log may still reach back to the beginning.
+            if (ec && ec != errc::no_good_snapshot && ec != errc::no_snapshot)
+                return refuse_snapshots(ec);
+            replay_log(image, info);
+        });
+    }
+
+    void refuse_snapshots(error_code ec)
+    {
+        if (ec == errc::wrong_log) {
+            report_.detail = "the snapshots in " + directory().snapshots() + " belong to another log";
+            if (report_.log.outcome == recovery_outcome::created)
+                ec = errc::acknowledged_data_lost; // That log is gone.
+        }
+        end(ec, "/snapshots");
+    }
+
+    void replay_log(durable_image* image, snapshot_info const& info)
+    {
+        position next = 1;
+        std::vector<std::byte> resume;
+        if (image) {
+            report_.loaded = info;
+            next = parts_.codec.next_position(info.position);
+            history_ = image->history;
+            resume = image->resume;
+            parts_.state.load(std::move(*image), next);
+            parts_.trials->loaded(info.raw_size);
+        }
+        parts_.log->arrived(next - 1, parts_.state.digest());
+        replay_since_ = world_.now();
+        parts_.log->replay(owner_, report_, next, resume, then("/log", [this] { identify(); }));
+    }
+
+    void replay(decided_command const& c, error_code& ec)
+    {
+        auto const& skipped = parts_.options.skip_commands;
+        if (std::find(skipped.begin(), skipped.end(), c.at) != skipped.end()) {
+            ++report_.commands_skipped;
+            return parts_.state.skip(c.at);
+        }
+        std::string reason;
+        parts_.state.replay(parts_.command_for(c.record), c.at, c.record, reason, ec);
+        if (ec) {
+            report_.detail = "record " + std::to_string(c.at) + " of the log " + reason;
+            report_.refused = c.at;
+            return;
+        }
+        replayed_bytes_ += c.record.size();
+        if (++report_.commands_replayed % 4096 == 0)
+            progress(durable_progress::stage::replaying, c.at + 1, until_);
+    }
+
+    void identify()
+    {
+        replay_time_ = world_.now() - replay_since_;
+        auto& m = parts_.manifest;
+        m.type = parts_.options.log.type;
+        if (m.type.empty() && stored_.manifest)
+            m.type = stored_.manifest->type;
+        if (auto const ec = parts_.log->identify(stored_.manifest, m, report_))
+            return end(ec);
+        if (parts_.options.log.read_only)
+            return start();
+        parts_.log->begin_writing(report_, then("/log", [this] { write_manifest(); }));
+    }
+
+    // -- writing
+
+    /// The manifest follows the log, because a manifest without a log means that the log is lost.
+    void write_manifest()
+    {
+        if (stored_.manifest == parts_.manifest && (!commands_changed_ || parts_.manifest.commands.empty()))
+            return settle_snapshots();
+        save_manifest([next = then("/manifest", [this] { settle_snapshots(); })](error_code ec) {
+            // A state stays readable on a full disk. The runner tries again later.
+            bool const full = ec == errc::no_space || ec == boost::system::errc::no_space_on_device;
+            next(full ? error_code() : ec);
+        });
+    }
+
+    void settle_snapshots()
+    {
+        start();
+    }
+
+    void start()
+    {
+        parts_.log->start(report_, then("/log", [this] { end({}); }));
+    }
+
+    World& world_;
+    state_parts<durable_types>& parts_;
+    log_owner& owner_;
+    std::weak_ptr<void> runner_;
+    done_function done_;
+
     durable_report report_;
-    time_point since_{}, replaying_since_{};
+    state_directory::identity stored_;
+    bool commands_changed_ = false;
+    bool manifest_is_unsaved_ = false;
+    failure_history history_;
+    time_point since_{}, replay_since_{};
+    std::chrono::nanoseconds replay_time_{};
     position until_ = 0;
     std::uint64_t replayed_bytes_ = 0;
 };

@@ -1,0 +1,581 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_STATE_RUNNER_HPP
+#define PERDURE_DURABLE_DETAIL_STATE_RUNNER_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/detail/life_cycle.hpp>
+#include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/state_core.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/durable/detail/state_opening.hpp>
+#include <perdure/durable/detail/state_parts.hpp>
+#include <perdure/durable/detail/state_saver.hpp>
+#include <perdure/durable/detail/thrown.hpp>
+#include <perdure/durable/event.hpp>
+#include <perdure/wal/detail/opening_error.hpp>
+#include <perdure/world/detail/run_on.hpp>
+#include <perdure/world/detail/runner.hpp>
+#include <perdure/world/waiter_queue.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Runs a state_core: passes the calls of the program and of the log to it, and performs its effects.
+ *
+ *     execute() -> log -> decided() -> core -> apply() -> the caller
+ *
+ * Invariant: `callers_` has one waiter for each of the core's requests that has a command, in the
+ * same order, until the loop shuts down.
+ */
+template <class World>
+class state_runner final : public state_engine,
+                           private log_owner,
+                           public runner<state_runner<World>, World> {
+    using phase = life_cycle::phase;
+    using callback = std::function<void(error_code)>;
+    using state_runner::runner::executor_;
+    using state_runner::runner::world_;
+
+public:
+    state_runner(World world, durable_options options, durable_codec codec,
+                 std::shared_ptr<command_log> log,
+                 state_parts<durable_types>::snapshot_factory make_snapshots,
+                 std::shared_ptr<snapshot_trials> trials)
+        : state_runner::runner(std::move(world)),
+          parts_(std::move(options), std::move(codec), std::move(log), std::move(make_snapshots),
+                 std::move(trials)),
+          callers_(std::make_shared<waiting_state>(executor_))
+    {
+        state_ = &parts_.state.value();
+    }
+
+    asio::any_io_executor const& executor() const noexcept override { return executor_; }
+    durable_options const& options() const noexcept override { return parts_.options; }
+    durable_types const& types() const noexcept override { return parts_.codec.types; }
+    std::shared_ptr<command_log> const& log() const noexcept override { return parts_.log; }
+    disk_log<any_world>* disk() const noexcept override { return log() ? log()->disk() : nullptr; }
+    detail::manifest const& manifest() const noexcept override { return parts_.manifest; }
+    position applied() const noexcept override { return parts_.state.reached(); }
+    std::size_t under_way() const noexcept override { return core_.requests(); }
+    std::size_t clients() const noexcept override { return parts_.state.sessions().size(); }
+    error_code snapshot_error() const noexcept override { return saver_.error(); }
+    wal_counters log_counters() const override { return log() ? log()->counters() : wal_counters(); }
+    bool log_is_full() const override { return log() && log()->is_full(); }
+    std::optional<std::chrono::duration<double>> snapshot_interval() const override
+    {
+        return saver_.schedule().interval(world_.now());
+    }
+    void follow(bool yes) override { following_ = yes; }
+    void distrust_snapshots() override
+    {
+        if (parts_.snapshots)
+            parts_.snapshots->share_nothing();
+    }
+
+    // -- the life cycle
+
+    void open(arriving<durable_report>& who) override
+    {
+        if (!core_.life().is(phase::closed) && std::exchange(asked_to_open_, true))
+            return refuse(who, errc::already_open, opening_.report());
+        join(who);
+    }
+    void join(arriving<durable_report>& who) override
+    {
+        if (!core_.life().is(phase::initial) && !core_.life().is(phase::opening))
+            return refuse(who, core_.life().refusal(), opening_.report());
+        openers_.push_made(who);
+        if (core_.life().begin_opening())
+            return;
+        auto const self = this->shared_from_this();
+        saver_.attach(self);
+        opening_.begin(self, [this](error_code ec) { recovered(ec); });
+    }
+
+    void close(arriving<>& who) override
+    {
+        auto const self = this->shared_from_this();
+        if (core_.life().is(phase::open) || core_.life().is(phase::failed)) {
+            log()->hurry();
+            tell_change(errc::closed); // A listener may submit a last command.
+        }
+        if (auto const ec = core_.life().begin_closing())
+            return refuse(who, ec);
+        closers_.push_made(who);
+        this->run();
+    }
+
+    bool has_ended() const noexcept { return !log(); }
+    void abandon() override
+    {
+        core_.abandon();
+        if (auto const l = std::exchange(parts_.log, nullptr))
+            l->stop();
+        parts_.snapshots.reset();
+        images_.clear();
+        barriers_.clear();
+        for (auto const& f : std::exchange(reads_, {}))
+            f(asio::error::operation_aborted);
+        openers_.cancel_all();
+        callers_->abort_all();
+        saver_.abandon();
+        closers_.cancel_all();
+        for (auto const& f : std::exchange(flushes_, {}))
+            f({});
+        tell_beside(asio::error::operation_aborted);
+    }
+
+    // -- named states
+
+    named_types const& add(std::string const& name, durable_types const& types,
+                           std::weak_ptr<state_engine> who) override
+    {
+        auto& all = parts_.codec.types.beside;
+        auto const refuse = [&name](char const* why) {
+            throw std::invalid_argument("the state '" + name + "' " + why);
+        };
+        if (!all)
+            refuse("cannot stand beside this one");
+        if (!core_.life().is(phase::initial))
+            refuse("was added after the group was opened; construct all states before");
+        if (name.empty() || name.size() > 255)
+            refuse("needs a name of 1 to 255 bytes");
+        auto const [type, is_new] = all->emplace(name, types);
+        if (!is_new)
+            refuse("was added before; each needs a name of its own");
+        parts_.state.add(*type);
+        beside_.push_back(std::move(who));
+        return *type;
+    }
+    any_state const& beside(std::string const& name) const override
+    {
+        return *state().beside.at(name);
+    }
+
+    void leave(named_types const& type) override
+    {
+        waiting_list aborted;
+        auto* next = callers_->waiters.front();
+        core_.withdraw_if([&](state_request const& r) {
+            auto* const who = next;
+            next = who ? callers_->waiters.next(*who) : nullptr;
+            if (!who || r.command->state != &type)
+                return false;
+            callers_->waiters.remove(*who);
+            who->abort();
+            aborted.push_back(*who);
+            return true;
+        });
+        post_waiters(std::move(aborted));
+    }
+
+    // -- commands, reads and snapshots
+
+    void execute(waiting_operation& who, any_command& command, client_command const* from) override
+    {
+        if (!callers_->attached())
+            return who.destroy(); // Nothing can complete any more.
+        state_request request{&command, from ? std::optional(*from) : std::nullopt};
+        error_code ec = core_.life().refusal();
+        if (!ec && following_)
+            ec = errc::read_only;
+        if (!ec && from && from->sequence == 0)
+            ec = asio::error::invalid_argument; // The log has no such record.
+        // A repeated command is logged again if others may lack the first one. A request in flight
+        // may be the client's first command, so it forbids the shortcut too.
+        bool const is_known = !ec && from && core_.requests() == 0 && !log()->waits_for_others() &&
+                              !parts_.state.accepts(*from);
+        if (is_known)
+            parts_.state.apply(command, request.from, 0, ec);
+        else if (!ec)
+            request.bytes = parts_.propose(command, request.from, ec);
+        request.refused = ec || is_known;
+        if (request.refused) {
+            command.conclude(ec);
+            // Callers complete in order, unless earlier ones wait for other machines.
+            if (core_.requests() == 0 || log()->waits_for_others())
+                return post_waiter(who);
+        }
+        callers_->waiters.push_back(who);
+        core_.submit(request);
+    }
+
+    void when_current(callback f) override
+    {
+        auto const ec = core_.read_refusal();
+        if (ec || core_.read(log()->read_index()))
+            return f(ec);
+        reads_.push_back(std::move(f));
+    }
+
+    void when_answered(callback f) override
+    {
+        if (has_ended())
+            return f({});
+        flushes_.push_back(std::move(f));
+        core_.flush();
+        this->run();
+    }
+
+    void snapshot(arriving<snapshot_info>& who) override
+    {
+        if (auto const ec = core_.is_saving() ? errc::overloaded : core_.read_refusal())
+            return refuse(who, ec, snapshot_info());
+        saver_.take(who);
+    }
+    void save_to(durable_snapshots& to, std::vector<std::byte> resume,
+                 std::function<void(error_code, snapshot_info)> done) override
+    {
+        saver_.save_to(to, std::move(resume), types(), std::move(done));
+    }
+
+private:
+    friend runner<state_runner, World>;
+    friend state_saver<state_runner, World>;
+
+    template <class... Results>
+    void refuse(arriving<Results...>& who, error_code why, Results const&... results)
+    {
+        waiter_queue<void(error_code, Results...)> refused(executor_);
+        refused.push_made(who);
+        refused.complete_all(why, results...);
+    }
+
+    /// Events are posted, so that they follow the completion of the command that caused them.
+    void tell(durable_event event)
+    {
+        if (options().on_event)
+            run_on(executor_, [self = this->shared_from_this(), event = std::move(event)] {
+                if (!self->has_ended())
+                    self->options().on_event(event);
+            });
+    }
+
+    // -- opening and closing
+
+    void recovered(error_code ec)
+    {
+        if (ec)
+            return not_opened(ec);
+        core_.on_progress(applied(), whole());
+        saver_.opened(opening_);
+        // Fetched records are durable here only with a snapshot.
+        if (opening_.report().commands_fetched == 0)
+            return opened();
+        saver_.take(true, [this](error_code failed) {
+            opening_.conclude(failed, "/snapshots");
+            failed ? not_opened(failed) : opened();
+        });
+    }
+
+    void opened()
+    {
+        auto const& report = opening_.report();
+        core_.life().opened();
+        openers_.complete_all({}, report);
+        // The next opening would meet a skipped command again, and a fallback would meet the gap.
+        if (core_.may_save() && (saver_.schedule().log_is_long() || report.commands_skipped != 0 ||
+                                 !report.log.lost.empty()))
+            saver_.take(true);
+        if (core_.life().is(phase::closing))
+            log()->hurry();
+        if (!core_.is_running() || core_.life().is(phase::closing))
+            tell_change(core_.life().refusal());
+        this->run();
+    }
+
+    void not_opened(error_code ec)
+    {
+        parts_.state.clear();
+        release([this, ec](error_code) {
+            auto const& report = opening_.report();
+            core_.life().not_opened();
+            openers_.complete_all(opening_error(ec, options().directory, report.log, report.detail),
+                                  report);
+            closers_.complete_all(errc::closed);
+            tell_change(errc::closed);
+        });
+    }
+
+    /// Closes the log and the snapshots, and then calls `done` with the log's result.
+    void release(callback done)
+    {
+        log()->close([self = this->shared_from_this(), done = std::move(done)](error_code ec) {
+            if (self->has_ended())
+                return;
+            self->parts_.snapshots.reset();
+            done(ec);
+        });
+    }
+
+    // -- the log's reports
+
+    position shown() const noexcept override { return parts_.state.shown(); }
+    bool whole() const noexcept override { return parts_.state.whole(); }
+    bool progress(durable_progress::stage at, position until) override
+    {
+        auto const self = this->shared_from_this();
+        return opening_.progress(at, applied() + 1, until);
+    }
+    void examine(std::span<std::byte const> record, std::string& reason, error_code& ec) override
+    {
+        reason = parts_.examine(record, ec);
+    }
+
+    error_code decided(std::span<decided_command const> batch) override
+    {
+        auto const self = this->shared_from_this();
+        if (core_.life().is(phase::opening))
+            return opening_.replay(batch);
+        core_.on_decided(batch);
+        this->run();
+        if (!has_ended())
+            core_.keep_inbox();
+        return core_.halted();
+    }
+    void then(callback f) override
+    {
+        barriers_.push_back(std::move(f));
+        core_.on_barrier();
+        this->run();
+    }
+    bool confirmed(std::uint64_t index, error_code ec) override
+    {
+        auto const self = this->shared_from_this();
+        core_.on_read_index(index, ec);
+        this->run();
+        return !core_.has_reads_up_to(index);
+    }
+    void install(durable_image&& image, position at) override
+    {
+        images_.emplace_back(std::move(image), at);
+        core_.on_install();
+        this->run();
+    }
+    void save(bool may_be_ahead) override
+    {
+        if (core_.may_save())
+            saver_.take(may_be_ahead);
+    }
+    void stopped(error_code ec, std::string detail) override
+    {
+        auto const self = this->shared_from_this();
+        core_.life().fail(ec);
+        if (!detail.empty())
+            tell({durable_event_kind::stopped, applied(), ec, std::move(detail), {}});
+        this->call_last([this, ec] { tell_change(ec); });
+        this->run();
+    }
+    void differs(position at, std::string detail) override
+    {
+        tell({durable_event_kind::differs, at, {}, std::move(detail), {}});
+    }
+    void not_trimmed(error_code ec) override { saver_.not_trimmed(ec); }
+
+    // -- effects
+
+    bool step()
+    {
+        using kind = state_effect::kind;
+        waiting_list completed; // They share posts.
+        state_effect e;
+        while (!has_ended() && (e = core_.step()).what != kind::none) {
+            if (e.what == kind::apply) {
+                apply(core_.decision(), core_.request(), completed);
+            } else if (e.what == kind::reject || e.what == kind::drop || e.what == kind::complete) {
+                complete(e, completed);
+            } else {
+                post_waiters(std::move(completed));
+                completed = {};
+                perform(e);
+            }
+        }
+        post_waiters(std::move(completed));
+        PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);
+        return false;
+    }
+
+    /// Null if the caller is gone, or if the loop has shut down.
+    waiting_operation* take_caller(state_request const& r)
+    {
+        return r.command ? callers_->waiters.pop_front() : nullptr;
+    }
+
+    void complete(state_effect const& e, waiting_list& completed)
+    {
+        auto const& request = core_.request();
+        auto* const who = take_caller(request);
+        if (!who)
+            return;
+        if (e.ec)
+            request.command->conclude(e.what == state_effect::kind::drop ? log()->unapplied(e.ec)
+                                                                         : e.ec);
+        completed.push_back(*who);
+    }
+
+    void apply(decided_command const& c, state_request const& request, waiting_list& completed)
+    {
+        auto& state = parts_.state;
+        auto* const who = take_caller(request);
+        if (!who && c.record.empty() && c.awaited)
+            return core_.halt(asio::error::operation_aborted); // The loop has shut down.
+        error_code ec;
+        saver_.logged((std::max)(who ? request.bytes : 0, c.record.size()));
+        bool const applied = (who || !c.record.empty());
+        if (who && c.record.empty())
+            state.apply(*request.command, request.from, c.at, ec);
+        else
+            apply_record(c, who ? request.command : nullptr, ec);
+        core_.on_progress(state.reached(), state.whole());
+        if (who) {
+            request.command->conclude(ec);
+            completed.push_back(*who);
+        }
+        if (!applied || core_.halted() || !state.thrown())
+            return;
+        post_waiters(std::move(completed));
+        completed = {};
+        threw(ec);
+    }
+
+    /// Applies a command from its bytes, as all other copies do.
+    void apply_record(decided_command const& c, any_command* own, error_code& ec)
+    {
+        auto& state = parts_.state;
+        bool const was_whole = state.whole();
+        if (c.record.empty()) {
+            state.skip(c.at);
+        } else {
+            auto& command = own ? *own : parts_.command_for(c.record);
+            std::string reason;
+            error_code refused;
+            state.apply_record(command, c.at, c.record, ec, reason, refused);
+            if (refused) {
+                core_.halt(ec = refused);
+                tell({durable_event_kind::stopped, c.at, refused, "the command " + reason, {}});
+            } else if (was_whole && log()) {
+                log()->applied(c.at, ec ? ~std::uint64_t(0) : command.plain().digest(),
+                               state.digest());
+            }
+        }
+        if (!was_whole && log())
+            log()->arrived(state.reached(), state.digest());
+    }
+
+    void threw(error_code const& ec)
+    {
+        auto const& state = parts_.state;
+        tell({state.broken() ? durable_event_kind::stopped : durable_event_kind::command_threw,
+              applied(), ec, text_of(state.thrown()), state.thrown()});
+        if (!state.broken())
+            return;
+        core_.life().fail(errc::apply_threw);
+        core_.halt(errc::apply_threw);
+        saver_.cancel(); // A snapshot of the half-changed state must never be published.
+    }
+
+    static void call_oldest(std::deque<callback>& queue, error_code const& ec)
+    {
+        auto const f = std::move(queue.front());
+        queue.pop_front();
+        f(ec);
+    }
+
+    void perform(state_effect const& e)
+    {
+        using kind = state_effect::kind;
+        switch (e.what) {
+        case kind::read:
+            return call_oldest(reads_, e.ec);
+        case kind::flushed:
+            return call_oldest(flushes_, e.ec);
+        case kind::barrier:
+            return call_oldest(barriers_, e.ec);
+        case kind::install:
+            return install_oldest();
+        case kind::changed:
+            forget_replaced();
+            return tell_change({});
+        case kind::may_save:
+            if (e.moved && opening_.manifest_is_unsaved())
+                save_manifest();
+            return saver_.take_if_due(e.moved);
+        case kind::yield:
+            return run_on(executor_, [self = this->shared_from_this()] {
+                self->core_.on_turn();
+                self->run();
+            });
+        case kind::close:
+            return release([this](error_code ec) {
+                core_.life().closed();
+                closers_.complete_all(ec);
+            });
+        default:
+            BOOST_ASSERT_MSG(false, "step() performs the other effects");
+        }
+    }
+
+    void install_oldest()
+    {
+        auto [image, at] = std::move(images_.front());
+        images_.pop_front();
+        saver_.state_replaced();
+        parts_.state.load(std::move(image), at + 1);
+        log()->arrived(at, parts_.state.digest());
+        core_.on_progress(applied(), whole());
+    }
+
+    /// A large state is slow to destroy, so that happens beside the loop.
+    void forget_replaced()
+    {
+        if (auto old = parts_.state.release_replaced())
+            world_.apart().file_job(
+                [old = std::move(old)](auto&, error_code&) mutable { old = nullptr; },
+                [](error_code) {});
+    }
+
+    void save_manifest()
+    {
+        core_.on_job_begun();
+        opening_.save_manifest([this](error_code) {
+            core_.on_job_ended();
+            this->run();
+        });
+    }
+
+    state_core core_;
+    state_parts<durable_types> parts_;
+    state_opening<World> opening_{world_, parts_, *this};
+    state_saver<state_runner, World> saver_{world_, parts_, core_};
+    bool asked_to_open_ = false; ///< By open(). Named states only join.
+    bool following_ = false;
+
+    std::shared_ptr<waiting_state> callers_;
+    std::deque<callback> reads_, flushes_, barriers_;
+    std::deque<std::pair<durable_image, position>> images_;
+    waiter_queue<void(error_code, durable_report)> openers_{executor_};
+    waiter_queue<void(error_code)> closers_{executor_};
+};
+
+} // namespace perdure::detail
+
+#endif

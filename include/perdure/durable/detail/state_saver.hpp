@@ -1,0 +1,220 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_STATE_SAVER_HPP
+#define PERDURE_DURABLE_DETAIL_STATE_SAVER_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/durable_snapshots.hpp>
+#include <perdure/durable/detail/snapshot_schedule.hpp>
+#include <perdure/durable/detail/state_core.hpp>
+#include <perdure/durable/detail/state_opening.hpp>
+#include <perdure/durable/detail/state_parts.hpp>
+#include <perdure/durable/detail/thrown.hpp>
+#include <perdure/durable/event.hpp>
+#include <perdure/snapshot/report.hpp>
+#include <perdure/world/detail/run_on.hpp>
+#include <perdure/world/waiter_queue.hpp>
+
+#include <boost/asio/error.hpp>
+#include <boost/core/demangle.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <exception>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Takes the snapshots of a state, in the way that its type offers: from a view, in slices while it
+ * changes, or whole. This object is a member of `Runner`.
+ */
+template <class Runner, class World>
+class state_saver {
+public:
+    state_saver(World& world, state_parts<durable_types>& parts, state_core& core)
+        : world_(world),
+          parts_(parts),
+          core_(core),
+          schedule_(parts.options),
+          callers_(world.get_executor())
+    {
+    }
+    void attach(std::weak_ptr<Runner> runner) { runner_ = std::move(runner); }
+
+    snapshot_schedule const& schedule() const noexcept { return schedule_; }
+    /// Of the last snapshot, or of the trim after it.
+    error_code error() const noexcept { return error_; }
+
+    void opened(state_opening<World> const& opening)
+    {
+        auto const& report = opening.report();
+        auto const outcome = report.log.outcome;
+        last_bytes_ = report.loaded.raw_size;
+        schedule_.opened(world_.now(), opening.history(),
+                         outcome != recovery_outcome::created && outcome != recovery_outcome::clean,
+                         report.log.segments * parts_.options.log.segment_bytes);
+        schedule_.replayed(opening.replayed_bytes(), opening.replay_time());
+    }
+    void logged(std::uint64_t bytes) noexcept { schedule_.logged(bytes); }
+
+    void take_if_due(bool moved)
+    {
+        if (schedule_.due(world_.now()) || (moved && schedule_.log_is_long()))
+            take(true);
+    }
+    void take(arriving<snapshot_info>& caller)
+    {
+        callers_.push_made(caller);
+        take(true);
+    }
+
+    /// Does nothing if the log wants no snapshot now.
+    /// @param may_be_ahead  see log_owner::save
+    void take(bool may_be_ahead, std::function<void(error_code)> then = nullptr)
+    {
+        auto resume = parts_.log->resume_point();
+        if (!resume)
+            return callers_.complete_all(errc::overloaded, snapshot_info());
+        core_.on_save_begun();
+        auto types = parts_.codec.types;
+        if (!may_be_ahead && !types.slices_own_a_view)
+            types.new_slices = nullptr;
+        bool const whole = !types.new_slices || types.slices_own_a_view;
+        save_to(*parts_.snapshots, std::move(*resume), types,
+                [this, runner = runner_.lock(), whole, then = std::move(then)](
+                    error_code ec, snapshot_info info) {
+                    if (runner->has_ended())
+                        return;
+                    taken(ec, std::move(info), whole);
+                    if (then)
+                        then(ec);
+                    runner->run();
+                });
+        schedule_.begun(world_.now());
+    }
+
+    void save_to(durable_snapshots& to, std::vector<std::byte> resume, durable_types const& types,
+                 durable_snapshots::saved_function const& done)
+    {
+        durable_image image;
+        try {
+            image.resume = std::move(resume);
+            image.history = schedule_.history(world_.now());
+            image.saved = &parts_.state.value();
+            image.sessions = parts_.state.sessions();
+            image.complete = parts_.state.reached() + 1;
+            if (types.new_slices)
+                save_in_slices(to, std::move(image), types, done);
+            else if (to.saves_apart() && last_bytes_ + schedule_.logged() >= large_bytes)
+                save_apart(to, std::move(image), types, done);
+            else
+                to.save(image, done);
+        } catch (...) { // From view() or slices(), so no save has begun.
+            done(code_of(std::current_exception(), errc::cannot_encode), {});
+        }
+    }
+
+    /// Another member's snapshot replaces the state.
+    void state_replaced()
+    {
+        cancel();
+        last_bytes_ = large_bytes; // As far as is known.
+    }
+    /// The snapshot in flight ends with operation_aborted, and is not published.
+    void cancel()
+    {
+        if (core_.is_saving())
+            parts_.snapshots = parts_.make_snapshots(parts_.options);
+    }
+    void abandon() { callers_.cancel_all(); }
+
+    void not_trimmed(error_code const& ec)
+    {
+        error_ = ec;
+        runner_.lock()->tell({durable_event_kind::trim_failed, parts_.state.reached() + 1, ec,
+                              parts_.options.directory + "/log", {}});
+    }
+
+private:
+    static constexpr std::uint64_t large_bytes = 4 << 20;
+
+    void save_in_slices(durable_snapshots& to, durable_image image, durable_types const& types,
+                        durable_snapshots::saved_function const& done)
+    {
+        auto const& options = parts_.options;
+        auto const next = image.complete;
+        std::unique_ptr<state_slices> slices(types.new_slices(parts_.state.value()));
+        durable_slices::end_function at_end;
+        if (!types.slices_own_a_view) // The generator refers to the state.
+            at_end = [&state = parts_.state, runner = runner_.lock()] {
+                return std::pair(state.reached() + 1, &state.sessions());
+            };
+        to.save(durable_slices(std::move(image), types, options.archive, std::move(slices),
+                               std::move(at_end)),
+                next, options.slices,
+                types.slices_own_a_view ? options.snapshot_executor : asio::any_io_executor(), done);
+    }
+
+    /// A large state is encoded beside the loop. Commands pause meanwhile, but the loop does not.
+    void save_apart(durable_snapshots& to, durable_image image, durable_types const& types,
+                    durable_snapshots::saved_function const& done)
+    {
+        auto const next = image.complete;
+        auto const resume = [this, weak = runner_, resumed = new_shared<bool>(false)] {
+            if (auto const runner = weak.lock(); runner && !std::exchange(*resumed, true)) {
+                core_.resume();
+                runner->run();
+            }
+        };
+        auto const encoded = [resume, home = world_.get_executor()] { run_on(home, resume); };
+        to.save_apart(
+            durable_slices(std::move(image), types, parts_.options.archive, runner_.lock(), encoded),
+            next, parts_.options.slices, [resume, done](error_code ec, snapshot_info const& info) {
+                resume(); // The encoding never ends if the type throws.
+                done(ec, info);
+            });
+        core_.pause();
+    }
+
+    void taken(error_code ec, snapshot_info info, bool whole)
+    {
+        core_.on_save_ended();
+        if (auto const& failure = core_.life().failure(); ec && failure)
+            ec = failure;
+        error_ = ec;
+        schedule_.ended(world_.now(), !ec);
+        if (!ec)
+            last_bytes_ = info.raw_size;
+        if (!ec && !core_.life().failure())
+            parts_.log->snapshot_taken(info.position, whole, {});
+        if (ec && ec != asio::error::operation_aborted && core_.is_running()) {
+            info.detail = "state " + boost::core::demangle(parts_.codec.types.state->name()) +
+                          (info.detail.empty() ? "" : ": ") + info.detail;
+            auto const kind = ec == errc::cannot_decode ? durable_event_kind::snapshot_refused
+                                                        : durable_event_kind::snapshot_failed;
+            runner_.lock()->tell({kind, parts_.state.reached() + 1, ec, info.detail, {}});
+        }
+        callers_.complete_all(ec, info);
+    }
+
+    World& world_;
+    state_parts<durable_types>& parts_;
+    state_core& core_;
+    std::weak_ptr<Runner> runner_;
+    snapshot_schedule schedule_;
+    std::uint64_t last_bytes_ = 0; ///< The encoded size of the last snapshot.
+    error_code error_;
+    waiter_queue<void(error_code, snapshot_info)> callers_;
+};
+
+} // namespace perdure::detail
+
+#endif
