@@ -12,11 +12,72 @@
 #include <fstream>
 #include <functional>
 #include <map>
+#include <span>
 #include <string>
+#include <utility>
+#include <vector>
 
 using namespace perdure;
 using namespace std::chrono_literals;
 using fixture = faulty_log;
+
+namespace {
+
+using file_contents = std::map<std::string, std::string>;
+
+file_contents contents_of(std::string const& directory)
+{
+    file_contents all;
+    for (auto const& entry : std::filesystem::recursive_directory_iterator(directory))
+        if (entry.is_regular_file()) {
+            auto& bytes = all[entry.path().generic_string()];
+            bytes.resize(static_cast<std::size_t>(entry.file_size()));
+            std::ifstream(entry.path(), std::ios::binary)
+                .read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
+        }
+    return all;
+}
+
+std::string numbered_record(int n)
+{
+    return "record " + std::to_string(n) + std::string(700, '.');
+}
+
+/// Leaves a log with 20 records in several segments, and damages those in `damaged`.
+void write_damaged_log(temporary_directory const& d, std::vector<int> const& damaged)
+{
+    {
+        fixture f(d, 8192);
+        f.log.open();
+        for (int n = 1; n <= 20; ++n)
+            f.appended(numbered_record(n));
+    }
+    for (auto const& [path, bytes] : contents_of(d.path()))
+        for (int const n : damaged)
+            if (auto const at = bytes.find(numbered_record(n)); at != bytes.npos)
+                std::fstream(path, std::ios::in | std::ios::out | std::ios::binary)
+                    .seekp(static_cast<std::streamoff>(at))
+                    .put('!');
+}
+
+/// The records of async_replay, and its final position.
+std::pair<std::map<position, std::string>, position> replayed(fixture& f, position from)
+{
+    std::pair<std::map<position, std::string>, position> out;
+    f.log.async_replay(
+        from,
+        [&](position at, std::span<std::byte const> b) {
+            CHECK(out.first.emplace(at, as_text(b)).second);
+        },
+        [&](error_code ec, position next) {
+            CHECK(!ec);
+            out.second = next;
+        });
+    f.run();
+    return out;
+}
+
+} // namespace
 
 TEST_CASE("scenario P1, WALWriteErrorNoRecovery: a failed sync or write is final, and what was durable stays readable",
           "[wal][asio]")
@@ -227,9 +288,8 @@ TEST_CASE("wal: a full disk keeps nobody from reading the log, and appending wor
         CHECK(report.detail.find("a new segment in " + (d / "log") + " needs 65536 bytes") != std::string::npos);
         CHECK(read_all(f.log) == expected);
         CHECK(f.log.next_position() == 6);
-        // What was not proven to be on disk is not said to be.
-        CHECK(f.log.durable_position() == (closed ? 5u : 4u));
-        // So it was written and synced once more where it is: else it might be read from the cache alone, and go.
+        // The unproven record was written and synced again in place, so followers get it too.
+        CHECK(f.log.durable_position() == 5);
         CHECK(f.faults->calls(system_call::fdatasync) == (closed ? 0 : 1));
         for (int i = 0; i != 2; ++i) {
             auto const refused = f.appended("refused");
@@ -312,6 +372,7 @@ TEST_CASE("wal: a log that was opened on a full disk fails if its end is gone wh
         f.faults->fail(system_call::pwritev, ENOSPC, 1, 1); // Nor is there space to write it again in place.
         REQUIRE(f.log.open().no_space);
         REQUIRE(f.log.next_position() == 3);
+        CHECK(f.log.durable_position() == 1);
         {
             // The system drops it from its cache.
             std::fstream file(d / "log/wal-00000000000000000001.seg", std::ios::in | std::ios::out | std::ios::binary);
@@ -695,4 +756,61 @@ TEST_CASE("wal: a log that cannot continue elsewhere either fails, and says what
     REQUIRE(f.events.size() == 1);
     CHECK(f.events[0].kind == wal_event_kind::failed);
     CHECK(f.log.failure() == boost::system::errc::io_error);
+}
+
+TEST_CASE("wal: the first step of an opening changes nothing, and shows the log of the second",
+          "[wal][asio]")
+{
+    struct {
+        recovery_mode mode;
+        std::vector<int> damaged;
+    } const table[] = {
+        {recovery_mode::tail, {}},           {recovery_mode::tail, {20}},
+        {recovery_mode::point_in_time, {6}}, {recovery_mode::point_in_time, {18}},
+        {recovery_mode::salvage, {1}},       {recovery_mode::salvage, {6, 13}},
+        {recovery_mode::salvage, {18}},
+    };
+    for (auto const& row : table) {
+        CAPTURE(to_string(row.mode), row.damaged);
+        temporary_directory d;
+        write_damaged_log(d, row.damaged);
+        auto const before = contents_of(d.path());
+        auto o = fixture::options(d, 8192);
+        o.mode = row.mode;
+        o.type = "new type";
+        recovery_report report;
+        auto const keep_report = [&](error_code ec, recovery_report const& r) {
+            CHECK(!ec);
+            report = r;
+        };
+        auto const read = [&](fixture& f) -> detail::log_engine& {
+            auto& engine = *detail::log_access::engine(f.log);
+            engine.defer_writing();
+            f.log.async_open(keep_report);
+            f.run();
+            return engine;
+        };
+        fixture closed(o), f(o);
+        read(closed);
+        CHECK(closed.appended("too early").ec == errc::closed);
+        closed.log.async_close([](error_code ec) { CHECK(!ec); });
+        closed.run();
+
+        auto& engine = read(f);
+        auto const first_report = report;
+        auto const id = f.log.id();
+        auto const next = f.log.next_position();
+        auto const all = replayed(f, 1), end = replayed(f, 15);
+        CHECK(all.second == next);
+        CHECK((contents_of(d.path()) == before));
+
+        engine.begin_writing(keep_report, engine.executor());
+        f.run();
+        report.set_aside.clear();
+        CHECK(report == first_report);
+        CHECK(f.log.id() == id);
+        CHECK((replayed(f, 1) == all));
+        CHECK((replayed(f, 15) == end));
+        CHECK(f.appended("next").at == next);
+    }
 }

@@ -63,11 +63,9 @@ void write_log(Files& files, wal_options const& options, wal_format::log_id id, 
                std::uint64_t salt, Records&& records, error_code& ec)
 {
     detail::given_records<std::remove_reference_t<Records>> all{records, first};
-    auto header = detail::header_for(options, id, 0);
-    header.sequence = 1;
-    header.salt = salt;
-    header.optional_flags = wal_format::born_linked;
-    if (!describe_packing(options.packing, header)) {
+    auto header = detail::header_for(options, id, 0, {.salt = salt});
+    header.optional_flags |= wal_format::born_linked;
+    if (detail::lacks_key(header)) {
         ec = errc::wrong_key;
         return;
     }
@@ -211,13 +209,10 @@ position_range cut_log(Files& files, wal_options const& options, position last,
         detail::copy_end(files, options, log, cut.first, aside, salt + 2, ec);
     if (ec)
         return {};
-    auto header = log.chain.back().header;
-    header.after = header.sequence++;
-    header.salt = salt + 3;
-    if (!describe_packing(options.packing, header)) { // The key check depends on sequence and salt.
-        ec = errc::wrong_key;
-        return {};
-    }
+    auto const& newest = log.chain.back();
+    auto const header = detail::header_for(
+        options, log.log, 0,
+        detail::place_after(newest.header, log.sequence_max + 1, salt + 3, newest.used_bytes));
     detail::cut_plan plan{log.chain, last, last, log.front, header, 0, false};
     disk.truncate(files, plan, ec);
     if (!ec)

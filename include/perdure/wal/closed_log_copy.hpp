@@ -62,16 +62,22 @@ public:
     recovery_report open(error_code& ec)
     {
         lock_.take_for_reading(files_, options_.directory, ec);
-        auto const id = ec ? std::nullopt : lock_.read_identity(ec);
+        auto const notes = ec ? detail::lock_notes() : lock_.read(ec);
+        detail::second_directory second;
+        if (!ec)
+            second = detail::second_directory(files_, options_.second_directory, notes, ec);
+        source_ = detail::directory_source<Files>(files_, {options_.directory, second.to_read()});
         if (!ec)
             source_.list(ec);
         if (ec)
             return {};
         found_.load(source_.segments().empty() ? 0 : source_.segments().back().sequence);
-        recovery_.emplace(source_, recovery_options{recovery_mode::salvage, true, id,
-                                                    options_.packing, options_.type, &found_});
+        recovery_.emplace(source_, recovery_options{recovery_mode::salvage, true, notes.log,
+                                                    options_.packing, options_.type, &found_,
+                                                    notes.removed_before});
         log_ = recovery_->run();
-        ec = log_.error;
+        second.judge(recovery_mode::salvage, log_);
+        ec = source_.shortage() ? source_.shortage() : log_.error;
         cursor_ = detail::log_cursor(log_.chain, options_.packing);
         return log_.report;
     }

@@ -53,6 +53,9 @@ struct recovery_options {
     std::string type{};
     /// With it, salvage fills in what the log lost. Outlives the recovery.
     found_records* found = nullptr;
+    /// Segments that end before this position may be missing, because a trim has removed them on a
+    /// full disk. The log's lock file has it.
+    position removed_before = 0;
 };
 
 } // namespace perdure

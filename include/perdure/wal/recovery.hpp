@@ -19,6 +19,11 @@
 
 namespace perdure {
 
+namespace detail {
+template <class Files>
+class log_reading;
+} // namespace detail
+
 /** Decides what a log consists of, from its segments as they are.
  *
  *  The newest segment whose link can be read decides: from it the links lead back, and say how many
@@ -158,6 +163,9 @@ public:
     std::uint64_t written_ms() const { return written_ms_; }
 
 private:
+    template <class Files>
+    friend class detail::log_reading;
+
     using item = surveyed_segment;
     using mark = log_mark;
     std::vector<item> const& items() const { return survey_.all(); }
@@ -170,6 +178,26 @@ private:
     static std::string name_of(std::uint64_t sequence)
     {
         return wal_format::segment_name(sequence);
+    }
+
+    // The last position of the segment that holds `p`, as far as links tell.
+    position segment_end(position p) const
+    {
+        for (auto const& step : path_)
+            if (step.next && step.next->last >= p)
+                return (std::min)(step.next->last, out_.last);
+        return out_.last;
+    }
+
+    // Moves the front past segments that a trim has removed without a seal.
+    void skip_removed()
+    {
+        auto const front = out_.front;
+        for (auto const& step : path_)
+            if (!step.of && step.next->last < options_.removed_before)
+                out_.front = step.next->last + 1;
+        if (out_.front != front)
+            path_ = detail::path_to(survey_, head_, out_.front);
     }
 
     void decide()
@@ -219,6 +247,7 @@ private:
         }
         out_.front = head_scan_.front;
         path_ = detail::path_to(survey_, head_, out_.front);
+        skip_removed();
         verify_path();
         if (out_.error)
             return;

@@ -53,6 +53,12 @@ public:
     {
     }
 
+    /// Sets next() for a log that accepts no appends yet.
+    void expect(position next)
+    {
+        std::lock_guard lock(mutex_);
+        group_.begin(segment_, next);
+    }
     /// Appends are accepted from now on.
     void open(wal_format::segment_header const& segment, position next)
     {

@@ -5,6 +5,7 @@
 #define PERDURE_WAL_DETAIL_DIRECTORY_SOURCE_HPP
 
 #include <perdure/wal/detail/log_directories.hpp>
+#include <perdure/wal/detail/shortage.hpp>
 #include <perdure/wal/segment_source.hpp>
 
 #include <algorithm>
@@ -24,6 +25,14 @@ public:
     directory_source(Files& files, log_directories directories)
         : files_(&files), directories_(std::move(directories))
     {
+    }
+
+    /// Continues in another file job, and forgets an earlier shortage.
+    void use(Files& files)
+    {
+        files_ = &files;
+        file_ = {};
+        shortage_ = {};
     }
 
     void list(error_code& ec)
@@ -48,6 +57,8 @@ public:
         std::size_t n = 0;
         if (open(sequence, ec))
             n = file_.read_at(at, to, ec);
+        if (is_shortage(ec))
+            shortage_ = ec;
         if (ec && failed_in_.empty())
             failed_in_ = log_directories::path(directories_.first, sequence);
         return n;
@@ -64,6 +75,8 @@ public:
 
     /// What could not be listed or read first; empty if everything could.
     std::string const& failed_in() const noexcept { return failed_in_; }
+    /// Why a read has failed, if that will pass.
+    error_code const& shortage() const noexcept { return shortage_; }
 
 private:
     bool open(std::uint64_t sequence, error_code& ec)
@@ -97,6 +110,7 @@ private:
     typename Files::file file_;
     std::uint64_t open_ = 0;
     std::string failed_in_;
+    error_code shortage_;
 };
 
 } // namespace perdure::detail

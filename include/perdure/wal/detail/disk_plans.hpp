@@ -36,6 +36,8 @@ struct opened_log {
     /// What a segment to write to would take of the disk, if the log has none; see log_files::begin().
     std::uint64_t lacks = 0;
     log_mark proven; ///< Then, in the last of the chain: up to there it is proven to be on disk.
+    error_code shortage = errc::no_space; ///< Then: why the segment could not be made.
+    position last = 0;                    ///< The last position, once the log has its segment.
 };
 
 using footer_bytes = std::array<std::byte, wal_format::frame_bytes + wal_format::footer_bytes>;
@@ -47,7 +49,7 @@ struct write_result {
     std::uint64_t size = 0;   ///< Of what was sealed, without the link.
     bool rotated = false;     ///< The segment is another one now.
     bool synced = false;
-    bool failed = false; ///< More than lack of space.
+    bool failed = false;              ///< More than lack of space.
     std::vector<chain_segment> begun; ///< If that was to be done: see group_plan::begins.
 };
 

@@ -109,11 +109,13 @@ recovery_report log_calls<World>::open(error_code& ec) const
     for (auto& log = log_state<World>::of(engine);;) {
         auto const ended =
             ending_logs::instance().ended(); // One may end between our attempt and the wait.
-        auto job = log_opening_job(log);
+        ec = log.begin_opening(opening_steps::both);
+        if (ec)
+            return {};
+        auto job = log_opening_job(log, opening_steps::both);
         auto files = log.world().blocking_files();
-        ec = {};
         auto found = job(files, ec);
-        auto report = log_opened(log, ec, std::move(found));
+        auto report = log_opened(log, opening_steps::both, ec, std::move(found));
         // A log of this process that was destroyed may still end on the disk.
         if (ec != errc::locked || !log.world().lets_threads_wait() ||
             !ending_logs::instance().wait(log.directory(), ended, std::chrono::seconds(10)))

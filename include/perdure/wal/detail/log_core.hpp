@@ -5,6 +5,7 @@
 #define PERDURE_WAL_DETAIL_LOG_CORE_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/life_cycle.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/chain.hpp>
@@ -43,7 +44,7 @@ namespace perdure::detail {
  */
 class log_core {
 public:
-    enum class status : std::uint8_t { unopened, opening, open, closing, closed };
+    using status = life_cycle::phase;
 
     explicit log_core(wal_options const& options) : options_(&options), writing_(options) {}
 
@@ -51,11 +52,15 @@ public:
 
     log_writing const& writing() const noexcept { return writing_; }
     log_keeping const& keeping() const noexcept { return keeping_; }
-    bool is(status s) const noexcept { return status_ == s; }
+    bool is(status s) const noexcept { return life_.is(s); }
+    /// Whether the log was opened and is not closing. It may have failed.
+    bool is_open() const noexcept { return is(status::open) || is(status::failed); }
+    /// Whether the opening has read the log, and waits for begin_writing().
+    bool is_between_steps() const noexcept { return is(status::opening) && between_steps_; }
     /// Why nothing can be written any more; no error if it can.
-    error_code const& failure() const noexcept { return failed_; }
+    error_code const& failure() const noexcept { return life_.failure(); }
     /// Whether groups are written.
-    bool writes() const noexcept { return status_ != status::closed && !failed_; }
+    bool writes() const noexcept { return !is(status::closed) && !failure(); }
     /// Whether a job is under way.
     bool is_working() const noexcept { return working_; }
     /// The system's error that caused failure().
@@ -63,56 +68,57 @@ public:
     /// How many bytes were needed when there was no space.
     std::uint64_t lacked() const noexcept { return lacked_; }
     /// The error with which requests are refused; no error if the log is open.
-    error_code refusal() const
-    {
-        if (failed_ || status_ == status::open)
-            return failed_;
-        return errc::closed;
-    }
+    error_code refusal() const { return failure() ? failure() : life_.refusal(); }
     /// The same for reading from `from` on; `next` is the position after the last one that was given out.
     error_code refusal_to_read(position from, position next) const
     {
-        if (status_ != status::open)
+        if (!is_open() && !is_between_steps())
             return errc::closed;
         return from < keeping_.front() || from > next ? errc::position_out_of_range : error_code();
     }
 
     // -- opening and closing
 
-    void begin_opening()
+    /// Returns why the call is refused.
+    error_code begin_opening() { return life_.begin_opening(); }
+    /// The first of two steps has succeeded.
+    void read(opened_log const& log)
     {
-        BOOST_ASSERT(status_ == status::unopened && "a log is opened once at a time");
-        status_ = status::opening;
+        BOOST_ASSERT(is(status::opening) && !between_steps_);
+        between_steps_ = true;
+        writing_.read(log);
+        keeping_.open(log.front);
     }
-    void not_opened()
+    /// Begins the second step. Returns why the call is refused.
+    error_code begin_writing()
     {
-        BOOST_ASSERT(status_ == status::opening);
-        status_ = status::unopened;
+        if (!is_between_steps())
+            return is_open() || is(status::opening) ? errc::already_open : errc::closed;
+        between_steps_ = false;
+        return {};
     }
+    void not_opened(bool may_repeat) { life_.not_opened(may_repeat); }
+    /// The log is closing afterwards if a close has waited.
     void opened(opened_log& log, time_point now)
     {
-        BOOST_ASSERT(status_ == status::opening);
-        status_ = status::open;
+        if (options_->read_only)
+            life_.fail(errc::read_only);
+        life_.opened();
         ended_ = now;
         writing_.open(log);
         keeping_.open(log.front);
-        if (options_->read_only)
-            failed_ = errc::read_only;
-        else if (!writing_.is_begun())
-            lack_space(errc::no_space, log.lacks, options_->directory);
+        if (!options_->read_only && !writing_.is_begun())
+            lack_space(log.shortage, log.lacks, options_->directory);
     }
-    /// Refuses new records. Those already collected are still written.
-    void begin_closing()
-    {
-        BOOST_ASSERT(status_ == status::open || status_ == status::closing);
-        status_ = status::closing;
-    }
+    /// Refuses new records. Those already collected are still written. Returns why the call is
+    /// refused.
+    error_code begin_closing() { return life_.begin_closing(); }
     /// Returns the footer that marks a clean close, so the next opening has nothing to recover.
     /// Returns nothing if the active segment, if any, was begun on a full disk, because a footer
     /// must not follow an empty segment.
     std::optional<footer_bytes> plan_closing(time_point now, std::uint64_t now_ms)
     {
-        BOOST_ASSERT(status_ == status::closing && !failed_ && !working_);
+        BOOST_ASSERT(is(status::closing) && !failure() && !working_);
         if (!writing_.is_linked() || !writing_.is_begun())
             return std::nullopt;
         begin_work(now);
@@ -121,7 +127,7 @@ public:
     void closed()
     {
         working_ = false;
-        status_ = status::closed;
+        life_.closed();
     }
 
     // -- writing
@@ -134,7 +140,7 @@ public:
             return task::none;
         if (cuts)
             return task::cut;
-        return status_ == status::closing ? task::close : task::none;
+        return is(status::closing) ? task::close : task::none;
     }
 
     log_flight& flight() noexcept { return writing_.flight(); }
@@ -158,8 +164,8 @@ public:
     };
     outcome written(error_code const& ec, write_result& r, time_point now)
     {
-        BOOST_ASSERT(working_ || status_ == status::closed);
-        bool const is_closed = status_ == status::closed;
+        BOOST_ASSERT(working_ || is(status::closed));
+        bool const is_closed = is(status::closed);
         bool const begun = !r.begun.empty();
         if (begun && !is_closed) {
             writing_.flight().group = std::move(r.group);
@@ -199,7 +205,7 @@ public:
     /// A failed write or sync is final: the system may have dropped the bytes and report success next.
     void fail(error_code const& cause)
     {
-        failed_ = errc::log_failed;
+        life_.fail(errc::log_failed);
         if (!cause_) // Else a check of may_acknowledge() has failed.
             cause_ = cause;
         add_event(wal_event_kind::failed, cause_);
@@ -234,9 +240,9 @@ public:
         // Readers get all durable records before they get an error.
         if (writing_.durable() > known || keeping_.cuts() != cuts)
             return error_code();
-        if (failed_)
-            return failed_;
-        if (status_ != status::open && status_ != status::closing)
+        if (failure())
+            return failure();
+        if (!is(status::open) && !is(status::closing))
             return errc::closed;
         return std::nullopt;
     }
@@ -314,9 +320,9 @@ public:
     }
     void cut(error_code const& ec, cut_plan done, time_point now)
     {
-        BOOST_ASSERT(working_ || status_ == status::closed);
+        BOOST_ASSERT(working_ || is(status::closed));
         end_work(now);
-        if (ec || status_ == status::closed)
+        if (ec || is(status::closed))
             return;
         BOOST_ASSERT(done.last < done.given && done.given == writing_.written());
         keeping_.cut(done.last);
@@ -330,7 +336,7 @@ public:
     /// When timeout() is to be called; nothing while there is nothing to watch.
     std::optional<time_point> next_deadline() const
     {
-        if (status_ == status::closed)
+        if (is(status::closed))
             return std::nullopt;
         if (working_)
             return watches_stalls() && !stalled_
@@ -409,8 +415,8 @@ private:
     wal_options const* options_;
     log_writing writing_;
     log_keeping keeping_;
-    status status_ = status::unopened;
-    error_code failed_;
+    life_cycle life_;
+    bool between_steps_ = false;
     error_code cause_;
     std::uint64_t lacked_ = 0;
     bool working_ = false;

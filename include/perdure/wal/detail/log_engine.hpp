@@ -79,7 +79,22 @@ public:
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual std::string const& directory() const noexcept = 0;
 
+    /** Splits the opening into two steps. Call it before open().
+     *
+     *  open() then only takes the lock and reads. It may create the directory and the lock file, and
+     *  changes no existing file. Its report, id(), front(), next(), replay() and holds are as after
+     *  a whole opening, in every mode. The log accepts nothing else yet, and is_open() is false.
+     *  Closing or destroying it now changes nothing, and releases the lock.
+     */
+    virtual void defer_writing() = 0;
     virtual void open(open_handler, asio::any_io_executor) = 0;
+    /** The second step makes all changes, and completes with the final report. No replay may be
+     *  under way. After an error the log is closed, unchanged and unlocked.
+     *
+     *  Errors: those of open(); checksum_mismatch if the records of the first step are not there any
+     *  more; closed or already_open if the log is not between the steps.
+     */
+    virtual void begin_writing(open_handler, asio::any_io_executor) = 0;
     virtual void close(plain_handler, asio::any_io_executor) = 0;
     /// The log's owner is gone. All waiting operations are aborted.
     virtual void abandon() = 0;

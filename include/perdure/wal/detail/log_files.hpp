@@ -52,48 +52,54 @@ public:
     /// What opening in mode salvage fills in; it outlives the opening.
     void fill_from(found_records& found) { found_ = &found; }
 
-    /** Opens or creates the log. On error nothing of it was changed.
+    /** The first step of opening: locks and reads the log, and changes no file. The owner may
+     *  replay the result if it says so with `serves`.
      *
-     *  What could not be proven to be on disk is synced before it is read, and written again before
-     *  it is served: after a failed sync a later one may succeed though the bytes are not there.
+     *  Bytes that cannot be proven to be on disk are synced before they are read, and written again
+     *  by begin_writing(), because a sync after a failed one may succeed without them.
      */
+    opened_log read(Files& fs, wal_options const& o, opening_entropy const& entropy, bool serves,
+                    error_code& ec)
+    {
+        opening_.emplace(o, entropy, segments_, lock_, found_);
+        opening_->take(fs, ec);
+        if (!ec)
+            opening_->read(fs, ec);
+        if (!ec && serves)
+            opening_->serve();
+        return ec ? refuse(ec) : opening_->out;
+    }
+    /// Between the two steps: the source of the records that follow damage.
+    std::shared_ptr<log_reading<Files>> const& reading() const { return opening_->reading(); }
+
+    /// The second step. After an error of either step, the log is unchanged and unlocked.
+    opened_log begin_writing(Files& fs, std::uint64_t now_ms, error_code& ec)
+    {
+        opening_->write(fs, now_ms, ec);
+        return ec ? refuse(ec) : finish_opening();
+    }
+
+    /// Opens or creates the log, with both steps.
     opened_log open(Files& fs, wal_options const& o, opening_entropy const& entropy,
                     std::uint64_t now_ms, error_code& ec)
     {
-        segments_.make_in({o.directory, o.second_directory});
-        log_opening<Files> opening(fs, o, entropy, now_ms, packing_, found_);
-        opening.take(segments_.directories(), lock_, ec);
+        auto log = read(fs, o, entropy, false, ec);
         if (!ec)
-            recover(opening, ec);
-        auto& out = opening.out;
-        if (out.report.no_space && !ec)
-            postponed_.emplace(postponed{o, entropy, out.chain.back().positions.last});
-        if (ec) {
-            out.report.outcome = recovery_outcome::refused;
-            if (out.report.detail.empty())
-                out.report.detail = ec.message();
-            close_all();
-        }
-        return std::move(out);
+            log = begin_writing(fs, now_ms, ec);
+        return log;
     }
 
-    /// Makes the segment for which there was no space when the log was opened. Returns the log as it then is. Until that
-    /// succeeds nothing else may be written.
+    /// Makes the segment that a shortage has denied to the opening, and returns the log as it then
+    /// is. Nothing else may be written until that succeeds.
     std::vector<chain_segment> begin(Files& fs, std::uint64_t now_ms, error_code& ec)
     {
-        BOOST_ASSERT(postponed_);
-        log_opening<Files> opening(fs, postponed_->options, postponed_->entropy, now_ms, packing_,
-                                   found_);
-        recover(opening, ec);
-        if (!ec && opening.out.lacks != 0)
-            ec = errc::no_space;
-        // Records that only the system's cache held may be gone. The positions given out since would not follow the end.
-        if (!ec && opening.out.chain.back().positions.last != postponed_->last)
-            ec = errc::checksum_mismatch;
-        if (ec)
-            return {};
-        postponed_.reset();
-        return std::move(opening.out.chain);
+        BOOST_ASSERT(opening_);
+        opening_->read(fs, ec);
+        if (!ec)
+            opening_->write(fs, now_ms, ec);
+        if (!ec && opening_->out.lacks != 0)
+            ec = opening_->out.shortage;
+        return ec ? std::vector<chain_segment>() : finish_opening().chain;
     }
 
     /// Makes the next segment ready, unless it is.
@@ -293,15 +299,33 @@ public:
     {
         active_ = {};
         next_ = {};
+        opening_.reset();
         lock_ = {};
     }
 
 private:
-    void recover(log_opening<Files>& opening, error_code& ec)
+    opened_log refuse(error_code const& ec)
     {
-        opening.recover(segments_, lock_, postponed_.has_value(), ec);
-        if (opening.segment.is_open())
-            go_on_in(std::move(opening.segment), opening.header);
+        opened_log out;
+        out.report = std::move(opening_->out.report);
+        out.report.outcome = recovery_outcome::refused;
+        if (out.report.detail.empty())
+            out.report.detail = ec.message();
+        close_all();
+        return out;
+    }
+
+    opened_log finish_opening()
+    {
+        if (opening_->out.report.no_space) { // begin() continues it.
+            opening_->serve();
+            return opening_->out;
+        }
+        auto out = std::move(opening_->out);
+        if (opening_->segment.is_open())
+            go_on_in(std::move(opening_->segment), out.chain.back().header);
+        opening_.reset();
+        return out;
     }
 
     void go_on_in(file&& f, wal_format::segment_header const& header)
@@ -349,12 +373,7 @@ private:
     // Touched by whoever writes: one at a time.
     file active_;
     wal_format::segment_header in_use_;
-    struct postponed {
-        wal_options options;
-        opening_entropy entropy;
-        position last; // Of the log, as that opening found it.
-    };
-    std::optional<postponed> postponed_; // An opening that lacked space.
+    std::optional<log_opening<Files>> opening_; // Until the log has a segment to write to.
     std::uint64_t written_ = 0;
     write_back write_back_;
     static constexpr std::size_t write_back_bytes = 1 << 20;

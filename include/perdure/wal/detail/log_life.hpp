@@ -9,6 +9,7 @@
 
 #include <boost/assert.hpp>
 
+#include <cstdint>
 #include <mutex>
 #include <utility>
 
@@ -16,25 +17,36 @@ namespace perdure::detail {
 
 // How a log_state begins and ends.
 
-/// Returns the job that opens the log. It runs as a file job, or on the calling thread.
+/// The steps of an opening that one file job does.
+enum class opening_steps : std::uint8_t { both, read, write };
+
+/// Returns the job of an opening that the core has begun. It runs as a file job, or on the calling
+/// thread.
 template <class Log>
-auto log_opening_job(Log& log)
+auto log_opening_job(Log& log, opening_steps steps)
 {
     std::lock_guard lock(log.mutex);
-    log.core.begin_opening();
     auto const& world = log.world();
-    auto places = world.blocking_files();
-    log.options.directory = absolute_path(places, log.options.directory);
-    log.options.second_directory = absolute_path(places, log.options.second_directory);
-    opening_entropy const entropy{{world.entropy(), world.entropy()}, world.entropy()};
-    return [disk = log.disk, options = log.options, entropy,
+    opening_entropy entropy;
+    if (steps != opening_steps::write) {
+        auto places = world.blocking_files();
+        log.options.directory = absolute_path(places, log.options.directory);
+        log.options.second_directory = absolute_path(places, log.options.second_directory);
+        entropy = {{world.entropy(), world.entropy()}, world.entropy()};
+    }
+    return [shared = log.disk, options = log.options, entropy, steps,
             now = log.now_ms()](any_files& fs, error_code& ec) mutable {
-        return std::exchange(disk, {})->open(fs, options, entropy, now, ec);
+        auto const disk = std::exchange(shared, {});
+        if (steps == opening_steps::read)
+            return disk->read(fs, options, entropy, true, ec);
+        if (steps == opening_steps::write)
+            return disk->begin_writing(fs, now, ec);
+        return disk->open(fs, options, entropy, now, ec);
     };
 }
 
 template <class Log>
-recovery_report log_opened(Log& log, error_code& ec, opened_log&& found)
+recovery_report log_opened(Log& log, opening_steps steps, error_code& ec, opened_log&& found)
 {
     completion_batch at_once(*log.completions);
     {
@@ -42,20 +54,19 @@ recovery_report log_opened(Log& log, error_code& ec, opened_log&& found)
         if (!log.core.is(log_core::status::opening))
             ec = asio::error::operation_aborted; // Destroyed meanwhile.
         else if (ec)
-            log.core.not_opened();
+            log.core.not_opened(steps != opening_steps::write);
         if (ec) {
+            if (log.core.is(log_core::status::closed))
+                log.disk.reset(); // A job that was cancelled has not released the lock.
             finish(log.closers, errc::closed);
             return std::move(found.report);
         }
-        log.core.opened(found, log.world().now());
-        log.tell_owner();
-        log.tell_readers();
-        auto const& writing = log.core.writing();
-        log.collector.open(writing.active().header, writing.written() + 1);
-        if (log.core.failure())
-            log.collector.refuse(log.core.failure(), at_once);
-        else if (writing.is_begun())
-            segment_entered(log);
+        if (steps == opening_steps::read) {
+            log.core.read(found);
+            log.collector.expect(found.last + 1);
+        } else {
+            accept_appends(log, found, at_once);
+        }
         if (!log.closers.empty())
             begin_closing_log(log, at_once);
     }
@@ -65,6 +76,20 @@ recovery_report log_opened(Log& log, error_code& ec, opened_log&& found)
 }
 
 // -- under the log's lock
+
+template <class Log>
+void accept_appends(Log& log, opened_log& found, completion_batch& at_once)
+{
+    log.core.opened(found, log.world().now());
+    log.tell_owner();
+    log.tell_readers();
+    auto const& writing = log.core.writing();
+    log.collector.open(writing.active().header, writing.written() + 1);
+    if (log.core.failure())
+        log.collector.refuse(log.core.failure(), at_once);
+    else if (writing.is_begun())
+        segment_entered(log);
+}
 
 template <class Log>
 void log_closed(Log& log, error_code const& ec)
@@ -78,10 +103,17 @@ void log_closed(Log& log, error_code const& ec)
     log.watch.post();
 }
 
+/// Acts on a close that the core has accepted, unless it must wait for a job of the opening.
 template <class Log>
 void begin_closing_log(Log& log, completion_batch& at_once)
 {
-    log.core.begin_closing();
+    if (log.core.is_between_steps()) {
+        log.core.not_opened(false);
+        log.disk.reset();
+        return log_closed(log, {});
+    }
+    if (log.core.is(log_core::status::opening))
+        return;
     log.pump.stop_waiting_for_space();
     log.collector.close(errc::closed, at_once);
     if (log.core.failure())

@@ -6,16 +6,32 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/wal/detail/shortage.hpp>
 #include <perdure/wal/format.hpp>
+#include <perdure/wal/position.hpp>
 #include <perdure/world/files.hpp>
 
+#include <boost/assert.hpp>
+
 #include <array>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
+#include <utility>
 
 namespace perdure::detail {
+
+/// The durable contents of a log's lock file; see docs/formats/wal.md.
+struct lock_notes {
+    std::optional<wal_format::log_id> log;
+    std::uint64_t second_token = 0; ///< See second_directory. 0: the log has never had one.
+    bool uses_second = false;       ///< Segments may be in the second directory.
+    position removed_before = 0;    ///< See recovery_options.
+    friend bool operator==(lock_notes const&, lock_notes const&) = default;
+};
 
 /// The lock file of a log: who the log is, and who has it open.
 template <class Files>
@@ -40,7 +56,7 @@ public:
         file_ = fs.open(path(directory), open_mode::read, ec);
         if (!ec)
             file_.lock(ec);
-        if (ec != errc::locked)
+        if (ec != errc::locked && !is_shortage(ec))
             ec = {};
     }
 
@@ -54,37 +70,51 @@ public:
         return ec == errc::locked;
     }
 
-    std::optional<wal_format::log_id> read_identity(error_code& ec)
+    /// Entries that are missing or damaged have their defaults.
+    lock_notes read(error_code& ec)
     {
         ec = {};
-        if (!file_.is_open())
-            return std::nullopt;
-        std::array<std::byte, identity_bytes> bytes;
-        if (file_.read_at(0, bytes, ec) != bytes.size() || ec)
-            return std::nullopt;
-        byte_reader r(bytes);
-        if (as_text(r.bytes(8)) != "PERDLCK\n" ||
-            load_little<std::uint32_t>(&bytes[identity_bytes - 4]) !=
-                crc32c(std::span(bytes).first(identity_bytes - 4)))
-            return std::nullopt;
-        wal_format::log_id id;
-        id.high = r.u64();
-        id.low = r.u64();
-        return id;
+        lock_notes notes;
+        std::array<std::byte, owner_offset> bytes{};
+        if (file_.is_open())
+            file_.read_at(0, bytes, ec);
+        auto const entry_at = [&](std::size_t n) {
+            return decode(std::span(bytes).subspan(n * entry_bytes).template first<entry_bytes>());
+        };
+        if (auto const id = entry_at(identity_entry))
+            notes.log = wal_format::log_id{id->first, id->second};
+        if (auto const second = entry_at(second_entry)) {
+            notes.second_token = second->first;
+            notes.uses_second = second->second != 0;
+        }
+        for (std::size_t const n : {front_entry, front_entry + 1})
+            if (auto const front = entry_at(n); front && front->first > notes.removed_before) {
+                notes.removed_before = front->first;
+                next_front_ = n == front_entry ? 1 : 0;
+            }
+        return notes;
     }
 
-    void write_identity(wal_format::log_id const& id, error_code& ec)
+    /// Writes all entries, so that write_front() needs no space.
+    void write(lock_notes const& notes, error_code& ec)
     {
-        std::array<std::byte, identity_bytes> bytes{};
-        span_writer w(bytes);
-        w.bytes(as_bytes("PERDLCK\n"));
-        w.u64(id.high);
-        w.u64(id.low);
-        store_little(&bytes[identity_bytes - 4],
-                     crc32c(std::span(bytes).first(identity_bytes - 4)));
-        file_.write_at(0, bytes, ec);
+        BOOST_ASSERT(notes.log && notes.removed_before == 0);
+        std::array<std::byte, owner_offset> bytes{};
+        encode({notes.log->high, notes.log->low}, &bytes[identity_entry * entry_bytes]);
+        if (notes.second_token != 0)
+            encode({notes.second_token, notes.uses_second ? 1 : 0},
+                   &bytes[second_entry * entry_bytes]);
+        write_durably(0, bytes, ec);
+    }
+
+    /// Records removed_before. Two entries take turns, so that a torn write leaves the last value.
+    void write_front(position front, error_code& ec)
+    {
+        std::array<std::byte, entry_bytes> bytes{};
+        encode({front, 0}, bytes.data());
+        write_durably((front_entry + next_front_) * entry_bytes, bytes, ec);
         if (!ec)
-            file_.sync(sync_mode::all, ec);
+            next_front_ ^= 1;
     }
 
     void write_owner(std::string const& owner, error_code& ec)
@@ -106,10 +136,38 @@ public:
     }
 
 private:
-    static constexpr std::size_t identity_bytes = 64;
-    static constexpr std::uint64_t owner_offset = 512;
+    using entry = std::pair<std::uint64_t, std::uint64_t>;
+    static constexpr std::size_t entry_bytes = 64, checked_bytes = entry_bytes - 4;
+    static constexpr std::size_t identity_entry = 0, second_entry = 1, front_entry = 2;
+    static constexpr std::size_t owner_offset = 512;
+    static constexpr std::string_view magic = "PERDLCK\n";
+
+    static std::optional<entry> decode(std::span<std::byte const, entry_bytes> bytes)
+    {
+        if (as_text(bytes.first(8)) != magic || load_little<std::uint32_t>(&bytes[checked_bytes]) !=
+                                                    crc32c(bytes.first(checked_bytes)))
+            return std::nullopt;
+        return entry{load_little<std::uint64_t>(&bytes[8]), load_little<std::uint64_t>(&bytes[16])};
+    }
+    static void encode(entry const& e, std::byte* to)
+    {
+        std::span const checked(to, checked_bytes);
+        span_writer w(checked);
+        w.bytes(as_bytes(magic));
+        w.u64(e.first);
+        w.u64(e.second);
+        store_little(to + checked_bytes, crc32c(checked));
+    }
+
+    void write_durably(std::uint64_t at, std::span<std::byte const> bytes, error_code& ec)
+    {
+        file_.write_at(at, bytes, ec);
+        if (!ec)
+            file_.sync(sync_mode::all, ec);
+    }
 
     typename Files::file file_;
+    std::size_t next_front_ = 0;
 };
 
 } // namespace perdure::detail

@@ -5,9 +5,12 @@
 #define PERDURE_WAL_DETAIL_LOG_OPENING_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/disk_plans.hpp>
 #include <perdure/wal/detail/log_lock.hpp>
+#include <perdure/wal/detail/log_reading.hpp>
+#include <perdure/wal/detail/second_directory.hpp>
 #include <perdure/wal/detail/segment_frames.hpp>
 #include <perdure/wal/detail/segment_maker.hpp>
 #include <perdure/wal/options.hpp>
@@ -16,6 +19,7 @@
 #include <boost/system/errc.hpp>
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -67,185 +71,131 @@ void write_again(File& f, wal_format::segment_header const& segment, log_mark co
         ec = errc::checksum_mismatch;
 }
 
-/* One opening of a log: recovers its contents, and creates the segment in which it continues. */
+/* One opening of a log, in steps that may run in different file jobs:
+ *
+ *     take() --> read() --> write()
+ *
+ * Only write() changes files, and it undoes its changes if it fails. After a shortage, `out` is the
+ * log without a segment to write to, and read() and write() may be repeated.
+ */
 template <class Files>
 class log_opening {
 public:
     using file = typename Files::file;
 
-    log_opening(Files& fs, wal_options const& options, opening_entropy const& entropy,
-                std::uint64_t now_ms, log_packing const& packing, found_records* found)
-        : fs_(fs), o_(options), entropy_(entropy), now_ms_(now_ms), packing_(packing), found_(found)
+    /// `maker`, `lock` and `found` outlive this object.
+    log_opening(wal_options options, opening_entropy const& entropy, segment_maker<Files>& maker,
+                log_lock<Files>& lock, found_records* found)
+        : o_(std::move(options)), entropy_(entropy), maker_(&maker), lock_(&lock), found_(found)
     {
-        out.report.mode = options.mode;
+        out.report.mode = o_.mode;
     }
 
+    /// The log after the last step.
     opened_log out;
-    /// The segment in which the log continues; closed if there is no space for it.
+    /// The segment in which the log continues; closed if it could not be made.
     file segment;
-    wal_format::segment_header header;
 
-    /// Creates the directories, and locks the log.
-    void take(log_directories const& in, log_lock<Files>& lock, error_code& ec)
+    /// Creates the first directory, and locks the log.
+    void take(Files& fs, error_code& ec)
     {
-        auto const lock_path = log_lock<Files>::path(in.first);
+        fs_ = &fs;
         if (o_.read_only) {
-            lock.take_for_reading(fs_, in.first, ec);
+            lock_->take_for_reading(fs, o_.directory, ec);
         } else {
-            fs_.create_directories(in.first, ec);
-            if (failed(in.first, ec))
+            fs.create_directories(o_.directory, ec);
+            if (failed(o_.directory, ec))
                 return;
-            if (!in.second.empty())
-                fs_.create_directories(in.second, ec);
-            if (failed(in.second, ec))
-                return;
-            lock.take(fs_, in.first, ec);
+            lock_->take(fs, o_.directory, ec);
         }
         if (ec == errc::locked)
-            out.report.detail = "open in " + lock.owner();
+            out.report.detail = "open in " + lock_->owner();
         if (ec == boost::system::errc::read_only_file_system ||
             ec == boost::system::errc::permission_denied)
-            out.report.detail = lock_path + ": " + ec.message() +
+            out.report.detail = lock_path() + ": " + ec.message() +
                                 "; wal_options::read_only opens a log without writing";
-        if (failed(lock_path, ec))
+        if (failed(lock_path(), ec))
             return;
-        if (!o_.read_only && !in.second.empty() && log_lock<Files>::is_taken(fs_, in.second)) {
+        auto const& second = o_.second_directory;
+        if (!o_.read_only && !second.empty() && log_lock<Files>::is_taken(fs, second)) {
             ec = make_error_code(boost::system::errc::invalid_argument);
-            out.report.detail = "the second directory, " + in.second +
+            out.report.detail = "the second directory, " + second +
                                 ", is the first one by another name, or another log's";
         }
     }
 
-    /// `again`: an earlier opening found no space for a new segment, and has already rewritten the
-    /// readable records.
-    void recover(segment_maker<Files>& maker, log_lock<Files>& lock, bool again, error_code& ec,
-                 int tries = 20)
+    /// Recovers the log in memory. `out.chain` then has the records that are readable in place.
+    void read(Files& fs, error_code& ec)
     {
-        auto const& in = maker.directories();
-        auto const lock_path = log_lock<Files>::path(in.first);
-        recovery_options how{
-            o_.mode, o_.verify_everything, lock.read_identity(ec), packing_, o_.type, found_};
-        if (failed(lock_path, ec))
-            return;
-
-        directory_source<Files> source(fs_, in);
-        source.list(ec);
-        if (!ec && !o_.read_only)
-            sync_unproven(source, maker, ec);
-        if (!ec)
-            source.list(ec);
-        if (failed(source.failed_in(), ec))
-            return;
-        log_recovery<directory_source<Files>> recovery(source, how);
-        recovered_log const log = recovery.run();
-        auto const copied = std::move(out.report.set_aside); // The previous try made these copies.
-        out.report = log.report;
-        out.report.set_aside = copied;
-        ec = log.error;
-        // In salvage mode, unreadable data counts as lost, and is not an error.
-        if (ec && !source.failed_in().empty() && o_.mode != recovery_mode::salvage)
-            out.report.detail = source.failed_in() + ": " + ec.message();
+        fs_ = &fs;
+        out.report.detail.clear();
+        recover(ec);
         if (ec)
             return;
-
+        auto const& log = reading_->log();
+        out.log = log.log == wal_format::log_id{} ? entropy_.log : log.log;
+        out.front = log.front;
+        out.last = log.last;
+        out.chain = log.readable;
+        out.sequence_max = log.sequence_max;
+        out.lacks = segment_size(o_, log.next_link.used_bytes);
+        out.proven = log.proven;
+        if (found_ && out.report.outcome == recovery_outcome::damaged && out.report.lost.empty())
+            out.report.outcome = recovery_outcome::recovered;
         if (log.sequence_max >= sequence_limit) {
             ec = errc::malformed;
             out.report.detail =
                 wal_format::segment_name(log.sequence_max) +
                 " has a number that no log reaches; move it away if it is not the log's";
-            return;
-        }
-        if (o_.read_only)
-            return read_only(log, in, ec);
-        if (removes_own_segment(log)) {
+        } else if (served_ && (served_->last != log.last || served_->lost != log.report.lost)) {
+            // Records that only the system's cache held are gone.
+            ec = errc::checksum_mismatch;
+            out.report.detail = "the log has changed since it was read";
+        } else if (o_.read_only) {
+            check_read_only(log, ec);
+        } else if (removes_own_segment(log)) {
             ec = PERDURE_BROKEN_INVARIANT;
-            return;
-        }
-        if (log.damaged && copied.empty()) {
-            copy_aside(*log.damaged, maker, ec);
-            if (ec)
-                return;
-        }
-        for (auto const& leftover : source.unfinished()) {
-            fs_.remove(leftover, ec);
-            if (failed(leftover, ec))
-                return;
-        }
-        out.log = log.log == wal_format::log_id{} ? entropy_.log : log.log;
-        out.front = log.front;
-        out.chain = log.chain;
-        out.sequence_max = log.sequence_max + 1;
-        header = header_for(o_, out.log, now_ms_);
-        header.allocated_bytes = segment_size(o_, log.next_link.used_bytes);
-        header.sequence = out.sequence_max;
-        header.after = out.chain.empty() ? 0 : out.chain.back().header.sequence;
-        header.salt = entropy_.salt;
-        header.record_bytes_max = (std::max)(header.record_bytes_max, log.record_bytes_max);
-        header.group_bytes_max = (std::max)(header.group_bytes_max, header.record_bytes_max + 4096);
-        if (!describe_packing(packing_, header)) {
-            ec = errc::wrong_key;
-            return;
-        }
-        chain_segment made;
-        segment = maker.make_with_groups(fs_, header, recovery, log, now_ms_, made, ec);
-        if (ec == errc::no_space && !log.readable.empty()) {
-            // Releasing the space that a crash left unwritten in older segments may be enough.
-            for (auto const& s : source.segments())
-                release_unwritten(in, s.sequence, wal_format::page_bytes);
-            segment = maker.make_with_groups(fs_, header, recovery, log, now_ms_, made, ec);
-        }
-        bool const undamaged =
-            !log.readable.empty() && log.report.outcome != recovery_outcome::damaged;
-        if (ec == errc::no_space && !again && undamaged)
-            if (auto const e = rewrite_in_place(in, log); e && e != errc::no_space) {
-                ec = e;
-                failed(maker.path(log.readable.back().header.sequence), ec);
-            }
-        // Bytes that a failed sync gave up have left the cache since recovery read them.
-        if (ec == errc::checksum_mismatch && tries > 1)
-            return recover(maker, lock, again, ec, tries - 1);
-        if (ec == errc::checksum_mismatch)
-            out.report.detail = "each reading of " +
-                                wal_format::segment_name(log.readable.back().header.sequence) +
-                                " finds other bytes there";
-        if (ec == errc::no_space) {
-            out.report.detail = "a new segment in " + maker.directory() + " needs " +
-                                std::to_string(header.allocated_bytes) + " bytes: " + ec.message();
-            // The log stays readable on a full disk.
-            if (undamaged) {
-                out.report.no_space = true;
-                lock.write_owner(o_.owner, ec);
-                open_without_segment(log, header.allocated_bytes, ec);
-            }
-            return;
-        }
-        if (failed(maker.path(header.sequence), ec))
-            return;
-        BOOST_ASSERT(segment.is_open());
-        BOOST_ASSERT(made.used_bytes > wal_format::page_bytes);
-        out.chain.push_back(made);
-        // The identity is written last, because an identity without segments means that the log was
-        // lost.
-        if (how.log != out.log)
-            lock.write_identity(out.log, ec);
-        if (failed(lock_path, ec))
-            return;
-        error_code ignored; // The owner is only informational.
-        lock.write_owner(o_.owner, ignored);
-        tidy(in, log);
-        if (found_ && out.report.outcome == recovery_outcome::damaged && out.report.lost.empty())
-            out.report.outcome = recovery_outcome::recovered;
-        if (out.chain.size() > 1 && out.report.outcome != recovery_outcome::clean) {
-            auto const& before = out.chain[out.chain.size() - 2];
-            // The written part stays cached, because it is read next.
-            release_unwritten(in, before.header.sequence, before.used_bytes);
         }
     }
 
+    /// The result of read(), for the records that follow damage.
+    std::shared_ptr<log_reading<Files>> const& reading() const noexcept { return reading_; }
+
+    /// The owner may use the records from now on, so a later read() must find the same ones.
+    void serve() { served_ = served{out.last, out.report.lost}; }
+
+    /// Applies the result of read(), and creates the segment in which the log continues.
+    void write(Files& fs, std::uint64_t now_ms, error_code& ec)
+    {
+        ec = {};
+        fs_ = &fs;
+        if (o_.read_only)
+            return;
+        for (int tries = 20; !ec; read(fs, ec)) {
+            apply(now_ms, ec);
+            // Bytes that a failed sync gave up have left the cache since recovery read them.
+            if (ec != errc::checksum_mismatch || --tries == 0)
+                break;
+        }
+        if (!ec)
+            return;
+        error_code ignored;
+        for (auto const& name : std::exchange(out.report.set_aside, {}))
+            fs.remove(o_.directory + '/' + name, ignored);
+    }
+
 private:
+    struct served {
+        position last;
+        std::vector<position_range> lost;
+    };
+
     // Sequence numbers rise by one from 1, so a number that could overflow belongs to a foreign
     // file.
     static constexpr std::uint64_t sequence_limit = std::uint64_t{1} << 62;
+
+    std::string lock_path() const { return log_lock<Files>::path(o_.directory); }
+    log_directories const& directories() const noexcept { return maker_->directories(); }
 
     // Returns whether `ec` is an error, and describes it in the report unless that already has a
     // detail.
@@ -256,12 +206,41 @@ private:
         return ec.failed();
     }
 
-    void read_only(recovered_log const& log, log_directories const& in, error_code& ec)
+    void recover(error_code& ec)
     {
-        open_without_segment(log, segment_size(o_, log.next_link.used_bytes), ec);
+        notes_ = lock_->read(ec);
+        if (failed(lock_path(), ec))
+            return;
+        second_ = second_directory(*fs_, o_.second_directory, notes_, ec);
+        if (failed(o_.second_directory, ec))
+            return;
+        maker_->make_in({o_.directory, second_.to_read()});
+        directory_source<Files> source(*fs_, directories());
+        source.list(ec);
+        if (!ec && !o_.read_only)
+            sync_unproven(source, ec);
+        if (!ec)
+            source.list(ec);
+        if (failed(source.failed_in(), ec))
+            return;
+        source.use(*fs_);
+        reading_ = new_shared<log_reading<Files>>(std::move(source),
+                                                  recovery_options{o_.mode, o_.verify_everything,
+                                                                   notes_.log, o_.packing, o_.type,
+                                                                   found_, notes_.removed_before});
+        auto& log = reading_->log();
+        second_.judge(o_.mode, log);
+        auto copied = std::move(out.report.set_aside); // An earlier try made these copies.
+        out.report = log.report;
+        out.report.set_aside = std::move(copied);
+        ec = log.error;
+    }
+
+    void check_read_only(recovered_log const& log, error_code& ec)
+    {
         if (log.readable.empty()) {
             ec = make_error_code(boost::system::errc::no_such_file_or_directory);
-            out.report.detail = "there is no log in " + in.first + " to be read";
+            out.report.detail = "there is no log in " + o_.directory + " to be read";
         } else if (log.report.outcome == recovery_outcome::damaged &&
                    o_.mode == recovery_mode::salvage) {
             ec = errc::read_only;
@@ -270,40 +249,135 @@ private:
         }
     }
 
-    // Opens the log as it is, without a segment to write to, which would need `lacks` bytes.
-    void open_without_segment(recovered_log const& log, std::uint64_t lacks, error_code& ec)
+    void apply(std::uint64_t now_ms, error_code& ec)
     {
-        ec = {};
-        out.log = log.log;
-        out.front = log.front;
-        out.chain = log.readable;
-        out.sequence_max = log.sequence_max;
-        out.lacks = lacks;
-        out.proven = log.proven;
+        auto const& log = reading_->log();
+        if (log.damaged && out.report.set_aside.empty())
+            copy_aside(*log.damaged, ec);
+        if (ec)
+            return;
+        for (auto const& leftover : reading_->source().unfinished()) {
+            fs_->remove(leftover, ec);
+            if (failed(leftover, ec))
+                return;
+        }
+        auto const made = commit(log, now_ms, ec);
+        if (is_shortage(ec))
+            open_without_segment(log, ec);
+        if (ec == errc::checksum_mismatch && !log.readable.empty())
+            out.report.detail = "each reading of " +
+                                wal_format::segment_name(log.readable.back().header.sequence) +
+                                " finds other bytes there";
+        if (ec)
+            return;
+        error_code ignored; // The owner is only informational.
+        lock_->write_owner(o_.owner, ignored);
+        if (!segment.is_open())
+            return;
+        BOOST_ASSERT(made.used_bytes > wal_format::page_bytes && made.positions.last == out.last);
+        out.chain = log.chain;
+        out.chain.push_back(made);
+        out.sequence_max = made.header.sequence;
+        out.lacks = 0;
+        tidy(log);
+        maker_->make_in({o_.directory, second_.to_write()});
+        if (!log.chain.empty() && out.report.outcome != recovery_outcome::clean)
+            // The written part stays cached, because it is read next.
+            release_unwritten(log.chain.back().header.sequence, log.chain.back().used_bytes);
     }
 
-    // Rewrites records in place if no new segment can take them. They are read from there until
-    // there is space.
-    // A copy-on-write file system may lack space for that too. The records then stay readable as
-    // long as the cache holds them.
-    error_code rewrite_in_place(log_directories const& in, recovered_log const& log)
+    // Marks the second directory, makes the new segment and updates the lock file: all or nothing.
+    chain_segment commit(recovered_log const& log, std::uint64_t now_ms, error_code& ec)
     {
-        error_code ec;
-        auto const& newest = log.readable.back();
-        file f = in.open(fs_, newest.header.sequence, open_mode::read_write, ec);
+        chain_segment made;
+        auto notes = notes_;
+        notes.log = out.log;
+        notes.removed_before = 0; // The new segment's seals have the front.
+        second_.claim(*fs_, entropy_.salt, notes, ec);
+        if (!failed(o_.second_directory, ec))
+            made = make_segment(log, now_ms, ec);
+        // The identity is written last, because an identity without segments means that the log was
+        // lost.
+        if (!ec && (notes != notes_ || notes.uses_second)) {
+            lock_->write(notes, ec);
+            // The lock file may have the new notes all the same, and then needs their files.
+            error_code unread;
+            if (failed(lock_path(), ec) && (lock_->read(unread) != notes_ || unread)) {
+                segment = {};
+                return made;
+            }
+        }
         if (!ec)
-            write_again(f, newest.header, log.proven,
-                        {newest.used_bytes, newest.positions.last, newest.digest}, ec);
-        return ec;
+            return made;
+        auto const sequence = log.sequence_max + 1;
+        if (std::exchange(segment, {}).is_open() || maker_->is_unproven(sequence))
+            maker_->withdraw(*fs_, sequence);
+        second_.unclaim(*fs_, notes);
+        return made;
+    }
+
+    chain_segment make_segment(recovered_log const& log, std::uint64_t now_ms, error_code& ec)
+    {
+        auto const header = header_for(
+            o_, out.log, now_ms,
+            {log.sequence_max + 1, log.chain.empty() ? 0 : log.chain.back().header.sequence,
+             entropy_.salt, log.next_link.used_bytes, log.record_bytes_max});
+        chain_segment made;
+        auto const make = [&] {
+            reading_->source().use(*fs_);
+            segment = maker_->make_with_groups(*fs_, header, *reading_, log, now_ms, made, ec);
+            reading_->source().use(*fs_); // Closes the last file that was read.
+        };
+        make();
+        if (ec == errc::no_space && !log.readable.empty()) {
+            // Releasing the space that a crash left unwritten in older segments may be enough.
+            for (auto const& s : reading_->source().segments())
+                release_unwritten(s.sequence, wal_format::page_bytes);
+            make();
+        }
+        if (ec == errc::no_space)
+            out.report.detail = "a new segment in " + o_.directory + " needs " +
+                                std::to_string(header.allocated_bytes) + " bytes: " + ec.message();
+        failed(maker_->path(header.sequence), ec);
+        return made;
+    }
+
+    // An undamaged log stays readable during the shortage `ec`.
+    void open_without_segment(recovered_log const& log, error_code& ec)
+    {
+        if (log.readable.empty() || log.report.outcome == recovery_outcome::damaged)
+            return;
+        out.shortage = std::exchange(ec, {});
+        if (!is_postponed_)
+            rewrite_in_place(log, ec);
+        out.report.no_space = is_postponed_ = !ec;
+    }
+
+    // Makes the unproven records durable where they are, because no new segment can take them. A
+    // copy-on-write file system may lack space for that too. The records then stay readable as long
+    // as the cache holds them.
+    void rewrite_in_place(recovered_log const& log, error_code& ec)
+    {
+        auto const& newest = log.readable.back();
+        log_mark const end{newest.used_bytes, newest.positions.last, newest.digest};
+        file f = directories().open(*fs_, newest.header.sequence, open_mode::read_write, ec);
+        if (!ec)
+            write_again(f, newest.header, log.proven, end, ec);
+        if (!ec)
+            out.proven = end;
+        else if (is_shortage(ec))
+            ec = {};
+        else
+            out.report.detail = maker_->path(newest.header.sequence) + ": " + ec.message();
     }
 
     // A segment that a crash has ended keeps its length, which is part of the proof, but not the space that was
     // preallocated: else a process that dies again and again fills the disk.
-    void release_unwritten(log_directories const& in, std::uint64_t sequence, std::uint64_t from)
+    void release_unwritten(std::uint64_t sequence, std::uint64_t from)
     {
         if constexpr (requires(file f) { f.release_unwritten(0); }) {
             error_code ec;
-            file f = in.open(fs_, sequence, open_mode::read_write, ec);
+            file f = directories().open(*fs_, sequence, open_mode::read_write, ec);
             if (!ec)
                 f.release_unwritten(from);
         }
@@ -311,23 +385,22 @@ private:
 
     // Syncs the newest segment that was written to, and all newer ones, before recovery trusts
     // them.
-    void sync_unproven(directory_source<Files>& source, segment_maker<Files> const& maker,
-                       error_code& ec)
+    void sync_unproven(directory_source<Files>& source, error_code& ec)
     {
-        auto const& in = maker.directories();
+        auto const& in = directories();
         auto const& segments = source.segments();
         for (auto i = segments.rbegin(); i != segments.rend(); ++i) {
-            file f = in.open(fs_, i->sequence, open_mode::read_write, ec);
+            file f = in.open(*fs_, i->sequence, open_mode::read_write, ec);
             if (!ec)
                 f.sync(sync_mode::all, ec);
             if (ec) {
-                out.report.detail = "syncing " + maker.path(i->sequence) + ": " + ec.message();
+                out.report.detail = "syncing " + maker_->path(i->sequence) + ": " + ec.message();
                 return;
             }
             if (begins_with_link(source, *i))
                 break;
         }
-        in.sync(fs_, ec);
+        in.sync(*fs_, ec);
         if (ec)
             out.report.detail = "syncing " + in.first + ": " + ec.message();
     }
@@ -355,14 +428,14 @@ private:
 
     // Copies a damaged segment as evidence. The original stays in use up to the damage, until it is
     // trimmed.
-    void copy_aside(std::uint64_t sequence, segment_maker<Files> const& maker, error_code& ec)
+    void copy_aside(std::uint64_t sequence, error_code& ec)
     {
-        file from = maker.directories().open(fs_, sequence, open_mode::read, ec);
+        file from = directories().open(*fs_, sequence, open_mode::read, ec);
         file to;
         std::string name;
         for (int n = 0; n != 100 && !ec; ++n) {
             name = broken_name(sequence, n);
-            to = fs_.open(maker.directory() + '/' + name, open_mode::create_new, ec);
+            to = fs_->open(maker_->directory() + '/' + name, open_mode::create_new, ec);
             if (ec != boost::system::errc::file_exists)
                 break;
             ec = {};
@@ -378,7 +451,7 @@ private:
         if (!ec)
             to.sync(sync_mode::all, ec);
         if (!ec)
-            fs_.sync_directory(maker.directory(), ec);
+            fs_->sync_directory(maker_->directory(), ec);
         if (!ec) {
             out.report.set_aside.push_back(name);
             return;
@@ -387,7 +460,7 @@ private:
             "copying " + wal_format::segment_name(sequence) + " aside: " + ec.message();
         error_code ignored;
         if (to.is_open())
-            fs_.remove(maker.directory() + '/' + name, ignored);
+            fs_->remove(maker_->directory() + '/' + name, ignored);
     }
 
     // Checked in every build, before an opening changes anything.
@@ -400,15 +473,16 @@ private:
 
     // Removes or renames leftover segments after a recovery. The next opening repeats any step that
     // fails.
-    void tidy(log_directories const& in, recovered_log const& log)
+    void tidy(recovered_log const& log)
     {
+        auto const& in = directories();
         error_code ec;
         for (auto const sequence : log.obsolete)
-            in.remove(fs_, sequence, ec);
+            in.remove(*fs_, sequence, ec);
         for (auto const sequence : log.aside)
             for (int n = 0; n != 100; ++n) {
                 auto const name = broken_name(sequence, n);
-                in.rename(fs_, sequence, name, ec);
+                in.rename(*fs_, sequence, name, ec);
                 if (ec == boost::system::errc::file_exists)
                     continue;
                 if (!ec)
@@ -416,15 +490,20 @@ private:
                 break;
             }
         if (!log.obsolete.empty() || !log.aside.empty())
-            in.sync(fs_, ec);
+            in.sync(*fs_, ec);
     }
 
-    Files& fs_;
-    wal_options const& o_;
-    opening_entropy const& entropy_;
-    std::uint64_t now_ms_;
-    log_packing const& packing_;
+    wal_options o_;
+    opening_entropy entropy_;
+    segment_maker<Files>* maker_;
+    log_lock<Files>* lock_;
     found_records* found_;
+    Files* fs_ = nullptr; // Of the step that runs.
+    lock_notes notes_;
+    second_directory second_;
+    std::shared_ptr<log_reading<Files>> reading_;
+    std::optional<served> served_;
+    bool is_postponed_ = false; // An earlier write() has left the log without a segment.
 };
 
 } // namespace perdure::detail

@@ -6,17 +6,23 @@
 
 #include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
+#include <perdure/wal/detail/log_reading.hpp>
 #include <perdure/wal/log_reader.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/error.hpp>
 
+#include <algorithm>
+#include <cstddef>
 #include <memory>
+#include <span>
 #include <utility>
 
 namespace perdure::detail {
 
-/// Reads a log off the loop, a piece at a time, and shows each piece on the loop.
+/* Reads a log off the loop, a piece at a time, and passes each piece to a visitor on the loop. A
+ * hold keeps trims away from the records that it has yet to read.
+ */
 template <class Log>
 class log_replay : public std::enable_shared_from_this<log_replay<Log>> {
 public:
@@ -26,39 +32,91 @@ public:
           visitor_(std::move(visitor)),
           handler_(std::move(handler)),
           executor_(std::move(executor)),
-          reader_(log_->chain(), from, log_->packing())
+          reader_(log_->chain(), from, log_->packing()),
+          unwritten_(log_->unwritten()),
+          next_(from)
     {
     }
 
-    void step()
+    void start()
     {
-        auto job = [reader = &reader_, directory = log_->directories()](any_files& files,
-                                                                        error_code& ec) {
-            directory_source source(files, directory);
-            return reader->advance(source, ec);
-        };
+        error_code ec;
+        hold_ = log_->hold(next_, "replay", ec);
+        if (ec)
+            finish(ec);
+        else
+            read();
+    }
+
+private:
+    // Completes the handler if the visitor throws. The exception continues to the loop.
+    struct abort_guard {
+        log_replay* of;
+        ~abort_guard()
+        {
+            if (of)
+                of->finish(asio::error::operation_aborted);
+        }
+    };
+
+    void read()
+    {
         log_->world().file_job(
-            std::move(job),
-            [self = this->shared_from_this()](error_code ec, bool more) { self->read(ec, more); });
+            [this, directories = log_->directories()](any_files& files, error_code& ec) {
+                return read_piece(files, directories, ec);
+            },
+            [self = this->shared_from_this()](error_code ec, bool more) {
+                self->pass_on(ec, more);
+            });
+    }
+
+    // Off the loop. Returns false at the end.
+    bool read_piece(any_files& files, log_directories const& directories, error_code& ec)
+    {
+        directory_source source(files, directories);
+        if (reader_.advance(source, ec))
+            return true;
+        if (ec || !unwritten_ || next_ > unwritten_->log().last)
+            return false;
+        salvaged_ = unwritten_->salvaged(files, next_, ec);
+        return true;
+    }
+
+    void pass_on(error_code ec, bool more)
+    {
+        if (more && !ec) {
+            abort_guard guard{this};
+            reader_.visit([this](position at, std::span<std::byte const> r) { visit(at, r); });
+            std::span<std::byte const> rest(salvaged_.bytes);
+            for (auto const& entry : salvaged_.sizes)
+                visit(entry.first,
+                      std::exchange(rest, rest.subspan(entry.second)).first(entry.second));
+            guard.of = nullptr;
+        }
+        if (log_->is_stopped())
+            return finish(asio::error::operation_aborted);
+        if (!ec)
+            next_ = (std::max)({next_, reader_.next_position(), salvaged_.last + 1});
+        if (!more || ec)
+            return finish(ec);
+        log_->move_hold(hold_, next_);
+        read();
+    }
+
+    void visit(position at, std::span<std::byte const> record)
+    {
+        // The objects that the visitor uses may be gone with the log, even by its own doing.
+        if (log_->is_stopped())
+            return;
+        visitor_->visit(at, record);
+        next_ = at + 1;
     }
 
     void finish(error_code ec)
     {
-        run_on(executor_, [h = std::move(handler_), ec, at = reader_.next_position()]() mutable {
-            h(ec, at);
-        });
-    }
-
-private:
-    void read(error_code ec, bool more)
-    {
-        if (log_->is_stopped()) // The objects that the visitor uses may be gone too.
-            return finish(asio::error::operation_aborted);
-        if (!more || ec)
-            return finish(ec);
-        reader_.visit(
-            [this](position p, std::span<std::byte const> record) { visitor_->visit(p, record); });
-        step();
+        if (hold_ != 0)
+            log_->release(hold_);
+        run_on(executor_, [h = std::move(handler_), ec, at = next_]() mutable { h(ec, at); });
     }
 
     std::shared_ptr<Log> log_;
@@ -66,6 +124,10 @@ private:
     log_engine::position_handler handler_;
     asio::any_io_executor executor_;
     log_reader reader_;
+    std::shared_ptr<log_reading<any_files>> unwritten_; // Only between the steps of an opening.
+    record_copies salvaged_;
+    position next_; // After the last record that was passed on.
+    log_holds::id hold_ = 0;
 };
 
 } // namespace perdure::detail

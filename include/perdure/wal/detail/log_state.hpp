@@ -14,6 +14,7 @@
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -52,19 +53,20 @@ public:
 
     // -- opening and closing
 
+    void defer_writing() override { first_steps_ = opening_steps::read; }
     void open(open_handler handler, asio::any_io_executor ex) override
     {
-        auto const slot = handler.cancellation_slot();
-        auto done = [self = this->shared_from_this(), handler = std::move(handler),
-                     ex = std::move(ex)](error_code ec, opened_log found) mutable {
-            auto report = log_opened(*self, ec, std::move(found));
-            ec = opening_error(ec, self->options.directory, report);
-            dispatch_to(ex,
-                        [handler = std::move(handler), ec, report = std::move(report)]() mutable {
-                            handler(ec, std::move(report));
-                        });
-        };
-        world_.file_job(log_opening_job(*this), std::move(done), slot);
+        run_opening(first_steps_, std::move(handler), std::move(ex));
+    }
+    void begin_writing(open_handler handler, asio::any_io_executor ex) override
+    {
+        run_opening(opening_steps::write, std::move(handler), std::move(ex));
+    }
+    /// Returns why the steps cannot begin.
+    error_code begin_opening(opening_steps steps)
+    {
+        std::lock_guard lock(mutex);
+        return steps == opening_steps::write ? core.begin_writing() : core.begin_opening();
     }
 
     void close(plain_handler handler, asio::any_io_executor ex) override
@@ -72,11 +74,10 @@ public:
         completion_batch at_once(*completions);
         std::unique_lock lock(mutex);
         plain_waiter w{std::move(handler), std::move(ex)};
-        if (core.is(status::unopened) || core.is(status::closed))
-            return finish(w, errc::closed);
+        if (auto const ec = core.begin_closing())
+            return finish(w, ec);
         closers.push_back(std::move(w));
-        if (!core.is(status::opening)) // Else it begins when it is open.
-            begin_closing_log(*this, at_once);
+        begin_closing_log(*this, at_once);
         lock.unlock();
         at_once.post();
     }
@@ -120,13 +121,9 @@ public:
     void replay(position from, std::unique_ptr<record_visitor> visitor, position_handler handler,
                 asio::any_io_executor ex) override
     {
-        auto const op = new_shared<log_replay<log_state>>(
-            this->shared_from_this(), from, std::move(visitor), std::move(handler), std::move(ex));
-        error_code ec;
-        if (refuses_to_read(from, ec))
-            op->finish(ec);
-        else
-            op->step();
+        new_shared<log_replay<log_state>>(this->shared_from_this(), from, std::move(visitor),
+                                          std::move(handler), std::move(ex))
+            ->start();
     }
 
     // -- trimming
@@ -172,7 +169,7 @@ public:
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     std::string const& directory() const noexcept override { return options.directory; }
-    bool is_open() const override { return locked()->is(status::open); }
+    bool is_open() const override { return locked()->is_open(); }
     wal_format::log_id id() const override { return locked()->writing().id(); }
     position front() const override { return locked()->keeping().front(); }
     position next() const override { return collector.next(); }
@@ -192,10 +189,12 @@ public:
     log_directories directories() const { return {options.directory, options.second_directory}; }
     log_packing const& packing() const noexcept { return options.packing; }
     /// Whether the log's owner is gone.
-    bool is_stopped() const
+    bool is_stopped() const noexcept { return stopped_; }
+    /// Between the steps of an opening: the source of the records that chain() lacks. Else null.
+    std::shared_ptr<log_reading<any_files>> unwritten() const
     {
         std::lock_guard lock(mutex);
-        return stopped_;
+        return core.is_between_steps() ? disk->reading() : nullptr;
     }
     bool refuses_to_read(position from, error_code& ec) const
     {
@@ -260,6 +259,25 @@ public:
         nullptr; // Set with the first of `cuts`, so that only programs that cut compile it.
 
 private:
+    void run_opening(opening_steps steps, open_handler handler, asio::any_io_executor ex)
+    {
+        if (auto const ec = begin_opening(steps))
+            return run_on(ex, [handler = std::move(handler), ec]() mutable {
+                handler(ec, recovery_report());
+            });
+        auto const slot = handler.cancellation_slot();
+        auto done = [self = this->shared_from_this(), steps, handler = std::move(handler),
+                     ex = std::move(ex)](error_code ec, opened_log found) mutable {
+            auto report = log_opened(*self, steps, ec, std::move(found));
+            ec = opening_error(ec, self->options.directory, report);
+            dispatch_to(ex,
+                        [handler = std::move(handler), ec, report = std::move(report)]() mutable {
+                            handler(ec, std::move(report));
+                        });
+        };
+        world_.file_job(log_opening_job(*this, steps), std::move(done), slot);
+    }
+
     void detach() noexcept override
     {
         auto const keep = this->weak_from_this().lock();
@@ -275,8 +293,9 @@ private:
         auto const completing = completions->abandon();
     }
 
-    bool stopped_ = false; // The log's owner is gone.
-    bool read_ = true;     // Nobody has come to wait for something to read since they were told.
+    opening_steps first_steps_ = opening_steps::both;
+    std::atomic<bool> stopped_ = false; // The log's owner is gone.
+    bool read_ = true; // Nobody has come to wait for something to read since they were told.
 
     waiter_queue<void(error_code)> readers_{
         executor_}; // Who follows the log. On the executor only.

@@ -56,10 +56,16 @@ class log_writing {
 public:
     explicit log_writing(wal_options const& options) : options_(&options) {}
 
+    /// The log was read, and nothing is written yet. The chain may be empty.
+    void read(opened_log const& log)
+    {
+        log_ = log.log;
+        chain_ = log.chain;
+    }
     /// The log was opened.
     void open(opened_log& log)
     {
-        BOOST_ASSERT(chain_.empty());
+        BOOST_ASSERT(written_ == 0);
         log_ = log.log;
         sequence_max_ = log.sequence_max;
         go_on_with(std::move(log.chain));
@@ -326,16 +332,9 @@ public:
     wal_format::segment_header header_of_next(std::uint64_t after, std::uint64_t salt,
                                               std::uint64_t now_ms, std::uint64_t used)
     {
-        auto h = header_for(*options_, log_, now_ms);
-        h.allocated_bytes = segment_size(*options_, used);
-        h.record_bytes_max = (std::max)(h.record_bytes_max, chain_.back().header.record_bytes_max);
-        h.group_bytes_max = (std::max)(h.group_bytes_max, chain_.back().header.group_bytes_max);
-        h.sequence = ++sequence_max_;
-        h.after = after;
-        h.salt = salt;
-        // If the key cannot be used now, making the segment fails.
-        (void)describe_packing(options_->packing, h);
-        return h;
+        auto place = place_after(chain_.back().header, ++sequence_max_, salt, used);
+        place.after = after;
+        return header_for(*options_, log_, now_ms, place);
     }
 
     /// Forgets the first `n` segments.

@@ -25,20 +25,51 @@ inline std::uint64_t segment_size(wal_options const& o, std::uint64_t before) no
                                      std::uint64_t{256} * 1024, o.segment_bytes);
 }
 
-/// A segment's header as the options say, without sequence, predecessor and salt.
+/// The place of a new segment in its log.
+struct segment_place {
+    std::uint64_t sequence = 1;
+    std::uint64_t after = 0; ///< The sequence of the segment before.
+    std::uint64_t salt = 0;
+    std::uint64_t bytes_before = 0; ///< See segment_size().
+    /// The limits of the earlier segments. They never shrink, because records may be rewritten.
+    std::uint32_t record_bytes_max = 0;
+    std::uint32_t group_bytes_max = 0;
+};
+
+/// The place after the segment `before`, of which `bytes` count.
+inline segment_place place_after(wal_format::segment_header const& before, std::uint64_t sequence,
+                                 std::uint64_t salt, std::uint64_t bytes) noexcept
+{
+    return {sequence, before.sequence,         salt,
+            bytes,    before.record_bytes_max, before.group_bytes_max};
+}
+
+/// The header of a new segment. Check it with lacks_key() before you write it.
 inline wal_format::segment_header header_for(wal_options const& o, wal_format::log_id const& log,
-                                             std::uint64_t now_ms)
+                                             std::uint64_t now_ms, segment_place const& place = {})
 {
     wal_format::segment_header h;
     h.log = log;
-    h.allocated_bytes = o.segment_bytes;
+    h.sequence = place.sequence;
+    h.after = place.after;
+    h.salt = place.salt;
+    h.allocated_bytes = segment_size(o, place.bytes_before);
     h.checksum = o.checksum;
-    h.record_bytes_max = o.record_bytes_max;
+    h.record_bytes_max = (std::max)(o.record_bytes_max, place.record_bytes_max);
     // A group holds up to waiting_bytes_max, or one larger record.
-    h.group_bytes_max = (std::max)(o.waiting_bytes_max, o.record_bytes_max) + 4096;
+    h.group_bytes_max = (std::max)((std::max)(o.waiting_bytes_max, h.record_bytes_max) + 4096,
+                                   place.group_bytes_max);
     h.created_ms = now_ms;
     h.type(o.type);
+    if (!describe_packing(o.packing, h))
+        h.key_check = {};
     return h;
+}
+
+/// Whether the key was not available when the header was made. No key would open its segment.
+inline bool lacks_key(wal_format::segment_header const& h)
+{
+    return h.encryption != wal_format::encryption_kind::none && all_zero(h.key_check);
 }
 
 /// A whole footer frame.

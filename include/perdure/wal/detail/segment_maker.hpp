@@ -5,6 +5,8 @@
 #define PERDURE_WAL_DETAIL_SEGMENT_MAKER_HPP
 
 #include <perdure/wal/detail/log_directories.hpp>
+#include <perdure/wal/detail/segment_frames.hpp>
+#include <perdure/wal/detail/shortage.hpp>
 #include <perdure/wal/opening.hpp>
 #include <perdure/world/files.hpp>
 
@@ -85,8 +87,7 @@ public:
             ec = unproven_cause_;
             return {};
         }
-        // The key was not available when the header was made. No key would open this segment.
-        if (header.encryption != wal_format::encryption_kind::none && all_zero(header.key_check)) {
+        if (lacks_key(header)) {
             ec = errc::wrong_key;
             return {};
         }
@@ -122,8 +123,21 @@ public:
             f = {};
             error_code ignored;
             fs.remove(unfinished, ignored);
+            // The directory could not be opened, so no sync has failed.
+            if (lacks_descriptors(ec) && is_unproven(header.sequence))
+                withdraw(fs, header.sequence);
         }
         return f;
+    }
+
+    /// Removes a segment that was named and never used, so that it can be made again. A crash may
+    /// bring it back until its directory is synced.
+    void withdraw(Files& fs, std::uint64_t sequence)
+    {
+        error_code ec;
+        fs.remove(path(sequence), ec);
+        if (!ec && is_unproven(sequence))
+            unproven_ = 0;
     }
 
 private:
