@@ -269,7 +269,7 @@ TEST_CASE("snapshot: a catalogue stops before it removes a snapshot that nothing
         // No call can do this. It stands for a bug in counting the snapshots that stay.
         // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast)
         const_cast<perdure::snapshot_options&>(c.options()).generations = 0;
-        CHECK(!save(c, 2)); // It is published before old ones are removed.
+        CHECK(save(c, 2) == perdure::errc::broken_invariant);
         CHECK(save(c, 3) == perdure::errc::broken_invariant);
     }
     error_code ec;

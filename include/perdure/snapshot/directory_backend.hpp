@@ -46,9 +46,10 @@ public:
             if (ec)
                 return;
             auto const path = directory_ + '/' + name_;
-            if (exists(file_.files(), path + aside_suffix))
+            file_.files().open(path + aside_suffix, open_mode::read, ec);
+            if (!ec)
                 ec = make_error_code(boost::system::errc::file_exists);
-            else
+            else if (ec == boost::system::errc::no_such_file_or_directory)
                 file_.publish(directory_, path, rename_mode::no_replace, ec);
         }
 
@@ -175,6 +176,9 @@ private:
     static constexpr std::string_view temporary_prefix = ".tmp-";
     static inline std::string const aside_suffix = ".corrupt";
 
+    // Releases the lock. Objects can still be read.
+    friend void unlock(directory_backend& b) { b.lock_ = file(); }
+
     // Makes the directory, takes its lock and cleans it, once.
     void take(error_code& ec)
     {
@@ -202,13 +206,6 @@ private:
             }
         if (!ec)
             lock_ = std::move(lock);
-    }
-
-    static bool exists(Files& fs, std::string const& path)
-    {
-        error_code ec;
-        auto const f = fs.open(path, open_mode::read, ec);
-        return !ec;
     }
 
     Files files_;

@@ -16,6 +16,7 @@
 #include <boost/asio/any_io_executor.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -35,10 +36,11 @@ public:
     }
     ~usual_snapshots() override { store_->cancel_all(); }
 
+    void log_starts_at(std::uint64_t position) override { log_start_ = position; }
     void load(loaded_function f) override
     {
         auto const loader = new_shared<value_loader<durable_image, Codec>>(codec_);
-        auto const op = store_->load(loader, std::nullopt);
+        auto const op = store_->load_for_log(loader, log_start_);
         op->waiting.push([loader, f = std::move(f)](error_code ec, snapshot_info const& info,
                                                     snapshot_report const& report) {
             auto image = ec ? std::nullopt : loader->take();
@@ -46,6 +48,16 @@ public:
         });
         op->start();
     }
+    void settle(settled_function f) override
+    {
+        auto const op = store_->settle();
+        op->waiting.push([f = std::move(f)](error_code ec, snapshot_info const&,
+                                            snapshot_report const& report) { f(ec, report); });
+        op->start();
+    }
+    std::optional<std::vector<std::uint64_t>> kept() const override { return store_->kept(); }
+    void close(std::function<void()> f) override { store_->close(std::move(f)); }
+
     void save(durable_image const& image, saved_function f) override
     {
         start(*store_->save(value_to_save(image, codec_)), image.complete, std::move(f));
@@ -84,6 +96,7 @@ private:
 
     std::shared_ptr<snapshot_engine> store_;
     Codec codec_;
+    std::uint64_t log_start_ = 0;
 };
 
 } // namespace perdure::detail

@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_CHUNKED_SAVE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_CHUNKED_SAVE_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
 #include <perdure/snapshot/detail/store_state.hpp>
 #include <perdure/snapshot/writer.hpp>
@@ -42,18 +43,22 @@ public:
 
     void start(std::uint64_t position, std::uint32_t codec, std::uint32_t codec_version) override
     {
-        BOOST_ASSERT(writing_ && !writer_);
+        BOOST_ASSERT(writing_ && !*writer_);
         if (failed_)
             return dropped({});
-        state_->world.file_job(
-            [this, position, codec, codec_version,
-             alone = std::exchange(state_->shares_nothing, false)](any_files&, error_code& ec) {
+        state_->run(
+            state_->world,
+            [this, position, codec, codec_version, predecessors = state_->predecessors(),
+             alone = std::exchange(state_->shares_nothing, false)](error_code& ec) {
                 if (alone)
                     state_->catalogue.share_nothing();
+                state_->open(predecessors, ec);
+                if (ec)
+                    return;
                 if (auto begun = state_->catalogue.begin(position, codec, codec_version, ec))
-                    writer_.emplace(std::move(*begun));
+                    writer_->emplace(std::move(*begun));
                 if (!ec && partitions_)
-                    writer_->partitions(*partitions_);
+                    (*writer_)->partitions(*partitions_);
             },
             then{this->shared_from_this(), &chunked_save::written});
     }
@@ -63,6 +68,7 @@ public:
         waiting.cancel_all();
         publishing_.cancel_all();
     }
+    std::shared_ptr<void> upload() const override { return writer_; }
 
 protected:
     struct chunk {
@@ -77,6 +83,8 @@ protected:
           state_(state),
           trial_(std::move(trial)),
           partitions_(partitions),
+          writer_(new_shared<typename State::upload_type>()),
+          has_log_(state->has_log),
           publishing_(state->world.get_executor())
     {
         state_->add(*this);
@@ -135,17 +143,18 @@ private:
              void (chunked_save::*step)(error_code))
     {
         writing_ = true;
-        where.file_job([this, job](any_files&, error_code& ec) { (this->*job)(ec); },
-                       then{this->shared_from_this(), step});
+        state_->run(
+            where, [this, job](error_code& ec) { (this->*job)(ec); },
+            then{this->shared_from_this(), step});
     }
 
     // -- each job, and its continuation on the loop
 
     void write(error_code& ec)
     {
-        BOOST_ASSERT(writer_ && chunk_.bytes.size != 0);
+        BOOST_ASSERT(*writer_ && chunk_.bytes.size != 0);
         BOOST_ASSERT(chunk_.partition < partitions_.value_or(1));
-        writer_->append(chunk_.bytes.bytes(), ec, chunk_.partition);
+        (*writer_)->append(chunk_.bytes.bytes(), ec, chunk_.partition);
     }
     void written(error_code ec)
     {
@@ -158,7 +167,7 @@ private:
     }
 
     // Destroying the upload removes the bytes that it wrote.
-    void drop(error_code&) { writer_.reset(); }
+    void drop(error_code&) { writer_->reset(); }
     void dropped(error_code)
     {
         info_.detail = std::move(detail_);
@@ -167,9 +176,11 @@ private:
 
     void commit(error_code& ec)
     {
-        BOOST_ASSERT(writer_);
-        info_ = state_->catalogue.commit(*writer_, ec);
-        writer_.reset();
+        BOOST_ASSERT(*writer_);
+        info_ = state_->catalogue.commit(**writer_, ec);
+        writer_->reset();
+        if (ec || !trial_)
+            find_kept();
     }
     void committed(error_code ec)
     {
@@ -192,19 +203,32 @@ private:
     {
         ec = refused_;
         info_ = state_->catalogue.settle(std::move(info_), std::move(why_), refused_);
+        if (!ec)
+            state_->catalogue.open(ec); // Reports a check that failed during the removal.
+        find_kept();
+    }
+    void find_kept()
+    {
+        if (has_log_)
+            kept_.emplace(state_->inventory().kept());
     }
     void complete(error_code ec)
     {
         BOOST_ASSERT(writing_ && !is_producing());
+        if (kept_)
+            state_->kept = std::move(*kept_);
         waiting.complete_all(ec, info_);
         publishing_.complete_all(ec, info_);
+        state_->ended(*this);
         trial_ = nullptr; // It may own the owner of *this.
     }
 
     // A running job owns these members.
     std::function<void(byte_source&)> trial_;
     std::optional<std::uint32_t> partitions_;
-    std::optional<typename State::catalogue_type::writer> writer_;
+    std::shared_ptr<typename State::upload_type> writer_; ///< Closing the store drops it.
+    bool has_log_;
+    std::optional<typename State::positions> kept_;
     chunk chunk_;
     snapshot_info info_;
     error_code refused_; ///< The trial's error.

@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <tuple>
@@ -63,44 +64,48 @@ inline void decode_side_by_side(snapshot_content const& content,
             ec = e;
 }
 
-/// The newest good snapshot that the loader takes.
-template <class Catalogue>
-snapshot_info load_newest(Catalogue& catalogue, snapshot_loader& loader,
-                          std::optional<asio::any_io_executor> const& elsewhere,
-                          snapshot_report& report, error_code& ec)
+/// Decodes a verified snapshot with the loader, as the catalogue wants it.
+inline auto decoder(snapshot_loader& loader, std::optional<asio::any_io_executor> const& elsewhere)
 {
-    return catalogue.load_newest(
-        loader.codec(), [&](std::uint32_t version) { return loader.reads(version); },
-        [&](snapshot_content const& content, error_code& failed) {
-            // It may construct values. An exception would leave the mark that counts as a crash.
-            bool takes = false;
-            translate_decode([&] { takes = loader.begin(content.partitions()); }, failed);
-            if (!takes)
-                failed = failed ? failed : error_code(errc::wrong_type);
-            else if (elsewhere)
-                decode_side_by_side(content, *elsewhere, loader, failed);
-            else
-                decode_partition(content, 0, loader, failed);
-            if (failed)
-                loader.clear();
-        },
-        report, ec);
+    return [&loader, elsewhere](snapshot_content const& content, error_code& failed) {
+        // It may construct values. An exception would leave the mark that counts as a crash.
+        bool takes = false;
+        translate_decode([&] { takes = loader.begin(content.partitions()); }, failed);
+        if (!takes)
+            failed = failed ? failed : error_code(errc::wrong_type);
+        else if (elsewhere)
+            decode_side_by_side(content, *elsewhere, loader, failed);
+        else
+            decode_partition(content, 0, loader, failed);
+        if (failed)
+            loader.clear();
+    };
 }
 
-/* One load under way: a single file job. A load that is cancelled before its job has begun does
- * nothing; afterwards its result is discarded.
+/// Refuses the snapshots of other codecs and versions than the loader's.
+inline auto refusal(snapshot_loader const& loader)
+{
+    return [&loader](snapshot_header const& h) {
+        return h.codec != loader.codec()        ? error_code(errc::wrong_type)
+               : !loader.reads(h.codec_version) ? error_code(errc::unsupported_version)
+                                                : error_code();
+    };
+}
+
+/* One load under way, or the settling of one: a single file job. If it is cancelled, its result is
+ * discarded.
  */
 template <class State>
 class load_operation final : public snapshot_load,
                              public store_operation,
                              public std::enable_shared_from_this<load_operation<State>> {
 public:
-    load_operation(std::shared_ptr<State> state, std::shared_ptr<snapshot_loader> loader,
-                   std::optional<asio::any_io_executor> elsewhere)
+    using job = std::function<void(snapshot_info&, snapshot_report&, error_code&)>;
+
+    load_operation(std::shared_ptr<State> state, job work)
         : snapshot_load(state->world.get_executor()),
           state_(std::move(state)),
-          loader_(std::move(loader)),
-          elsewhere_(std::move(elsewhere))
+          work_(std::move(work))
     {
         state_->add(*this);
     }
@@ -108,15 +113,19 @@ public:
 
     void start() override
     {
-        using found = std::pair<snapshot_info, snapshot_report>;
-        state_->world.file_job(
-            [state = state_, loader = loader_, elsewhere = elsewhere_](auto&, error_code& ec) {
-                found f;
-                f.first = load_newest(state->catalogue, *loader, elsewhere, f.second, ec);
-                return f;
+        state_->run(
+            state_->world,
+            [this, has_log = state_->has_log, before = state_->predecessors()](error_code& ec) {
+                state_->open(before, ec);
+                if (!ec)
+                    work_(info_, report_, ec);
+                if (has_log && (!ec || ec == errc::no_snapshot || ec == errc::no_good_snapshot))
+                    kept_ = state_->inventory().kept();
             },
-            [self = this->shared_from_this()](error_code ec, found const& f) {
-                self->waiting.complete_all(ec, f.first, f.second);
+            [this, self = this->shared_from_this()](error_code ec) {
+                state_->kept = std::move(kept_);
+                waiting.complete_all(ec, info_, report_);
+                state_->ended(*this);
             });
     }
 
@@ -124,8 +133,11 @@ public:
 
 private:
     std::shared_ptr<State> state_;
-    std::shared_ptr<snapshot_loader> loader_;
-    std::optional<asio::any_io_executor> elsewhere_;
+    // The running job owns these members.
+    job work_;
+    snapshot_info info_;
+    snapshot_report report_;
+    typename State::positions kept_;
 };
 
 } // namespace perdure::detail

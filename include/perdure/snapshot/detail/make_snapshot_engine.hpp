@@ -13,6 +13,8 @@
 
 #include <boost/assert.hpp>
 
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -35,6 +37,16 @@ public:
     {
     }
 
+    ~stored_snapshots() override
+    {
+        if (state_.use_count() == 1)
+            return;
+        try {
+            state_->close(nullptr);
+        } catch (...) { // The last operation releases the lock.
+        }
+    }
+
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     void cancel_all() override { state_->cancel_all(); }
 
@@ -55,33 +67,75 @@ public:
     std::shared_ptr<snapshot_load> load(std::shared_ptr<snapshot_loader> loader,
                                         std::optional<asio::any_io_executor> elsewhere) override
     {
-        return new_shared<load_operation<state>>(state_, std::move(loader), std::move(elsewhere));
+        return loading([s = state_.get(), loader = std::move(loader),
+                        elsewhere = std::move(elsewhere)](snapshot_info& info,
+                                                          snapshot_report& report, error_code& ec) {
+            info = s->catalogue.load_newest_of(refusal(*loader), decoder(*loader, elsewhere),
+                                               report, ec);
+        });
     }
+
+    std::shared_ptr<snapshot_load> load_for_log(std::shared_ptr<snapshot_loader> loader,
+                                                std::uint64_t log_start) override
+    {
+        state_->has_log = true;
+        return loading([s = state_.get(), loader = std::move(loader),
+                        log_start](snapshot_info& info, snapshot_report& report, error_code& ec) {
+            auto& choice = s->choice.emplace(s->inventory(), log_start);
+            info = choice.load(refusal(*loader), decoder(*loader, {}), ec);
+            report = choice.report();
+        });
+    }
+    std::shared_ptr<snapshot_load> settle() override
+    {
+        return loading([s = state_.get()](snapshot_info&, snapshot_report& report, error_code&) {
+            if (s->choice)
+                report = s->choice->settle();
+        });
+    }
+    std::optional<std::vector<std::uint64_t>> kept() const override { return state_->kept; }
+    void close(std::function<void()> done) override { state_->close(std::move(done)); }
 
     snapshot_info load_newest(snapshot_loader& loader, snapshot_report& report,
                               error_code& ec) override
     {
-        return detail::load_newest(idle_catalogue(), loader, {}, report, ec);
+        return open(ec) ? state_->catalogue.load_newest_of(refusal(loader), decoder(loader, {}),
+                                                           report, ec)
+                        : snapshot_info();
     }
-    std::vector<std::uint64_t> ids(error_code& ec) override { return idle_catalogue().ids(ec); }
+    std::vector<std::uint64_t> ids(error_code& ec) override
+    {
+        return open(ec) ? state_->catalogue.ids(ec) : std::vector<std::uint64_t>();
+    }
     snapshot_content read(std::uint64_t id, error_code& ec) override
     {
-        return idle_catalogue().read(id, ec);
+        return open(ec) ? state_->catalogue.read(id, ec) : snapshot_content();
     }
     void put_aside(std::uint64_t id, error_code& ec) override
     {
-        idle_catalogue().put_aside(id, ec);
+        if (open(ec))
+            state_->catalogue.put_aside(id, ec);
     }
-    snapshot_counters counters() const override { return idle_catalogue().counters(); }
+    snapshot_counters counters() const override { return idle().catalogue.counters(); }
 
 protected:
     std::shared_ptr<state> const& shared() const noexcept { return state_; }
 
 private:
-    snapshot_catalogue<Backend>& idle_catalogue() const
+    std::shared_ptr<snapshot_load> loading(typename load_operation<state>::job work) const
+    {
+        return new_shared<load_operation<state>>(state_, std::move(work));
+    }
+
+    state& idle() const
     {
         BOOST_ASSERT(state_->idle() && "this function blocks: nothing else may be under way");
-        return state_->catalogue;
+        return *state_;
+    }
+    bool open(error_code& ec) const
+    {
+        idle().open(state_->predecessors(), ec);
+        return !ec;
     }
 
     asio::any_io_executor executor_;

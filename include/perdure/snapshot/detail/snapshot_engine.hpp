@@ -14,6 +14,7 @@
 #include <perdure/world/waiter_queue.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -87,6 +88,13 @@ public:
     /// The loader is called off the loop; partitions side by side on `elsewhere`, if there is one.
     virtual std::shared_ptr<snapshot_load> load(std::shared_ptr<snapshot_loader>,
                                                 std::optional<asio::any_io_executor> elsewhere) = 0;
+
+    // For the snapshots of a log; see durable_snapshots.
+    virtual std::shared_ptr<snapshot_load> load_for_log(std::shared_ptr<snapshot_loader>,
+                                                        std::uint64_t log_start) = 0;
+    virtual std::shared_ptr<snapshot_load> settle() = 0;
+    virtual std::optional<std::vector<std::uint64_t>> kept() const = 0;
+    virtual void close(std::function<void()>) = 0;
 
     // Blocking: nothing else may be under way.
     virtual snapshot_info load_newest(snapshot_loader&, snapshot_report&, error_code&) = 0;

@@ -6,11 +6,20 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/snapshot/catalogue.hpp>
+#include <perdure/snapshot/detail/ending_stores.hpp>
+#include <perdure/snapshot/detail/snapshot_choice.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/run_on.hpp>
+
+#include <boost/asio/error.hpp>
 
 #include <algorithm>
 #include <concepts>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -20,18 +29,24 @@ namespace perdure::detail {
 class store_operation {
 public:
     virtual void cancel() = 0;
+    /// The file that it writes, as an optional writer of the catalogue; null if it writes none.
+    virtual std::shared_ptr<void> upload() const { return nullptr; }
 
 protected:
     ~store_operation() = default;
 };
 
-/* What a store shares with its operations. The catalogue belongs to the blocking side as long as
- * there are any; everything else to the loop's.
+/* What a store shares with its operations. The catalogue and the choice belong to the blocking side
+ * as long as there are any; everything else to the loop's.
+ *
+ * Invariant: no file job changes the back end after the one that releases its lock.
  */
 template <class World, snapshot_backend Backend = directory_backend<typename World::files>>
-class store_state {
+class store_state : public std::enable_shared_from_this<store_state<World, Backend>> {
 public:
     using catalogue_type = snapshot_catalogue<Backend>;
+    using upload_type = std::optional<typename catalogue_type::writer>;
+    using positions = std::optional<std::vector<std::uint64_t>>;
     // Others have one connection, and take one call at a time.
     static constexpr bool reads_beside =
         std::same_as<Backend, directory_backend<typename World::files>>;
@@ -40,7 +55,41 @@ public:
 
     World world;
     catalogue_type catalogue;
+    std::optional<snapshot_choice<Backend>> choice; // Of the last load, until it is settled.
     bool shares_nothing = false; // In the next save. Only file jobs may tell the catalogue.
+    bool has_log = false;        // Only then is `kept` maintained.
+    positions kept;
+
+    snapshot_inventory<Backend>& inventory() noexcept { return inventory_of(catalogue); }
+
+    /// The argument of open(), as of now.
+    std::uint64_t predecessors() const
+    {
+        return world.lets_threads_wait() ? ending_stores::last() : 0;
+    }
+    /// Blocks. Waits for the lock if a destroyed store of this process may still have it.
+    void open(std::uint64_t predecessors, error_code& ec)
+    {
+        catalogue.open(ec);
+        if (ec == errc::locked && predecessors != 0) {
+            ending_stores::wait(predecessors);
+            catalogue.open(ec);
+        }
+    }
+
+    /// Runs `job` on `where` and then `done` on the loop. Once the store is closed, it skips `job`.
+    void run(World const& where, std::function<void(error_code&)> job,
+             std::function<void(error_code)> done)
+    {
+        where.file_job(
+            [job = std::move(job), skip = phase_ != phase::open](any_files&, error_code& ec) {
+                if (skip)
+                    ec = asio::error::operation_aborted;
+                else
+                    job(ec);
+            },
+            std::move(done));
+    }
 
     bool idle() const noexcept { return operations_.empty(); }
     void add(store_operation& o)
@@ -49,6 +98,12 @@ public:
         operations_.push_back(&o);
     }
     void remove(store_operation& o) noexcept { std::erase(operations_, &o); }
+    /// The operation runs no more jobs.
+    void ended(store_operation& o)
+    {
+        remove(o);
+        report_closed();
+    }
 
     void cancel_all()
     {
@@ -57,8 +112,61 @@ public:
             o->cancel();
     }
 
+    /// Cancels all operations, and releases the lock after the file jobs that are queued. That
+    /// needs no further turn of the loop. `done` may be empty.
+    void close(std::function<void()> done)
+    {
+        if (done)
+            closing_for_.push_back(std::move(done));
+        if (phase_ != phase::open)
+            return report_closed();
+        cancel_all();
+        phase_ = phase::closing;
+        std::vector<std::shared_ptr<void>> uploads;
+        for (store_operation const* o : operations_)
+            uploads.push_back(o->upload());
+        std::unique_ptr<ending_stores::ticket> ticket(
+            world.lets_threads_wait() ? new ending_stores::ticket : nullptr);
+        world.file_job(
+            [this, uploads = std::move(uploads), ticket = std::move(ticket)](any_files&,
+                                                                             error_code&) mutable {
+                release(uploads);
+                ticket = nullptr;
+            },
+            [self = this->shared_from_this()](error_code) {
+                self->phase_ = phase::closed;
+                self->report_closed();
+            });
+    }
+
 private:
+    enum class phase : std::uint8_t { open, closing, closed };
+
+    void release(std::vector<std::shared_ptr<void>> const& uploads)
+    {
+        for (auto const& upload : uploads)
+            if (upload)
+                static_cast<upload_type*>(upload.get())->reset();
+        auto& all = inventory();
+        while (!all.on_trial.empty())
+            all.end_trial(*all.on_trial.begin(), false);
+        if constexpr (reads_beside)
+            unlock(all.backend); // A trial load may still read from it.
+        else
+            static_cast<void>(Backend(std::move(all.backend)));
+    }
+
+    void report_closed()
+    {
+        if (phase_ != phase::closed || !idle())
+            return;
+        for (auto& done : std::exchange(closing_for_, {}))
+            run_on(world.get_executor(), std::move(done));
+    }
+
     std::vector<store_operation*> operations_;
+    std::vector<std::function<void()>> closing_for_;
+    phase phase_ = phase::open;
 };
 
 } // namespace perdure::detail

@@ -1,0 +1,231 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SNAPSHOT_DETAIL_SNAPSHOT_CHOICE_HPP
+#define PERDURE_SNAPSHOT_DETAIL_SNAPSHOT_CHOICE_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/snapshot/content.hpp>
+#include <perdure/snapshot/detail/snapshot_inventory.hpp>
+#include <perdure/snapshot/detail/snapshot_listing.hpp>
+#include <perdure/snapshot/report.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <tuple>
+#include <utility>
+
+namespace perdure::detail {
+
+/* One load: load() chooses a snapshot and decodes it, and settle() carries out its verdicts.
+ *
+ * A snapshot is *damaged* if it fails twice, the second time after another one was read well, or
+ * after all have failed. It is *suspected* if `load_attempts` loads of it were interrupted. That
+ * proves nothing, because a supervisor or a power cut may have ended the process.
+ *
+ * Invariants:
+ *   1. A suspected snapshot is tried before the load gives up.
+ *   2. With a log, load() changes nothing but marks, and only damaged snapshots are put aside.
+ */
+template <snapshot_backend Backend>
+class snapshot_choice {
+public:
+    /// @param log_start  for the snapshots of a log, the lowest position from which it can replay.
+    snapshot_choice(snapshot_inventory<Backend>& store, std::optional<std::uint64_t> log_start)
+        : store_(&store), log_start_(log_start)
+    {
+    }
+
+    /// See snapshot_catalogue::load_newest_of.
+    template <class Refusal, class Decode>
+    snapshot_info load(Refusal&& refusal, Decode&& decode, error_code& ec)
+    {
+        store_->open(ec);
+        if (!ec)
+            all_ = store_->scan(ec);
+        for (int round = 0; !ec; ++round) {
+            if (auto info = try_each(refusal, decode, ec))
+                return std::move(*info);
+            if (!ec && round == 2)
+                ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
+        }
+        return {};
+    }
+
+    snapshot_report report() const
+    {
+        snapshot_report result;
+        result.candidates = static_cast<std::uint32_t>(all_.snapshots().size());
+        result.aside_before = all_.aside;
+        for (auto at = verdicts_.rbegin(); at != verdicts_.rend() && at->first > loaded_; ++at)
+            result.passed.push_back(at->second.passed);
+        return result;
+    }
+
+    /// Without a log, after any load. With a log, only after the state was recovered.
+    snapshot_report settle()
+    {
+        // If nothing could be read, the store itself may be failing. But a store that fails does
+        // not return a snapshot's first bytes and then a wrong checksum, twice.
+        bool const trusted = loaded_ != 0 || log_start_;
+        for (auto& [id, v] : verdicts_)
+            if (id > loaded_ && v.damaged && (trusted || v.wrong_checksum))
+                put_aside(v.passed);
+        // The marks of older snapshots count interruptions that were not their fault.
+        for (auto& [id, state] : all_.ids)
+            if (id <= loaded_)
+                store_->remove_marks(id, std::exchange(state.marks, {}));
+        return report();
+    }
+
+private:
+    struct verdict {
+        passed_over passed;
+        bool damaged = false;
+        bool wrong_checksum = false; ///< In both reads.
+    };
+
+    /// Returns nothing after an error, or if a snapshot that had failed has become readable.
+    template <class Refusal, class Decode>
+    std::optional<snapshot_info> try_each(Refusal& refusal, Decode& decode, error_code& ec)
+    {
+        for (auto const& [useless, interruptions, rank] : order()) {
+            auto const id = ~rank;
+            if (auto const at = verdicts_.find(id);
+                at != verdicts_.end() && !at->second.passed.crashed_before)
+                continue;
+            auto const content = store_->read(id, ec);
+            if (ec == condition::corruption) {
+                pass(id, std::exchange(ec, {}), false);
+                continue;
+            }
+            if (!ec)
+                ec = refusal_of(content.header(), refusal);
+            // Another program or a later attempt may read it, so an older one would lose data.
+            if (ec || !confirm_damage(ec))
+                return std::nullopt;
+            begin_decoding(id);
+            decode(content, ec);
+            // With a log, a fallback has only worked once the state is recovered. If that fails
+            // again and again, the mark makes the suspected snapshots take their turn.
+            if (ec || !log_start_ || !has_newer_suspect(id))
+                store_->remove_marks(id, std::exchange(all_.ids[id].marks, {}));
+            if (ec == errc::cannot_decode) {
+                // The bytes are intact, so the right program must still find them in place.
+                pass(id, std::exchange(ec, {}), false);
+                continue;
+            }
+            if (ec)
+                return std::nullopt;
+            loaded_ = id;
+            store_->unusable.erase(id);
+            return content.info();
+        }
+        if (confirm_damage(ec))
+            ec = all_.aside != 0 || !verdicts_.empty() ? errc::no_good_snapshot : errc::no_snapshot;
+        return std::nullopt;
+    }
+
+    /// Newest first. But suspected snapshots come after the others that can replace them, and take
+    /// turns, so that one that does crash the program blocks no other.
+    std::set<std::tuple<bool, std::size_t, std::uint64_t>> order()
+    {
+        std::set<std::tuple<bool, std::size_t, std::uint64_t>> result;
+        for (auto const id : all_.snapshots()) {
+            error_code ignored;
+            bool const useless = log_start_ && has_newer_suspect(id) &&
+                                 store_->position_of(id, ignored).value_or(0) < *log_start_;
+            result.emplace(useless, is_suspected(id) ? all_.ids[id].marks.size() : 0, ~id);
+        }
+        return result;
+    }
+
+    bool is_suspected(std::uint64_t id) const
+    {
+        return all_.has(id) && all_.ids.at(id).marks.size() >= store_->options.load_attempts;
+    }
+    bool has_newer_suspect(std::uint64_t id) const
+    {
+        for (auto at = all_.ids.upper_bound(id); at != all_.ids.end(); ++at)
+            if (is_suspected(at->first))
+                return true;
+        return false;
+    }
+
+    template <class Refusal>
+    error_code refusal_of(snapshot_header const& h, Refusal& refusal) const
+    {
+        if (!same_type(store_->options, h))
+            return errc::wrong_type;
+        return same_log(store_->options, h) ? error_code(refusal(h)) : errc::wrong_log;
+    }
+
+    /// Reads the snapshots again that have failed once. Returns whether all fail again.
+    bool confirm_damage(error_code& ec)
+    {
+        for (auto& [id, v] : verdicts_) {
+            if (v.damaged || v.passed.reason == errc::cannot_decode)
+                continue;
+            auto const again = store_->verify(id);
+            if (again != condition::corruption) {
+                ec = again;
+                auto const acquitted = id;
+                store_->unusable.erase(acquitted);
+                verdicts_.erase(acquitted);
+                return false;
+            }
+            v.damaged = true;
+            v.wrong_checksum = again == errc::checksum_mismatch && again == v.passed.reason;
+        }
+        return true;
+    }
+
+    void begin_decoding(std::uint64_t id)
+    {
+        verdicts_.erase(id);
+        for (auto at = all_.ids.upper_bound(id); at != all_.ids.end(); ++at) {
+            if (!is_suspected(at->first) || verdicts_.contains(at->first))
+                continue;
+            auto& passed = pass(at->first, errc::cannot_decode, true);
+            // Without a log, the program continues from the older state, so the newer one must not
+            // come back. The last snapshot that can be tried is never put aside.
+            if (!log_start_ && !is_suspected(id))
+                put_aside(passed);
+        }
+        auto const limit = store_->options.load_attempts;
+        if (all_.ids[id].marks.size() > limit) // All have had their turn: marks must not pile up.
+            for (auto& [other, state] : all_.ids)
+                while (state.marks.size() > limit) {
+                    store_->remove_marks(other, {*state.marks.rbegin()});
+                    state.marks.erase(*state.marks.rbegin());
+                }
+        store_->mark(id, all_.ids[id].marks);
+    }
+
+    passed_over& pass(std::uint64_t id, error_code reason, bool crashed)
+    {
+        store_->unusable.insert(id);
+        return (verdicts_[id] = {{id, reason, false, crashed}}).passed;
+    }
+
+    void put_aside(passed_over& snapshot)
+    {
+        error_code failed;
+        if (!snapshot.put_aside)
+            store_->put_aside(snapshot.id, failed);
+        snapshot.put_aside = !failed;
+    }
+
+    snapshot_inventory<Backend>* store_;
+    std::optional<std::uint64_t> log_start_;
+    snapshot_listing all_;
+    std::map<std::uint64_t, verdict> verdicts_;
+    std::uint64_t loaded_ = 0;
+};
+
+} // namespace perdure::detail
+
+#endif
