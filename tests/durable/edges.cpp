@@ -861,6 +861,8 @@ TEST_CASE("durable: a state that is deeper than allowed is told as an event, and
     CHECK(!s.snapshot());
     REQUIRE(!s.open());
     CHECK(s.report.loaded.position == 601);
+    // Views and slices have the same limit.
+    CHECK(perdure::detail::checked(s.options).slices.archive.depth_max == 2000);
 }
 
 TEST_CASE("durable: a snapshot that cannot even begin fails, and the next one may succeed", "[durable][asio]")

@@ -62,7 +62,7 @@ struct durable_access {
  *  @par Commands       may also fail with errc::record_too_large: it had no effect. With errc::log_failed or what the system
  *                      reported, a command was not applied, and whether it is found after the next opening is unknown.
  *  @par Recovery       the newest good snapshot, then the log from there. A snapshot that is bad is passed over, which
- *                      costs a longer replay: the log is kept back to the older of two snapshots.
+ *                      costs a longer replay: the log reaches back to every snapshot that is kept.
  *  @par Failure        when the log fails (see wal), commands that were not durable complete with its error and are
  *                      not applied, and no more are taken. Destroy the object and open a new one.
  *  @par Memory         the state, the commands under way, and while a snapshot is written its encoded bytes, or a few
@@ -100,8 +100,8 @@ public:
      *                                   errc::acknowledged_data_lost: the log does not reach back to the snapshot,
      *                                   ends before it, or has a gap that `lost_ranges` did not fill.
      *                                   errc::cannot_decode: a record is no command. errc::unsupported_version:
-     *                                   a newer program wrote it. What `lost_ranges` reported. Nothing durable was changed but
-     *                                   what the log's mode says, and the state is empty. The error's what(), which is also that
+     *                                   a newer program wrote it. What `lost_ranges` reported. A refusal changes no file and
+     *                                   holds no lock, and the state is empty. The error's what(), which is also that
      *                                   of an exception, names the directory, what was found there, and the remedy.
      *  @par Per-operation cancellation  none.
      *  @par Executor                    the handler's associated executor, else get_executor(); never inline.
@@ -112,7 +112,7 @@ public:
         return this->wait_for(&detail::state_engine::open, std::forward<Token>(token));
     }
 
-    /** Takes a snapshot of the present state now, and trims the log behind the one before it.
+    /** Takes a snapshot of the present state now, and trims the log up to the oldest one that is kept.
      *
      *  @par Completion signature        void(error_code, snapshot_info)
      *  @par Errors                      as snapshot_store::async_save; errc::overloaded: one is being taken; errc::closed

@@ -32,6 +32,8 @@ enum class durable_event_kind : std::uint8_t {
     /// A command had a different result on another member of the group. Check that all members run
     /// the same program.
     differs,
+    /// A snapshot was taken, but old records could not be removed. The next snapshot tries again.
+    trim_failed,
 };
 
 /// In a few words, for people.
@@ -50,6 +52,8 @@ constexpr std::string_view to_string(durable_event_kind k) noexcept
         return "the disk is full, and what waits for it goes on when there is space";
     case durable_event_kind::differs:
         return "a command came to another result on another member";
+    case durable_event_kind::trim_failed:
+        return "the log could not be trimmed";
     }
     return "unknown event";
 }

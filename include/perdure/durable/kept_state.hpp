@@ -75,7 +75,7 @@ public:
     }
 
     /** Waits for the operations in flight, and closes the log, so that the next opening is quick.
-     *  It takes no more commands.
+     *  It takes no more commands. A close during the opening waits for that to end.
      *
      *  The leader of a group hands over first. So the group continues without a pause, and counts
      *  this member as one that is down.
@@ -96,8 +96,8 @@ public:
     /// The number of commands in flight: submitted here and not applied yet.
     std::size_t under_way() const noexcept { return this->engine()->under_way(); }
 
-    /// The error of the last background snapshot; none if it succeeded. The log is kept while
-    /// snapshots fail.
+    /// The error of the last background snapshot, or of the trim after it; none if both succeeded.
+    /// The log is kept while snapshots fail.
     error_code snapshot_error() const noexcept { return this->engine()->snapshot_error(); }
 
     /// The number of remembered clients of async_execute_once.

@@ -15,6 +15,7 @@
 
 #include <boost/asio/any_io_executor.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -86,7 +87,7 @@ struct trial_options {
 
 /// Where a durable state lives and how often a snapshot of it is taken.
 struct durable_options {
-    /// Holds two directories, `log` and `snapshots`. One object at a time has it open. A relative path is looked up when the state is opened: the
+    /// Holds a `manifest` and two directories, `log` and `snapshots`. One object at a time has it open. A relative path is looked up when the state is opened: the
     /// process may go to another working directory then.
     std::string directory{};
 
@@ -98,7 +99,9 @@ struct durable_options {
      */
     std::uint64_t snapshot_every_bytes = 64U << 20;
 
-    wal_options log{};            ///< Its directory is filled in.
+    /// Its directory is filled in. Its `retention` is ignored, because the snapshots decide which
+    /// records may go.
+    wal_options log{};
     /// `type`, `log_id` and `trial_load` are filled in. Snapshots of another log are refused with errc::wrong_log.
     snapshot_options snapshots{};
 
@@ -177,6 +180,11 @@ inline durable_options checked(durable_options o)
         throw_bad_value("durable_options::mean_time_between_failures", std::to_string(mtbf) + " s",
                         "it must be finite and not below 0");
     check(o.slices);
+    o.log.retention = {};
+    // Both limit the same archive, and loading must accept all that saving does.
+    if (o.slices.archive.depth_max > (std::max)(o.archive.depth_max, archive_limits().depth_max))
+        o.archive = o.slices.archive;
+    o.slices.archive = o.archive;
     // Programs also give it to the snapshots or to the log alone.
     if (o.snapshots.type.empty())
         o.snapshots.type = o.type;

@@ -50,6 +50,8 @@ struct durable_record {
     /// The name of the state that it changes, of at most 255 bytes, if several stand in one log; a view. Empty: the one without a name.
     std::string_view state{};
     command_key key{}; ///< Only without `from`.
+    /// Only with `from`: all earlier commands of the client threw, so this one counts as its first.
+    bool opens_session = false;
 };
 
 /// The most bytes of a record before its command, or before its key and the name of its state.
@@ -77,7 +79,7 @@ inline std::vector<std::byte> encode_durable_record(durable_record const& r)
     }
     bool const first = r.apply == 1;
     w.u8(static_cast<std::uint8_t>((!r.from ? 1 : r.clients == 0 ? 2 : 3) + (first ? 0 : 3) +
-                                   (r.state.empty() ? 0 : 6)));
+                                   (r.state.empty() ? 0 : 6) + (r.opens_session ? 16 : 0)));
     w.u8(first ? 0 : r.apply);
     w.u16(r.version);
     if (r.from) {
@@ -116,6 +118,9 @@ inline std::optional<durable_record> decode_durable_record(std::span<std::byte c
             return std::nullopt;
         return result;
     }
+    result.opens_session = kind == 3 + 16 || kind == 6 + 16;
+    if (result.opens_session)
+        kind = static_cast<std::uint8_t>(kind - 16);
     bool const named = kind > 6; // As 1 to 6, of a state with a name.
     if (named)
         kind = static_cast<std::uint8_t>(kind - 6);

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_SESSIONS_HPP
 #define PERDURE_DURABLE_SESSIONS_HPP
 
+#include <perdure/durable/detail/refused_clients.hpp>
 #include <perdure/durable/detail/remembered_keys.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
@@ -90,11 +91,21 @@ public:
     /// The commands that came with an idempotency key.
     detail::remembered_keys& keys() noexcept { return keys_; }
 
+    /// The clients without a session whose commands have all thrown.
+    detail::refused_clients& refused() noexcept { return refused_; }
+    /// The same, to read.
+    detail::refused_clients const& refused() const noexcept { return refused_; }
+
     /// Writes all sessions.
     template <class Archive>
     void save(Archive& ar) const
     {
-        ar << static_cast<std::uint64_t>(sessions_.size() | (keys_.size() != 0 ? keys_follow : 0));
+        ar << static_cast<std::uint64_t>((sessions_.size() + refused_.by_client().size()) |
+                                         (keys_.size() != 0 ? keys_follow : 0));
+        for (auto const& [client, used] : refused_.by_client()) {
+            session const none{0, used, {}};
+            ar << client << none.last << none.used << none.results;
+        }
         for (auto const& [client, s] : sessions_)
             ar << client << s.last << s.used << s.results;
         if (keys_.size() != 0)
@@ -111,6 +122,10 @@ public:
             std::uint64_t client = 0;
             session s;
             ar >> client >> s.last >> s.used >> s.results;
+            if (s.last == 0) {
+                refused_.add(client, s.used, count);
+                continue;
+            }
             by_use_.emplace(s.used, client);
             sessions_.emplace(client, std::move(s));
         }
@@ -130,6 +145,7 @@ private:
     std::map<std::uint64_t, session> sessions_;
     std::map<std::uint64_t, std::uint64_t> by_use_; // client by position
     detail::remembered_keys keys_;
+    detail::refused_clients refused_;
 };
 
 } // namespace perdure

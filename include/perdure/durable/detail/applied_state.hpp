@@ -59,6 +59,16 @@ public:
     /// The last one that value() holds.
     position shown() const noexcept { return coming_ ? shown_ : reached_; }
     client_sessions const& sessions() const noexcept { return sessions_; }
+    /// Whether a client's command is new, so that it must be logged.
+    bool accepts(client_command const& c) const
+    {
+        return sessions_.judge(c) == client_sessions::verdict::apply || awaits_session(c);
+    }
+    /// Whether its record needs durable_record::opens_session.
+    bool awaits_session(client_command const& c) const
+    {
+        return c.sequence != 1 && sessions_.refused().contains(c.client);
+    }
     bool broken() const noexcept { return broken_; }
     std::exception_ptr const& thrown() const noexcept
     {
@@ -126,13 +136,14 @@ public:
      *  `ec` says why there is no result.
      */
     void apply(any_command& command, std::optional<client_command> const& from, position at,
-               error_code& ec)
+               error_code& ec, bool opens_session = false)
     {
         if (at != 0)
             reached_ = at;
         guarded(
             command,
-            {.from = from, .apply = types_for(types_, command).apply_version, .key = command.key},
+            {.from = from, .apply = types_for(types_, command).apply_version, .key = command.key,
+             .opens_session = opens_session},
             ec);
     }
 
@@ -226,6 +237,13 @@ private:
             broken_ = !types_for(types_, command).strong_apply;
         }
         ec = code_of(thrown_, errc::apply_threw);
+        if (how.from && types_.opens_sessions_late && !has_session(how.from->client))
+            sessions_.refused().add(how.from->client, reached_, limits_.clients);
+    }
+
+    bool has_session(std::uint64_t client) const
+    {
+        return sessions_.judge({client, 2}) != client_sessions::verdict::unknown;
     }
 
     void apply_once(any_command& command, durable_record const& how, error_code& ec)
@@ -247,10 +265,13 @@ private:
         if (how.from) {
             using verdict = client_sessions::verdict;
             auto const v = sessions_.judge(*how.from);
-            if (v == verdict::apply)
+            if (v == verdict::apply || (v == verdict::unknown && how.opens_session))
                 return true;
             if (v == verdict::repeated)
                 result = sessions_.result_of(*how.from);
+            else if (awaits_session(*how.from))
+                ec = explained(errc::session_expired, "the client's first command threw while this one "
+                                                 "was in flight; it had no effect, so repeat it");
             else
                 ec = v == verdict::forgotten ? errc::result_forgotten : errc::session_expired;
         } else if (!how.key.text.empty()) {
@@ -280,7 +301,9 @@ private:
     void remember(any_command const& command, durable_record const& how, std::string_view result)
     {
         if (how.from) {
-            PERDURE_COSTLY_ASSERT(sessions_.judge(*how.from) == client_sessions::verdict::apply);
+            PERDURE_COSTLY_ASSERT(sessions_.judge(*how.from) == client_sessions::verdict::apply ||
+                                  how.opens_session);
+            sessions_.refused().remove(how.from->client);
             // Uses the limit from when the record was written. A lower one would refuse commands
             // that took effect then.
             auto limits = limits_;

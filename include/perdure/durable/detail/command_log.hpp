@@ -4,7 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMAND_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_COMMAND_LOG_HPP
 
+#include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/detail/manifest.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
@@ -20,101 +22,115 @@
 #include <string>
 #include <vector>
 
-/* What a state engine stands on: a disk, a disk with standbys, or a group. */
 namespace perdure::detail {
 
 struct durable_image;
 template <class World>
 class disk_log;
 
-/// What became of a command.
-struct decided_command {
-    position at = 0; ///< Its place, the same in all copies.
-    /// Its bytes. Empty: it is applied as it was given here, or if it is not awaited, the place holds nothing to be applied.
-    std::span<std::byte const> record{};
-    bool awaited =
-        false;       ///< It is the oldest that was proposed here and of which nothing was heard.
-    error_code ec{}; ///< It is not applied, and this is why.
-};
-
-/// The state engine that owns a log. Called on the loop, and but for start() never inside a call of the log.
+/// The state engine that owns a log. A log calls it on the loop, and never inside a call of its own,
+/// except replay() and start().
 class log_owner {
 public:
-    /// In order. The records stay until this returns. @returns why the state takes no more; no error if it does.
+    /// The records stay valid until this returns. Returns why the state applies no more commands.
     virtual error_code decided(std::span<decided_command const>) = 0;
-    /// Calls `f` when the state has all that was decided before, with why it takes no more.
+    /// Calls `f` with the result of decided(), once the state has all earlier decisions.
     virtual void then(std::function<void(error_code)> f) = 0;
-    /// Questions up to this one may be answered, or never will be. @returns whether they were answered.
-    virtual bool confirmed(std::uint64_t question, error_code) = 0;
-    /// The log decides nothing any more, until it is opened anew. `detail` is for people; empty: they know why.
+    /// Reads up to this index may run, or fail with the error. Returns whether none of them waits.
+    virtual bool confirmed(std::uint64_t read_index, error_code) = 0;
+    /// The log decides nothing more. `detail` is for an event; if it is empty, there is none.
     virtual void stopped(error_code, std::string detail) = 0;
+    /// The log could not remove the records that no snapshot needs.
+    virtual void not_trimmed(error_code) = 0;
 
-    /// While start() is under way; see durable_progress. @returns false if nobody waits for it any more.
+    /// During replay(); see durable_progress. Returns false if the owner is gone.
     virtual bool progress(durable_progress::stage, position until) = 0;
+    /// See applied_state::whole.
+    virtual bool whole() const noexcept = 0;
 
-    // -- for a log that others take part in
+    // -- for a log that other machines take part in
 
-    /// Whether this program has such commands: `ec` and `reason` say why not.
+    /// Checks that this program can read a record. `ec` and `reason` say why not.
     virtual void examine(std::span<std::byte const> record, std::string& reason,
                          error_code& ec) = 0;
-    /// The state is another one from now on, as of this place.
+    /// Replaces the state with a snapshot that ends at this position.
     virtual void install(durable_image&&, position) = 0;
-    /// Somebody needs a snapshot. @param may_be_ahead  the state may go on changing meanwhile, if its type offers that.
+    /// Another machine needs a snapshot.
+    /// @param may_be_ahead  the state may change meanwhile, if its type offers that
     virtual void save(bool may_be_ahead) = 0;
-    /// A command came to another result elsewhere.
+    /// A command had another result elsewhere.
     virtual void differs(position, std::string detail) = 0;
-    /// The last place whose commands the state shows.
+    /// The last position whose command the state shows.
     virtual position shown() const noexcept = 0;
 
 protected:
     ~log_owner() = default;
 };
 
-/** Puts commands in order, keeps them, and says which count. */
+/// Orders commands, keeps them, and reports which are committed. It is a disk, a disk with standbys,
+/// or a group.
 class command_log {
 public:
     using done_function = std::function<void(error_code)>;
+    using kept_snapshots = std::optional<std::vector<std::uint64_t>>;
 
     virtual ~command_log() = default;
 
-    /// Fills in the report's part about the log.
+    // -- the steps of an opening, in order. The report stays valid until `done` is called.
+
+    /// Takes the lock and scans the log. It changes no file.
     virtual void open(durable_report&, done_function) = 0;
-    /** Goes on from a state that holds everything before `next`, and tells its owner what else this disk knows to count.
-     *
-     *  `resume` stood before the snapshot that was loaded. The report, which stays until `done` is called, gets what people may want to know.
-     */
-    virtual void start(log_owner&, durable_report&, position next,
-                       std::vector<std::byte> const& resume, done_function) = 0;
+    /// The lowest position in a snapshot's header from which this log can continue; 0 if unknown.
+    virtual std::uint64_t oldest_usable_snapshot() const { return 0; }
+    /// Continues from a state that holds all before `next`. `resume` comes from its snapshot.
+    virtual void replay(log_owner&, durable_report&, position next,
+                        std::vector<std::byte> const& resume, done_function) = 0;
+    /// Compares itself with the stored manifest, and fills in its fields of the new one.
+    virtual error_code identify(std::optional<manifest> const& stored, manifest&,
+                                durable_report&) = 0;
+    /// Repairs the files.
+    virtual void begin_writing(durable_report&, done_function) = 0;
+    virtual void start(durable_report&, done_function done) { done({}); }
 
-    /// What all who get a command read; null: the same as this program.
+    // -- commands and reads
+
+    /// The forms that all copies read; null: those of this program.
     virtual command_forms const* readers() const { return nullptr; }
-    /// `ec` says why it is not taken, and had no effect.
+    /// `ec` says why the command is refused. It then has no effect.
     virtual void propose(std::vector<std::byte> record, error_code& ec) = 0;
-    /// Whether what is on this disk counts, so that the state may answer for itself.
-    virtual bool decides_alone() const = 0;
-    /// A question to the state. It may be answered when confirmed() names this number; 0: behind the commands that were given here before.
-    virtual std::uint64_t ask() = 0;
+    /// Whether a commit needs other machines now.
+    virtual bool waits_for_others() const = 0;
+    /// The error for a committed command that the state does not apply because of `cause`.
+    virtual error_code unapplied(error_code cause) const { return cause; }
+    /// A read may run when confirmed() names this index. 0: it only waits for earlier commands.
+    virtual std::uint64_t read_index() { return 0; }
 
-    /// A command came to a result and a state with these digests, as it must have everywhere.
+    /// The digests of a command's result and of the state, which all copies must share.
     virtual void applied(position, std::uint64_t /*result*/, std::uint64_t /*state*/) {}
-    /// The state has come here in another way: by a snapshot, or while it was not whole.
+    /// The state has reached a position by a snapshot, or while it was not whole.
     virtual void arrived(position, std::uint64_t /*state*/) {}
 
-    /// What a snapshot of the state as it is now has to remember; nothing: there should be none now.
-    virtual std::optional<std::vector<std::byte>> resume_point() = 0;
-    /// The snapshot that was begun last is safe. @param whole  see applied_state::whole.
-    virtual void snapshot_taken(position, bool whole) = 0;
+    // -- snapshots
 
-    /// The owner is about to close it: it waits for nothing that may never come.
+    /// The bytes that a snapshot of the present state must carry. Nothing forbids a snapshot now.
+    virtual std::optional<std::vector<std::byte>> resume_point() = 0;
+    /// The last snapshot is safe, so the log may trim itself.
+    /// @param whole  see applied_state::whole
+    /// @param kept   see durable_snapshots::kept
+    virtual void snapshot_taken(position, bool whole, kept_snapshots const& kept) = 0;
+
+    // -- the end
+
+    /// A close will follow, so the log stops waiting for things that may never happen.
     virtual void hurry() {}
-    /// Nothing is under way here.
+    /// No command is in flight. It also ends an opening that has failed.
     virtual void close(done_function) = 0;
     /// The owner is gone.
     virtual void stop() = 0;
 
     /// Null for the log of a group.
     virtual disk_log<any_world>* disk() noexcept { return nullptr; }
-    /// Of what is on this disk.
+    /// The log that snapshots name; zero if they name none.
     virtual wal_format::log_id id() const = 0;
     virtual wal_counters counters() const = 0;
     /// Whether it waits for space on this disk.

@@ -28,12 +28,13 @@
 
 namespace perdure::detail {
 
-/// The record of a command; `ec` is what its type threw. `clients` are remembered, if one gave it. `readers`: see any_command::encode
+/// The record of a command. `ec` receives the error that its type threw. See any_command::encode for
+/// `readers`, and durable_record for the other parameters.
 template <class Types>
 std::vector<std::byte> encode_command(Types const& types, any_command const& command,
                                       std::optional<client_command> const& from,
                                       std::uint32_t clients, command_forms const* readers,
-                                      error_code& ec)
+                                      error_code& ec, bool opens_session = false)
 {
     std::vector<std::byte> record;
     ec = command.not_kept;
@@ -60,7 +61,8 @@ std::vector<std::byte> encode_command(Types const& types, any_command const& com
             auto const version =
                 readers ? (std::min)(its.command_version, readers->version) : its.command_version;
             record = encode_durable_record({version, from, from ? clients : 0, bytes,
-                                            readers ? readers->apply : its.apply_version, name, command.key});
+                                            readers ? readers->apply : its.apply_version, name,
+                                            command.key, opens_session});
         },
         ec);
     if (record.empty() && !ec)
@@ -104,6 +106,17 @@ void decode_command(Types const& types, any_command& command, std::span<std::byt
     }
     if (!decoded)
         refuse(errc::cannot_decode, "cannot be read as a command: has its type changed?");
+}
+
+/// Only checks that a record can be decoded. Returns the reason for `ec`.
+template <class Types>
+char const* examine_record(Types const& types, any_command& command,
+                           std::span<std::byte const> bytes, error_code& ec)
+{
+    durable_record ignored;
+    char const* reason = "";
+    decode_command(types, command, bytes, ignored, reason, ec);
+    return reason;
 }
 
 /* Becomes each command that nobody waits for here: an object for each state. */

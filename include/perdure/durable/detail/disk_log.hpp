@@ -8,6 +8,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_log.hpp>
+#include <perdure/durable/detail/recoverable.hpp>
 #include <perdure/durable/detail/replay_gaps.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
@@ -53,10 +54,9 @@ protected:
  * A state that follows another one gets that one's records by take(), and proposes none.
  *
  * Invariants:
- *   1. the owner hears of each record once, in order;
+ *   1. the owner hears of each record once, in order (checked in every build);
  *   2. own records never mix with another state's;
- *   3. the log is trimmed only up to the older of two snapshots, and it reaches the newer one
- *      (checked in every build).
+ *   3. the log is trimmed only as first_needed() allows (checked in every build).
  */
 template <class World>
 class disk_log final : public command_log,
@@ -66,9 +66,14 @@ public:
     using done_function = command_log::done_function;
     using taken_function = std::function<void(error_code, position)>;
 
-    disk_log(World const& world, std::unique_ptr<durable_log> records, range_source lost_ranges)
+    using log_factory = std::function<std::unique_ptr<durable_log>(wal_options)>;
+
+    disk_log(World const& world, log_factory make, wal_options options, range_source lost_ranges)
         : executor_(world.get_executor()),
-          records_(std::move(records)),
+          make_records_(std::move(make)),
+          options_(std::move(options)),
+          records_(make_records_(options_)),
+          mark_(world.entropy() | 1),
           lost_ranges_(std::move(lost_ranges))
     {
     }
@@ -88,24 +93,25 @@ public:
         records_->open(this->weak_from_this(),
                        [self = this->shared_from_this(), &report,
                         done = std::move(done)](error_code ec, recovery_report const& found) {
-                           if (self->stopped_)
-                               return;
-                           report.log = found;
-                           done(ec);
+                           if (!self->stopped_)
+                               self->scanned(ec, found, report, done);
                        });
     }
+    std::uint64_t oldest_usable_snapshot() const override
+    {
+        return lost_ranges_ ? 0 : records_->first_position();
+    }
 
-    void start(log_owner& owner, durable_report& report, position next,
-               std::vector<std::byte> const&, done_function done) override
+    void replay(log_owner& owner, durable_report& report, position next,
+                std::vector<std::byte> const&, done_function done) override
     {
         BOOST_ASSERT(!owner_);
         owner_ = &owner;
         report_ = &report;
         started_ = std::move(done);
         newest_snapshot_ = next;
-        // The state needs every record from there on, and the log must not give those positions out anew.
-        bool const begins_late = records_->first_position() > next && !lost_ranges_;
-        if (begins_late || records_->next_position() < next) {
+        // Another copy can give lost records, but the log must not give their positions out anew.
+        if (!reaches_end(next, {lost_ranges_ ? 1 : records_->first_position(), extent().next})) {
             report.detail =
                 "the state needs the log from position " + std::to_string(next) + ", and it has " +
                 counted(position_range{records_->first_position(), records_->next_position() - 1});
@@ -113,6 +119,8 @@ public:
                                ? errc::no_good_snapshot
                                : errc::acknowledged_data_lost);
         }
+        if (first_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
+            return refuse_gap();
         gaps_.begin(next);
         auto const first = (std::max)(next, records_->first_position());
         if (first == records_->next_position())
@@ -127,6 +135,34 @@ public:
                     self->pass_on(at, record);
             },
             [self = this->shared_from_this()](error_code ec, position) { self->replayed(ec); });
+    }
+
+    error_code identify(std::optional<manifest> const& stored, manifest& m,
+                        durable_report& report) override
+    {
+        bool const accepts_loss = options_.mode == recovery_mode::point_in_time ||
+                                  options_.mode == recovery_mode::salvage;
+        if (stored && report.log.outcome == recovery_outcome::created && wal() && !accepts_loss) {
+            report.detail = "the manifest names a log, but " + options_.directory +
+                            " has none: mount it, or remove the manifest to begin anew";
+            return errc::acknowledged_data_lost;
+        }
+        m.of = manifest::kind::alone;
+        m.log = id();
+        // A released version may have replaced the log, and left the manifest.
+        if (stored && stored->log == m.log)
+            m.history = stored->history;
+        m.fork({opened_at_, mark_});
+        return {};
+    }
+
+    void begin_writing(durable_report& report, done_function done) override
+    {
+        records_->on_trim_failure = [weak = this->weak_from_this()](error_code ec) {
+            if (auto const self = weak.lock(); self && self->owner_)
+                self->owner_->not_trimmed(ec);
+        };
+        records_->begin_writing(report.log, std::move(done));
     }
 
     // -- commands
@@ -147,8 +183,7 @@ public:
         if (copier_)
             copier_->proposed(std::move(record));
     }
-    bool decides_alone() const override { return !copier_; }
-    std::uint64_t ask() override { return 0; }
+    bool waits_for_others() const override { return copier_ != nullptr; }
 
     void written(error_code ec, position first, std::size_t count) override
     {
@@ -213,15 +248,15 @@ public:
     {
         return std::vector<std::byte>();
     }
-    void snapshot_taken(position next, bool) override
+    /// The only place that deletes records.
+    void snapshot_taken(position next, bool, kept_snapshots const& kept) override
     {
-        // The store keeps two generations; the log has to reach back to the older one.
-        auto const older = std::exchange(newest_snapshot_, next);
-        if (older <= records_->first_position())
-            return;
-        if (next < older || next > records_->next_position())
-            return stop_for_bug(PERDURE_BROKEN_INVARIANT);
-        records_->trim(older - 1);
+        auto const first = first_needed(next, std::exchange(newest_snapshot_, next),
+                                        kept ? *kept : std::span<position const>(), extent());
+        if (!first)
+            stop_for_bug(PERDURE_BROKEN_INVARIANT);
+        else if (*first > records_->first_position())
+            records_->trim(*first - 1);
     }
 
     // -- the end
@@ -271,6 +306,8 @@ private:
         taken_function done;
     };
 
+    log_extent extent() const { return {records_->first_position(), records_->next_position()}; }
+
     void stop_for_bug(error_code ec)
     {
         newest_snapshot_ = 1; // No snapshot so far justifies a trim.
@@ -284,6 +321,11 @@ private:
     {
         for (std::size_t n = 0; n < commands_a_turn && !settled_.empty();) {
             auto& s = settled_.front();
+            if (!s.ec && s.first < undecided_) {
+                s.ec = PERDURE_BROKEN_INVARIANT;
+                owner_->stopped(s.ec, s.ec.what());
+                continue; // The program may have destroyed the state.
+            }
             n += taken_.empty() ? decide_own(s) : decide_taken(s);
             if (!settled_.empty() && settled_.front().count == 0)
                 settled_.pop_front();
@@ -294,6 +336,14 @@ private:
             close(std::exchange(closing_, nullptr));
     }
 
+    void advance(settled& s, std::size_t count)
+    {
+        s.first += count;
+        s.count -= count;
+        if (!s.ec)
+            undecided_ = s.first;
+    }
+
     std::size_t decide_own(settled& s)
     {
         BOOST_ASSERT(owner_);
@@ -302,8 +352,7 @@ private:
         decided_.clear();
         for (std::size_t i = 0; i != n; ++i)
             decided_.push_back({s.ec ? 0 : s.first + i, {}, true, s.ec});
-        s.first += n;
-        s.count -= n;
+        advance(s, n);
         owner_->decided(decided_);
         return n;
     }
@@ -319,8 +368,7 @@ private:
         decided_.clear();
         for (std::size_t i = 0; i != n && !ec && !missed_; ++i)
             decided_.push_back({s.first + i, t.records[i]});
-        s.first += n;
-        s.count -= n;
+        advance(s, n);
         if (!decided_.empty())
             missed_ = owner_->decided(decided_);
         if (owner_)
@@ -335,13 +383,55 @@ private:
         return n;
     }
 
-    // -- what was lost
+    // -- opening
+
+    /// A snapshot may cover the damage. Only salvage shows which records are affected.
+    void scanned(error_code ec, recovery_report const& found, durable_report& report,
+                 done_function const& done)
+    {
+        report.log = found;
+        bool const is_damaged = ec ? ec == errc::acknowledged_data_lost : !found.lost.empty() && found.lost.front().first < extent().next;
+        bool const may_look = options_.mode == recovery_mode::tail ||
+                              options_.mode == recovery_mode::point_in_time;
+        if (first_scan_ || !is_damaged || !may_look || options_.read_only || !wal())
+            return done(ec ? blame_first_scan(ec, report) : ec);
+        first_scan_.emplace(ec, found);
+        records_->close([self = this->shared_from_this(), &report, done](error_code) {
+            if (self->stopped_)
+                return;
+            auto salvaging = self->options_;
+            salvaging.mode = recovery_mode::salvage;
+            self->records_ = self->make_records_(std::move(salvaging));
+            self->open(report, done);
+        });
+    }
+
+    /// The program has not asked for salvage, so it gets the verdict of its own mode.
+    error_code blame_first_scan(error_code ec, durable_report& report) const
+    {
+        if (!first_scan_)
+            return ec;
+        report.log = first_scan_->second;
+        return first_scan_->first ? first_scan_->first : ec;
+    }
+
+    void refuse_gap()
+    {
+        report_->detail = "no snapshot has the lost commands, and a state skips none in any mode: "
+                          "restore a backup, or set durable_options::lost_ranges";
+        started(errc::acknowledged_data_lost);
+    }
 
     void started(error_code ec)
     {
-        opened_at_ = records_->next_position();
-        if (started_)
-            std::exchange(started_, nullptr)(ec);
+        if (!owner_)
+            return;
+        opened_at_ = undecided_ = records_->next_position();
+        if (!ec && !owner_->whole())
+            ec = errc::acknowledged_data_lost; // The snapshot is ahead of the log.
+        if (ec == errc::acknowledged_data_lost || ec == errc::no_good_snapshot)
+            ec = blame_first_scan(ec, *report_);
+        std::exchange(started_, nullptr)(ec);
     }
 
     void pass_on(position at, std::span<std::byte const> record)
@@ -361,7 +451,7 @@ private:
         if (gaps_.whole())
             return end_replay();
         if (!lost_ranges_)
-            return started(errc::acknowledged_data_lost);
+            return refuse_gap();
         fetch();
     }
 
@@ -401,9 +491,12 @@ private:
     }
 
     asio::any_io_executor executor_;
+    log_factory make_records_;
+    wal_options options_;
     std::unique_ptr<durable_log> records_;
+    std::uint64_t mark_; ///< Of this opening; see manifest.
     std::shared_ptr<log_copier> copier_;
-    log_owner* owner_ = nullptr; ///< From start() on, and null again when it is gone.
+    log_owner* owner_ = nullptr; ///< From replay() on, and null again when it is gone.
     bool stopped_ = false;
 
     std::size_t under_way_ = 0;   ///< Records on their way to the disk,
@@ -415,9 +508,11 @@ private:
         missed_; ///< Why a record could not be applied. Then none behind it is, because a snapshot would lack it for good.
     position newest_snapshot_ = 1;
     position opened_at_ = 1;
+    position undecided_ = 1; ///< The first position that the owner has not heard of.
     done_function closing_;
 
     // While it starts.
+    std::optional<std::pair<error_code, recovery_report>> first_scan_; ///< See scanned().
     range_source lost_ranges_;
     durable_report* report_ = nullptr;
     done_function started_;

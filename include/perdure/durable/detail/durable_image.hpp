@@ -108,6 +108,8 @@ struct durable_codec {
     bool of_group = false; ///< Images have something to resume.
 
     std::uint32_t id() const noexcept { return of_group ? bytes_codec::id() : slices_codec::id(); }
+    /// The first position that a snapshot lacks. A group's snapshot names its last entry instead.
+    position next_position(std::uint64_t stored) const noexcept { return stored + (of_group ? 1 : 0); }
     static constexpr std::uint32_t version() noexcept { return 1; }
     static constexpr bool reads(std::uint32_t v) noexcept { return v == 1; }
 

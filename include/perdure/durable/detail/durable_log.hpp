@@ -14,6 +14,7 @@
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/bind_executor.hpp>
+#include <boost/asio/error.hpp>
 
 #include <concepts>
 #include <cstddef>
@@ -34,8 +35,10 @@ public:
     using done_function = std::function<void(error_code)>;
 
     virtual ~durable_log() = default;
-    /// `listener` receives the outcome of each append.
+    /// See log_engine::defer_writing. `listener` receives the outcome of each append.
     virtual void open(std::weak_ptr<log_listener> listener, opened_function) = 0;
+    /// Updates the report of open(), which stays valid until `done` is called.
+    virtual void begin_writing(recovery_report&, done_function done) { done({}); }
     /// After a crash, all of the records exist or none. `ec` says why they were refused.
     virtual void append(record_list, error_code& ec) = 0;
     virtual void replay(position from, visit_function, replayed_function) = 0;
@@ -52,6 +55,18 @@ public:
     virtual position first_position() const = 0;
     virtual position next_position() const = 0;
     virtual wal_counters counters() const = 0;
+
+    /// Receives the error of each trim that fails, while the log exists.
+    done_function on_trim_failure;
+
+protected:
+    auto trim_handler() const
+    {
+        return [report = on_trim_failure](error_code ec) {
+            if (ec && ec != asio::error::operation_aborted && ec != errc::closed && report)
+                report(ec);
+        };
+    }
 };
 
 /// Adapts a custom log that replaces basic_wal.
@@ -90,7 +105,7 @@ public:
     }
     void trim(position up_to) override
     {
-        log_.async_trim(up_to, on_loop([](error_code) {}));
+        log_.async_trim(up_to, on_loop(trim_handler()));
     }
     void close(done_function f) override { log_.async_close(on_loop(std::move(f))); }
 
@@ -117,7 +132,18 @@ public:
     void open(std::weak_ptr<log_listener> listener, opened_function f) override
     {
         engine().listen(std::move(listener));
+        engine().defer_writing();
         engine().open(std::move(f), engine().executor());
+    }
+    void begin_writing(recovery_report& report, done_function done) override
+    {
+        engine().begin_writing(
+            [&report, done = std::move(done)](error_code ec, recovery_report const& found) {
+                if (ec != asio::error::operation_aborted)
+                    report = found;
+                done(ec);
+            },
+            engine().executor());
     }
     void append(record_list records, error_code& ec) override { engine().append(records, ec); }
     void replay(position from, visit_function visit, replayed_function f) override
@@ -126,8 +152,7 @@ public:
     }
     void trim(position up_to) override
     {
-        engine().trim(
-            up_to, [](error_code) {}, engine().executor());
+        engine().trim(up_to, trim_handler(), engine().executor());
     }
     void close(done_function f) override { engine().close(std::move(f), engine().executor()); }
     void stop_waiting_for_space() override { engine().stop_waiting_for_space(); }

@@ -123,6 +123,9 @@ struct durable_types {
     std::function<command_forms()> forms{}; ///< The schema versions that this program reads.
     bool exactly_once = false;              ///< See exactly_once_state.
     bool strong_apply = false;              ///< See strong_apply.
+    bool always_decodes = false; ///< Each command that can be encoded can be decoded.
+    /// See durable_record::opens_session. Groups do without, because all members would have to agree.
+    bool opens_sessions_late = false;
 
     /// Answers a client's query, or returns false if there is none of this number. May throw. Null: there are none. See has_queries.
     bool (*query)(any_state const&, std::uint32_t number, byte_source& arguments,

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_DURABLE_TYPES_OF_HPP
 #define PERDURE_DURABLE_DETAIL_DURABLE_TYPES_OF_HPP
 
+#include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/listed_queries.hpp>
@@ -268,6 +269,13 @@ inline constexpr bool saved_in_slices =
     viewable_state<State> ||
     (fuzzy_state<State> && !(exactly_once_state<State> && strong_apply<State>));
 
+/// Types without a `serialize` of the user, which the archive always reads back.
+template <class T>
+inline constexpr bool is_plain_command =
+    std::is_arithmetic_v<T> || std::is_enum_v<T> || std::is_same_v<T, std::string>;
+template <class T>
+inline constexpr bool is_plain_command<std::vector<T>> = is_plain_command<T>;
+
 template <class State, class Command, class Codec>
 durable_types types_of()
 {
@@ -287,6 +295,8 @@ durable_types types_of()
     t.snapshots_may_be_ahead = fuzzy_state<State> && !viewable_state<State>;
     t.state_version = version_of<State>();
     t.strong_apply = strong_apply<State>;
+    t.always_decodes =
+        std::is_same_v<Codec, archive_command_codec<Command>> && is_plain_command<Command>;
     if constexpr (has_queries<State>)
         t.query = [](any_state const& s, std::uint32_t number, byte_source& in, byte_sink& out) {
             return answer_query(static_cast<state_of<State> const&>(s).value, number, in, out);

@@ -8,8 +8,8 @@
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/durable_parts.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
-#include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/durable/detail/state_runner.hpp>
 #include <perdure/durable/detail/usual_snapshots.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
@@ -52,21 +52,23 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     if (!parts)
         parts = new_shared<usual_parts<World>>(world);
     auto options = checked(std::move(given));
-    durable_codec const codec{types, options.archive};
+    durable_codec codec{types, options.archive};
+    codec.types.opens_sessions_late = true;
     auto const trials = try_snapshots(options, codec);
     auto records = options.log;
-    records.directory = options.directory + "/log";
+    records.directory = state_directory(options.directory).log();
     if (options.lost_ranges) {
         // A cleanly closed log is not read on opening, so its losses would be found too late.
         records.mode = recovery_mode::salvage;
         records.verify_everything = true;
     }
-    auto const log = new_shared<disk_log<World>>(world, parts->make_log(std::move(records)),
-                                                 options.lost_ranges);
+    auto const log = new_shared<disk_log<World>>(
+        world, [parts](wal_options o) { return parts->make_log(std::move(o)); }, std::move(records),
+        options.lost_ranges);
     auto const snapshots = [parts, codec](durable_options const& o) {
-        return parts->make_snapshots(o.directory + "/snapshots", o.snapshots, codec);
+        return parts->make_snapshots(state_directory(o.directory).snapshots(), o.snapshots, codec);
     };
-    return new_shared<state_core<World>>(world, std::move(options), codec, log, snapshots, trials);
+    return new_shared<state_runner<World>>(world, std::move(options), codec, log, snapshots, trials);
 }
 
 } // namespace perdure::detail

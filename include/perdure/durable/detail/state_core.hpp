@@ -30,6 +30,7 @@ struct state_request {
     any_command* command = nullptr;
     std::optional<client_command> from{};
     std::size_t bytes = 0; ///< Of its record.
+    bool opens_session = false; ///< See durable_record.
     bool refused = false;  ///< It has its error, and only waits for earlier requests.
     std::uint64_t number = 0;
 };
@@ -166,6 +167,18 @@ public:
         reached_ = reached;
         whole_ = whole;
     }
+    void on_opened(position reached, bool whole) noexcept
+    {
+        life_.opened();
+        reached_ = reached;
+        whole_ = whole;
+    }
+    /// The state stops for good.
+    void fail(error_code const& why) noexcept
+    {
+        life_.fail(why);
+        halt(why);
+    }
     /// The runner could not apply a command.
     void halt(error_code const& why) noexcept
     {
@@ -295,7 +308,7 @@ private:
         if (c.ec)
             return {kind::reject, false, c.ec};
         if (halted_ || !is_running())
-            return {kind::drop, false, life_.failure() || !halted_ ? life_.refusal() : halted_};
+            return {kind::drop, false, halted_ ? halted_ : life_.refusal()};
         return {kind::apply};
     }
 

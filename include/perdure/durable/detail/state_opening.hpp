@@ -69,8 +69,8 @@ public:
         since_ = world_.now();
         auto places = world_.blocking_files();
         parts_.options.directory = absolute_path(places, parts_.options.directory);
-        parts_.manifest.second_directory =
-            absolute_path(places, parts_.options.log.second_directory);
+        if (auto const& second = parts_.options.log.second_directory; !second.empty())
+            parts_.manifest.second_directory = absolute_path(places, second);
         if (progress(durable_progress::stage::opening_log, 0, 0))
             parts_.log->open(report_, then("/log", [this] { read_manifest(); }));
     }
@@ -179,6 +179,7 @@ private:
         auto const log = parts_.log->id();
         parts_.options.snapshots.log_id = {log.high, log.low};
         parts_.snapshots = parts_.make_snapshots(parts_.options);
+        parts_.snapshots->log_starts_at(parts_.log->oldest_usable_snapshot());
         parts_.snapshots->load([this, runner = runner_.lock()](error_code ec, durable_image* image,
                                                                snapshot_info const& info,
                                                                snapshot_report const& found) {
@@ -268,7 +269,12 @@ private:
 
     void settle_snapshots()
     {
-        start();
+        parts_.snapshots->settle([this, next = then("/snapshots", [this] { start(); })](
+                                     error_code ec, snapshot_report found) {
+            if (!ec)
+                report_.snapshots = std::move(found);
+            next(ec);
+        });
     }
 
     void start()

@@ -12,12 +12,19 @@
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/manifest.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
+#include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/options.hpp>
+#include <perdure/world/detail/explained.hpp>
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
+#include <string_view>
 #include <utility>
 
 namespace perdure::detail {
@@ -37,9 +44,9 @@ struct state_parts {
           log(std::move(l)),
           make_snapshots(std::move(f)),
           trials(std::move(t)),
-          snapshots(make_snapshots(options)), // This checks their options.
           state(codec.types, options.sessions)
     {
+        snapshots = make_snapshots(options); // This checks their options.
     }
 
     /// An object that a record of another caller can be decoded into.
@@ -48,14 +55,50 @@ struct state_parts {
         return spare_commands(codec.types, record);
     }
 
+    /// Encodes a request's command and gives it to the log.
+    void propose(state_request& request, error_code& ec)
+    {
+        auto& command = *request.command;
+        auto const& from = request.from;
+        if (!command.key.text.empty())
+            command.key = stamped(command.key.text);
+        request.opens_session = from && state.awaits_session(*from);
+        auto record = encode_command(codec.types, command, from, options.sessions.clients, log->readers(), ec, request.opens_session);
+        if (ec == errc::unsupported_version && log->readers())
+            ec = explained(ec, "a member of the group that may have an older program, which "
+                               "cannot read this command; upgrade and start all members");
+        // A record that cannot be read would stop every later opening, and every other copy.
+        if (!ec && !types_for(codec.types, command).always_decodes) {
+            examine_record(codec.types, trial_commands(codec.types, record), record, ec);
+            if (ec == errc::cannot_decode)
+                ec = explained(errc::cannot_encode,
+                               "the command's type cannot load what it has saved");
+        }
+        request.bytes = record.size();
+        if (!ec)
+            log->propose(std::move(record), ec);
+    }
+
+    command_key stamped(std::string_view key) const
+    {
+        using namespace std::chrono;
+        auto const now = options.wall_clock ? nanoseconds(options.wall_clock())
+                                            : system_clock::now().time_since_epoch();
+        auto const number = [](milliseconds t) {
+            return static_cast<std::uint64_t>((std::max)(t, milliseconds(0)).count());
+        };
+        return {key, number(duration_cast<milliseconds>(now)), number(options.sessions.keys_for),
+                options.sessions.keys};
+    }
+
     durable_options options;
     durable_codec codec;
     std::shared_ptr<command_log> log; ///< Null once the owner is gone.
     snapshot_factory make_snapshots;
     std::shared_ptr<snapshot_trials> trials;
-    std::unique_ptr<durable_snapshots> snapshots; ///< Null once they may not be used.
+    std::unique_ptr<durable_snapshots> snapshots; ///< Null once the owner is gone.
     applied_state<Types> state;
-    other_commands<Types> spare_commands;
+    other_commands<Types> spare_commands, trial_commands;
     detail::manifest manifest;
 };
 

@@ -87,7 +87,7 @@ public:
     void follow(bool yes) override { following_ = yes; }
     void distrust_snapshots() override
     {
-        if (parts_.snapshots)
+        if (core_.is_running())
             parts_.snapshots->share_nothing();
     }
 
@@ -207,7 +207,7 @@ public:
         if (is_known)
             parts_.state.apply(command, request.from, 0, ec);
         else if (!ec)
-            request.bytes = parts_.propose(command, request.from, ec);
+            parts_.propose(request, ec);
         request.refused = ec || is_known;
         if (request.refused) {
             command.conclude(ec);
@@ -276,7 +276,6 @@ private:
     {
         if (ec)
             return not_opened(ec);
-        core_.on_progress(applied(), whole());
         saver_.opened(opening_);
         // Fetched records are durable here only with a snapshot.
         if (opening_.report().commands_fetched == 0)
@@ -290,7 +289,7 @@ private:
     void opened()
     {
         auto const& report = opening_.report();
-        core_.life().opened();
+        core_.on_opened(applied(), whole());
         openers_.complete_all({}, report);
         // The next opening would meet a skipped command again, and a fallback would meet the gap.
         if (core_.may_save() && (saver_.schedule().log_is_long() || report.commands_skipped != 0 ||
@@ -298,8 +297,7 @@ private:
             saver_.take(true);
         if (core_.life().is(phase::closing))
             log()->hurry();
-        if (!core_.is_running() || core_.life().is(phase::closing))
-            tell_change(core_.life().refusal());
+        this->call_last([this] { tell_change(core_.life().refusal()); });
         this->run();
     }
 
@@ -322,8 +320,10 @@ private:
         log()->close([self = this->shared_from_this(), done = std::move(done)](error_code ec) {
             if (self->has_ended())
                 return;
-            self->parts_.snapshots.reset();
-            done(ec);
+            self->parts_.snapshots->close([self, done, ec] {
+                if (!self->has_ended())
+                    done(ec);
+            });
         });
     }
 
@@ -338,11 +338,13 @@ private:
     }
     void examine(std::span<std::byte const> record, std::string& reason, error_code& ec) override
     {
-        reason = parts_.examine(record, ec);
+        reason = examine_record(types(), parts_.command_for(record), record, ec);
     }
 
     error_code decided(std::span<decided_command const> batch) override
     {
+        if (batch.empty())
+            return core_.halted();
         auto const self = this->shared_from_this();
         if (core_.life().is(phase::opening))
             return opening_.replay(batch);
@@ -378,8 +380,7 @@ private:
     }
     void stopped(error_code ec, std::string detail) override
     {
-        auto const self = this->shared_from_this();
-        core_.life().fail(ec);
+        core_.fail(ec);
         if (!detail.empty())
             tell({durable_event_kind::stopped, applied(), ec, std::move(detail), {}});
         this->call_last([this, ec] { tell_change(ec); });
@@ -404,15 +405,17 @@ private:
             } else if (e.what == kind::reject || e.what == kind::drop || e.what == kind::complete) {
                 complete(e, completed);
             } else {
-                post_waiters(std::move(completed));
-                completed = {};
+                post(completed);
                 perform(e);
             }
         }
-        post_waiters(std::move(completed));
+        post(completed);
         PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);
         return false;
     }
+
+    /// Leaves the list empty.
+    static void post(waiting_list& completed) { post_waiters(std::move(completed)); }
 
     /// Null if the caller is gone, or if the loop has shut down.
     waiting_operation* take_caller(state_request const& r)
@@ -440,9 +443,9 @@ private:
             return core_.halt(asio::error::operation_aborted); // The loop has shut down.
         error_code ec;
         saver_.logged((std::max)(who ? request.bytes : 0, c.record.size()));
-        bool const applied = (who || !c.record.empty());
+        bool const is_command = who || !c.record.empty();
         if (who && c.record.empty())
-            state.apply(*request.command, request.from, c.at, ec);
+            state.apply(*request.command, request.from, c.at, ec, request.opens_session);
         else
             apply_record(c, who ? request.command : nullptr, ec);
         core_.on_progress(state.reached(), state.whole());
@@ -450,10 +453,9 @@ private:
             request.command->conclude(ec);
             completed.push_back(*who);
         }
-        if (!applied || core_.halted() || !state.thrown())
+        if (!is_command || core_.halted() || !state.thrown())
             return;
-        post_waiters(std::move(completed));
-        completed = {};
+        post(completed);
         threw(ec);
     }
 
@@ -488,8 +490,7 @@ private:
               applied(), ec, text_of(state.thrown()), state.thrown()});
         if (!state.broken())
             return;
-        core_.life().fail(errc::apply_threw);
-        core_.halt(errc::apply_threw);
+        core_.fail(errc::apply_threw);
         saver_.cancel(); // A snapshot of the half-changed state must never be published.
     }
 

@@ -194,7 +194,7 @@ private:
         if (!ec)
             last_bytes_ = info.raw_size;
         if (!ec && !core_.life().failure())
-            parts_.log->snapshot_taken(info.position, whole, {});
+            parts_.log->snapshot_taken(info.position, whole, parts_.snapshots->kept());
         if (ec && ec != asio::error::operation_aborted && core_.is_running()) {
             info.detail = "state " + boost::core::demangle(parts_.codec.types.state->name()) +
                           (info.detail.empty() ? "" : ": ") + info.detail;

@@ -177,8 +177,8 @@ public:
     }
 
     /// What the disk lost is none of its errors: others have it.
-    void start(log_owner& owner, durable_report& report, position,
-               std::vector<std::byte> const& resume, done_function done) override
+    void replay(log_owner& owner, durable_report& report, position,
+                std::vector<std::byte> const& resume, done_function done) override
     {
         owner_ = &owner;
         report_ = &report;
@@ -196,6 +196,33 @@ public:
                     self->replay_.take(at, record);
             },
             [self = this->shared_from_this()](error_code ec, position) { self->replayed(ec); });
+    }
+
+    error_code identify(std::optional<manifest> const&, manifest& m, durable_report&) override
+    {
+        m.of = manifest::kind::member;
+        m.log = log_->id();
+        return {};
+    }
+
+    void begin_writing(durable_report& report, done_function done) override
+    {
+        log_->on_trim_failure = [weak = this->weak_from_this()](error_code ec) {
+            if (auto const self = weak.lock(); self && self->owner_)
+                self->owner_->not_trimmed(ec);
+        };
+        log_->begin_writing(report.log, std::move(done));
+    }
+
+    void start(durable_report&, done_function done) override
+    {
+        auto const self = this->shared_from_this(); // The program may destroy the owner.
+        error_code ec;
+        take_part(ec);
+        done(ec);
+        has_started_ = !ec;
+        if (!ec)
+            turn();
     }
 
     // -- commands
@@ -219,8 +246,10 @@ public:
                 last_guess_ = ticket;
         wake();
     }
-    bool decides_alone() const override { return false; }
-    std::uint64_t ask() override
+    bool waits_for_others() const override { return true; }
+    /// The command takes effect on the other members, so its outcome is unknown here.
+    error_code unapplied(error_code) const override { return errc::timed_out; }
+    std::uint64_t read_index() override
     {
         auto const ticket = replica_->read();
         requests_.add_question(ticket, after(world_.now(), options_.patience));
@@ -238,12 +267,12 @@ public:
 
     std::optional<std::vector<std::byte>> resume_point() override
     {
-        return phase_ == phase::open ? snapshots_.resume_point() : std::nullopt;
+        return phase_ == phase::open && has_started_ ? snapshots_.resume_point() : std::nullopt;
     }
 
-    void snapshot_taken(position, bool whole) override
+    void snapshot_taken(position, bool whole, kept_snapshots const& kept) override
     {
-        if (snapshots_.taken(whole))
+        if (snapshots_.taken(whole, kept && !kept->empty() ? kept->front() : ~log_index(0)))
             wake();
     }
 
@@ -253,6 +282,11 @@ public:
     void close(done_function done) override
     {
         closing_ = std::move(done);
+        if (phase_ == phase::initial) { // The opening has failed.
+            forms_file_->stop();
+            peers_->stop();
+            return close_log();
+        }
         closing_since_ = world_.now();
         wake();
     }
@@ -326,12 +360,8 @@ private:
 
     void started(error_code ec)
     {
-        if (!ec)
-            take_part(ec);
         if (started_)
             std::exchange(started_, nullptr)(ec);
-        if (!ec)
-            turn();
     }
 
     void replayed(error_code ec)
@@ -691,7 +721,7 @@ private:
     asio::any_io_executor executor_;
     replicated_options options_;
     durable_codec codec_;
-    log_owner* owner_ = nullptr; ///< From start() on, and null again when it is gone.
+    log_owner* owner_ = nullptr; ///< From replay() on, and null again when it is gone.
     std::shared_ptr<replica> replica_;
     std::unique_ptr<durable_log> log_;
     group_snapshots<World> snapshots_;
@@ -715,6 +745,7 @@ private:
     typename World::timer last_words_; ///< No alarm, because it also acts when it is cancelled.
 
     // While it starts.
+    bool has_started_ = false; ///< Until then the state lacks the log's entries, so a snapshot gains nothing.
     done_function started_;
     durable_report* report_ = nullptr;
 

@@ -18,6 +18,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <span>
@@ -77,16 +78,22 @@ public:
         return encode(saving_);
     }
 
+    /// @param oldest_kept  the last entry of the store's oldest snapshot
     /// @returns whether the replica was told of it.
-    bool taken(bool whole)
+    bool taken(bool whole, log_index oldest_kept)
     {
         BOOST_ASSERT(saving_.index <= replica_.point().index);
         exchange_->stored(saving_.index, whole);
         if (saving_.index < newest_.index)
             return false; // One was fetched meanwhile.
-        // Should this snapshot rot, others have what lies behind the one before. Who has no others keeps it.
-        auto const older = std::exchange(newest_, saving_);
-        replica_.snapshot_taken(replica_.members().voters().size() > 1 ? saving_ : older);
+        older_.push_back(std::exchange(newest_, saving_));
+        while (older_.size() > 1 && older_[1].index <= oldest_kept)
+            older_.pop_front();
+        // If this snapshot rots, other voters have the entries. A lone member keeps them itself.
+        if (replica_.members().voters().size() > 1)
+            replica_.snapshot_taken(saving_);
+        else if (older_.front().index <= oldest_kept)
+            replica_.snapshot_taken(older_.front());
         BOOST_ASSERT(replica_.log().snapshot() <= newest_.index);
         return true;
     }
@@ -126,6 +133,7 @@ private:
     std::shared_ptr<snapshot_exchange<World>> exchange_;
     std::chrono::nanoseconds patience_;
     log_point newest_{};
+    std::deque<log_point> older_; ///< Of earlier snapshots in this life that the store may still have.
     log_point saving_{}; ///< Of the snapshot that was begun last.
 };
 

@@ -6,7 +6,7 @@
 
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
-#include <perdure/durable/detail/state_core.hpp>
+#include <perdure/durable/detail/state_runner.hpp>
 #include <perdure/durable/detail/wait_for_space.hpp>
 #include <perdure/replicated/detail/group_log.hpp>
 #include <perdure/replicated/detail/replicated_engine.hpp>
@@ -34,7 +34,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     codec.types.beside = std::make_shared<std::map<std::string, durable_types>>();
     auto const trials = try_snapshots(storage, codec);
     auto const log = std::make_shared<group_log<World>>(world, options, codec, trials);
-    auto const state = std::make_shared<state_core<World>>(
+    auto const state = std::make_shared<state_runner<World>>(
         world, storage, codec, log, [log](durable_options const&) { return log->make_snapshots(); },
         trials);
     log->serve_clients(state);

@@ -1,0 +1,100 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "support/catch.hpp"
+#include "support/hex.hpp"
+#include <perdure/durable/detail/manifest.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <random>
+#include <span>
+#include <vector>
+
+namespace {
+
+using perdure::errc;
+using perdure::error_code;
+using perdure::detail::manifest;
+namespace manifest_format = perdure::detail::manifest_format;
+
+manifest example()
+{
+    return {manifest::kind::alone, {1, 2}, "t", "/b", {{"1", {"x", "y"}}}, {{1, 5}, {9, 7}}};
+}
+
+/// Gives changed bytes a right checksum.
+void seal(std::vector<std::byte>& bytes)
+{
+    bytes.resize(bytes.size() - 4);
+    auto const sum = perdure::crc32c(bytes);
+    perdure::byte_writer(bytes).u32(sum);
+}
+
+} // namespace
+
+TEST_CASE("manifest: its bytes are those of the format's page", "[durable][format]")
+{
+    auto const bytes = manifest_format::encode(example());
+    CHECK(hex(bytes) == "504552445552454d010000000101000000000000000200000000000000"
+"0100000074020000002f620600000031097809790a"
+"020000000100000000000000050000000000000009000000000000000700000000000000de740689");
+    error_code ec;
+    CHECK(manifest_format::decode(bytes, ec) == example());
+}
+
+TEST_CASE("manifest: two copies share a mark only up to their fork", "[durable]")
+{
+    auto kept = example();
+    auto set_back = example();
+    kept.fork({20, 11});
+    set_back.fork({5, 13});
+    CHECK(kept.mark_at(4) == set_back.mark_at(4));
+    for (perdure::position const at : {5U, 9U, 20U})
+        CHECK(kept.mark_at(at) != set_back.mark_at(at));
+    CHECK(set_back.history.size() == 2);
+
+    for (perdure::position at = 21; at != 21 + manifest::marks_max; ++at)
+        kept.fork({at, at});
+    CHECK(kept.history.size() == manifest::marks_max);
+    CHECK(kept.mark_at(20) == 0);
+}
+
+TEST_CASE("manifest: damage is noticed, and any bytes are safe to read", "[durable][format]")
+{
+    auto const good = manifest_format::encode(example());
+    error_code ec;
+    for (std::size_t i = 0; i != good.size(); ++i) {
+        auto bytes = good;
+        bytes[i] ^= std::byte{1};
+        manifest_format::decode(bytes, ec);
+        CHECK(ec == (i < 8 ? errc::bad_magic : errc::checksum_mismatch));
+        manifest_format::decode(std::span(good).first(i), ec);
+        CHECK(ec);
+    }
+    for (unsigned seed = 0; seed != 5000; ++seed) {
+        std::mt19937 random(seed);
+        auto bytes = good;
+        for (int i = 0; i != 2; ++i)
+            bytes[8 + random() % (good.size() - 12)] = static_cast<std::byte>(random());
+        seal(bytes);
+        auto const read = manifest_format::decode(bytes, ec);
+        if (!ec && manifest_format::decode(manifest_format::encode(read), ec).history != read.history)
+            FAIL("seed " << seed);
+    }
+}
+
+TEST_CASE("manifest: a newer minor version is read, and a newer major one refused",
+          "[durable][format]")
+{
+    auto bytes = manifest_format::encode(example());
+    bytes[10] = std::byte{1};
+    bytes.resize(bytes.size() + 3);
+    seal(bytes);
+    error_code ec;
+    CHECK(manifest_format::decode(bytes, ec) == example());
+    bytes[8] = std::byte{2};
+    seal(bytes);
+    manifest_format::decode(bytes, ec);
+    CHECK(ec == errc::unsupported_version);
+}

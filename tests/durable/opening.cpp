@@ -1,0 +1,338 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// A state's directory: the decisions of an opening, the manifest, and the records that are kept.
+
+#include "support/catch.hpp"
+#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/durable.hpp>
+#include <perdure/simulation/crash_search.hpp>
+#include <perdure/simulation/disk_world.hpp>
+
+#include <boost/asio/io_context.hpp>
+#include <boost/serialization/string.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+namespace {
+
+using perdure::durable_options;
+using perdure::errc;
+using perdure::error_code;
+using perdure::recovery_mode;
+using perdure::simulation::disk;
+using perdure::simulation::disk_files;
+
+struct entry {
+    std::string text;
+    template <class Archive>
+    void serialize(Archive& archive, unsigned)
+    {
+        archive& text;
+        if (Archive::is_loading::value && text == "unreadable")
+            throw std::invalid_argument(text);
+    }
+};
+
+struct diary {
+    static constexpr bool exactly_once = true;
+    static constexpr bool apply_is_strong = true;
+    int entries = 0;
+    int apply(entry const& e) { return e.text == "throws" ? throw std::domain_error(e.text) : ++entries; }
+    void serialize(auto& archive, unsigned) { archive& entries; }
+};
+
+durable_options options()
+{
+    durable_options o;
+    o.directory = "d";
+    o.log.segment_bytes = 8192;
+    o.log.idle_seal_after = {};
+    return o;
+}
+
+/// One life of a process.
+struct process {
+    using world = perdure::simulation::basic_disk_world<disk_files>;
+
+    explicit process(disk_files const& files, durable_options const& o = options())
+        : state(world(io, files, ++lives), o)
+    {
+    }
+    explicit process(disk& d, durable_options const& o = options()) : process(disk_files(d), o) {}
+
+    error_code wait(auto start)
+    {
+        error_code result = errc::timed_out;
+        start([&result](error_code ec, auto const&...) { result = ec; });
+        io.restart();
+        io.run();
+        return result;
+    }
+    error_code open()
+    {
+        return wait([&](auto done) { state.async_open(done); });
+    }
+    error_code close()
+    {
+        return wait([&](auto done) { state.async_close(done); });
+    }
+    error_code snapshot()
+    {
+        return wait([&](auto done) { state.async_snapshot(done); });
+    }
+    error_code once(std::uint64_t sequence, std::string const& text)
+    {
+        return wait([&](auto done) {
+            state.async_execute_once(perdure::client_command{7, sequence}, entry{text}, done);
+        });
+    }
+    void write(int count)
+    {
+        for (int i = 0; i != count; ++i) {
+            entry const e{"entry " + std::to_string(entries() + 1) + std::string(500, '.')};
+            REQUIRE(!wait([&](auto done) { state.async_execute(e, done); }));
+        }
+    }
+    int entries() const { return state.state().entries; }
+
+    static inline std::uint64_t lives = 0;
+    boost::asio::io_context io;
+    perdure::basic_durable<diary, entry, world> state;
+};
+
+/// Leaves 30 entries and a snapshot of the first 20, as a killed process does.
+void fill(disk& d)
+{
+    process p(d);
+    REQUIRE(!p.open());
+    p.write(20);
+    REQUIRE(!p.snapshot());
+    p.write(10);
+}
+
+std::vector<std::string> paths_with(disk const& d, std::string const& part)
+{
+    auto all = d.paths();
+    std::erase_if(all, [&](auto const& path) { return path.find(part) == std::string::npos; });
+    return all;
+}
+void remove_all(disk& d, std::string const& part)
+{
+    error_code ec;
+    for (auto const& path : paths_with(d, part))
+        disk_files(d).remove(path, ec);
+}
+void damage_entry(disk& d, int number)
+{
+    auto const wanted = "entry " + std::to_string(number) + '.';
+    for (auto const& path : paths_with(d, ".seg"))
+        if (auto const at = perdure::as_text(d.contents(path)).find(wanted); at != std::string::npos)
+            return d.flip(path, at);
+    FAIL("the log has no " << wanted);
+}
+auto image_of(disk const& d)
+{
+    std::map<std::string, std::vector<std::byte>> all;
+    for (auto const& path : d.paths())
+        all[path] = d.contents(path);
+    return all;
+}
+perdure::detail::manifest manifest_on(disk const& d)
+{
+    error_code ec;
+    auto m = perdure::detail::manifest_format::decode(d.contents("d/manifest"), ec);
+    REQUIRE(!ec);
+    return m;
+}
+
+} // namespace
+
+TEST_CASE("opening: a refusal changes no file, and holds no lock", "[durable][sim]")
+{
+    disk d;
+    fill(d);
+    auto o = options();
+    o.type = "diary"; // A log would take this name from a successful opening.
+    auto expected = errc::acknowledged_data_lost;
+    SECTION("a record after the snapshot is damaged")
+    {
+        o.log.mode = GENERATE(recovery_mode::tail, recovery_mode::point_in_time, recovery_mode::salvage);
+        o.log.verify_everything = true;
+        damage_entry(d, 25);
+    }
+    SECTION("the snapshot is damaged, and so is the log before it")
+    {
+        o.log.mode = recovery_mode::salvage;
+        o.log.verify_everything = true;
+        damage_entry(d, 5);
+        d.flip(paths_with(d, ".snap").front(), 100);
+    }
+    SECTION("a newer program has written the manifest")
+    {
+        auto bytes = d.contents("d/manifest");
+        bytes[8] = std::byte{2};
+        bytes.resize(bytes.size() - 4);
+        auto const sum = perdure::crc32c(bytes);
+        perdure::byte_writer(bytes).u32(sum);
+        d.put("d/manifest", std::span<std::byte const>(bytes));
+        expected = errc::unsupported_version;
+    }
+    auto const before = image_of(d);
+    process first(d, o), second(d, o);
+    CHECK(first.open() == expected);
+    CHECK(second.open() == expected);
+    CHECK(first.entries() == 0);
+    CHECK((image_of(d) == before));
+}
+
+TEST_CASE("opening: damage that a snapshot covers costs nothing", "[durable][sim]")
+{
+    disk d;
+    fill(d);
+    auto o = options();
+    o.log.mode = GENERATE(recovery_mode::tail, recovery_mode::point_in_time);
+    o.log.verify_everything = true;
+    damage_entry(d, GENERATE(3, 20));
+    for (int const entries : {30, 31}) {
+        process p(d, o);
+        REQUIRE(!p.open());
+        CHECK(p.entries() == entries);
+        p.write(1);
+    }
+}
+
+TEST_CASE("opening: a state whose log is gone does not begin anew", "[durable][sim]")
+{
+    disk d;
+    fill(d);
+    remove_all(d, "d/log/");
+    remove_all(d, "d/snapshots/");
+    auto const ec = process(d).open();
+    CHECK(ec == errc::acknowledged_data_lost);
+    CHECK(ec.what().find("remove the manifest") != std::string::npos);
+    remove_all(d, "d/manifest");
+    CHECK(!process(d).open());
+}
+
+TEST_CASE("opening: a close at any step ends closed, and releases the directory", "[durable][sim]")
+{
+    bool opened = false;
+    for (int steps = 0; !opened; ++steps) {
+        disk d;
+        fill(d);
+        process p(d);
+        p.state.async_open([&](error_code, auto const&) { opened = true; });
+        for (int i = 0; i != steps; ++i)
+            p.io.poll_one();
+        bool const was_open = opened;
+        CHECK(!p.close());
+        CHECK(opened);
+        CHECK(p.once(1, "late") == errc::closed);
+        CHECK(!process(d).open());
+        opened = was_open;
+    }
+}
+
+TEST_CASE("manifest: each opening adds a mark, and a stale manifest is rebuilt", "[durable][sim]")
+{
+    disk d, other;
+    fill(d);
+    auto const first = manifest_on(d);
+    std::size_t marks = 1;
+    SECTION("intact") { marks = 2; }
+    SECTION("damaged") { d.flip("d/manifest", 20); }
+    SECTION("of a log that a released version has replaced")
+    {
+        fill(other);
+        auto const bytes = other.contents("d/manifest");
+        d.put("d/manifest", std::span<std::byte const>(bytes));
+    }
+    REQUIRE(!process(d).open());
+    auto const second = manifest_on(d);
+    CHECK(second.log == first.log);
+    CHECK(second.history.size() == marks);
+    CHECK(second.mark_at(30) == (marks == 2 ? first.mark_at(30) : 0));
+    CHECK(second.mark_at(31) != first.mark_at(31));
+}
+
+TEST_CASE("manifest: a directory gains one, wherever the power is cut", "[durable][sim]")
+{
+    disk d;
+    fill(d);
+    remove_all(d, "d/manifest");
+    error_code ec;
+    disk_files(d).sync_directory("d", ec);
+    perdure::simulation::crash_search search(
+        d,
+        [](disk& left) {
+            process p(left);
+            auto const failed = p.open();
+            return failed || p.entries() != 30 || manifest_on(left).mark_at(31) == 0
+                       ? "it does not open whole: " + failed.message()
+                       : std::string();
+        },
+        {8, 2, 1});
+    CHECK(!process(search.files()).open());
+    search.cut();
+    INFO(search.report());
+    CHECK(search.report().ok());
+    CHECK(search.report().cuts > 10);
+}
+
+TEST_CASE("directory: every kept snapshot can be used, whatever the log's retention", "[durable][sim]")
+{
+    disk d;
+    auto o = options();
+    o.snapshots.generations = 4;
+    o.log.retention.records_max = 1;
+    for (int life = 0; life != 6; ++life) {
+        process p(d, o);
+        REQUIRE(!p.open());
+        p.write(10);
+        REQUIRE(!p.snapshot());
+    }
+    CHECK(!d.exists("d/log/wal-00000000000000000001.seg"));
+    auto const snapshots = paths_with(d, ".snap");
+    REQUIRE(snapshots.size() == 4);
+    for (auto const& path : std::span(snapshots).last(3))
+        d.flip(path, d.size(path) / 2);
+    process p(d, o);
+    REQUIRE(!p.open());
+    CHECK(p.entries() == 60);
+}
+
+TEST_CASE("durable: a command that cannot be read back is not logged", "[durable][sim]")
+{
+    disk d;
+    {
+        process p(d);
+        REQUIRE(!p.open());
+        CHECK(p.once(1, "unreadable") == errc::cannot_encode);
+        CHECK(p.state.applied() == 0);
+    }
+    CHECK(!process(d).open());
+}
+
+TEST_CASE("durable: a client continues after first commands that throw", "[durable][sim]")
+{
+    disk d;
+    bool const saves = GENERATE(false, true);
+    for (std::uint64_t sequence = 1; sequence != 5; ++sequence) {
+        process p(d);
+        REQUIRE(!p.open());
+        for (int repeat = 0; repeat != 2; ++repeat)
+            CHECK(p.once(sequence, sequence < 3 ? "throws" : "fine") ==
+                  (sequence < 3 ? errc::apply_threw : error_code()));
+        CHECK(p.entries() == (std::max)(static_cast<int>(sequence) - 2, 0));
+        if (saves)
+            REQUIRE(!p.snapshot());
+    }
+}
