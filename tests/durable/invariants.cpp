@@ -31,6 +31,7 @@ struct wrong_log : basic_wal<system_world> {
 
     static inline position lag = 0; ///< It reports positions that are lower by so much.
     static inline int trims = 0;
+    static inline bool trims_fail = false;
 
     position next_position() const { return basic_wal::next_position() - lag; }
     void async_append(std::vector<std::byte> record, auto handler)
@@ -45,6 +46,8 @@ struct wrong_log : basic_wal<system_world> {
     void async_trim(position up_to, auto handler)
     {
         ++trims;
+        if (trims_fail)
+            return handler(make_error_code(boost::system::errc::io_error));
         basic_wal::async_trim(up_to, std::move(handler));
     }
 };
@@ -59,6 +62,7 @@ struct program {
     {
         wrong_log::lag = 0;
         wrong_log::trims = 0;
+        wrong_log::trims_fail = false;
         REQUIRE(!wait([&](auto done) { total.async_open(done); }));
     }
     durable_options options() const
@@ -119,4 +123,16 @@ TEST_CASE("durable: a log that does not reach the snapshot is not trimmed", "[du
     wrong_log::lag = 0;
     CHECK(p.add(1) == errc::broken_invariant);
     CHECK(!p.close());
+}
+
+TEST_CASE("durable: a failed trim is reported, and the next snapshot tries again", "[durable]")
+{
+    program p;
+    for (bool const fails : {false, true, false}) {
+        wrong_log::trims_fail = fails;
+        REQUIRE(!p.add(1));
+        REQUIRE(!p.snapshot());
+        CHECK((p.total.snapshot_error() == boost::system::errc::io_error) == fails);
+    }
+    CHECK(wrong_log::trims == 2);
 }

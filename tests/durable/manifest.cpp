@@ -36,9 +36,10 @@ void seal(std::vector<std::byte>& bytes)
 TEST_CASE("manifest: its bytes are those of the format's page", "[durable][format]")
 {
     auto const bytes = manifest_format::encode(example());
-    CHECK(hex(bytes) == "504552445552454d010000000101000000000000000200000000000000"
-"0100000074020000002f620600000031097809790a"
-"020000000100000000000000050000000000000009000000000000000700000000000000de740689");
+    CHECK(hex(bytes) ==
+          "504552445552454d010000000101000000000000000200000000000000"
+          "0100000074020000002f620600000031097809790a"
+          "020000000100000000000000050000000000000009000000000000000700000000000000de740689");
     error_code ec;
     CHECK(manifest_format::decode(bytes, ec) == example());
 }
@@ -79,7 +80,8 @@ TEST_CASE("manifest: damage is noticed, and any bytes are safe to read", "[durab
             bytes[8 + random() % (good.size() - 12)] = static_cast<std::byte>(random());
         seal(bytes);
         auto const read = manifest_format::decode(bytes, ec);
-        if (!ec && manifest_format::decode(manifest_format::encode(read), ec).history != read.history)
+        if (!ec &&
+            manifest_format::decode(manifest_format::encode(read), ec).history != read.history)
             FAIL("seed " << seed);
     }
 }

@@ -45,7 +45,10 @@ struct diary {
     static constexpr bool exactly_once = true;
     static constexpr bool apply_is_strong = true;
     int entries = 0;
-    int apply(entry const& e) { return e.text == "throws" ? throw std::domain_error(e.text) : ++entries; }
+    int apply(entry const& e)
+    {
+        return e.text == "throws" ? throw std::domain_error(e.text) : ++entries;
+    }
     void serialize(auto& archive, unsigned) { archive& entries; }
 };
 
@@ -134,7 +137,8 @@ void damage_entry(disk& d, int number)
 {
     auto const wanted = "entry " + std::to_string(number) + '.';
     for (auto const& path : paths_with(d, ".seg"))
-        if (auto const at = perdure::as_text(d.contents(path)).find(wanted); at != std::string::npos)
+        if (auto const at = perdure::as_text(d.contents(path)).find(wanted);
+            at != std::string::npos)
             return d.flip(path, at);
     FAIL("the log has no " << wanted);
 }
@@ -164,7 +168,8 @@ TEST_CASE("opening: a refusal changes no file, and holds no lock", "[durable][si
     auto expected = errc::acknowledged_data_lost;
     SECTION("a record after the snapshot is damaged")
     {
-        o.log.mode = GENERATE(recovery_mode::tail, recovery_mode::point_in_time, recovery_mode::salvage);
+        o.log.mode =
+            GENERATE(recovery_mode::tail, recovery_mode::point_in_time, recovery_mode::salvage);
         o.log.verify_everything = true;
         damage_entry(d, 25);
     }
@@ -247,8 +252,14 @@ TEST_CASE("manifest: each opening adds a mark, and a stale manifest is rebuilt",
     fill(d);
     auto const first = manifest_on(d);
     std::size_t marks = 1;
-    SECTION("intact") { marks = 2; }
-    SECTION("damaged") { d.flip("d/manifest", 20); }
+    SECTION("intact")
+    {
+        marks = 2;
+    }
+    SECTION("damaged")
+    {
+        d.flip("d/manifest", 20);
+    }
     SECTION("of a log that a released version has replaced")
     {
         fill(other);
@@ -287,7 +298,8 @@ TEST_CASE("manifest: a directory gains one, wherever the power is cut", "[durabl
     CHECK(search.report().cuts > 10);
 }
 
-TEST_CASE("directory: every kept snapshot can be used, whatever the log's retention", "[durable][sim]")
+TEST_CASE("directory: every kept snapshot can be used, whatever the log's retention",
+          "[durable][sim]")
 {
     disk d;
     auto o = options();

@@ -32,7 +32,8 @@ struct recorded_core : state_core {
     void request_command(bool refused = false)
     {
         // The core never looks at a command.
-        submit({.command = reinterpret_cast<perdure::detail::any_command*>(this), .refused = refused});
+        submit(
+            {.command = reinterpret_cast<perdure::detail::any_command*>(this), .refused = refused});
     }
     /// The batch is gone when this returns, as that of a log is.
     std::string commit(std::size_t count)
@@ -49,9 +50,9 @@ struct recorded_core : state_core {
 
     std::string effects()
     {
-        static constexpr std::array names{"",        "apply",   "reject",  "drop",    "complete",
-                                          "read",    "flushed", "install", "barrier", "changed",
-                                          "may_save", "yield",  "close"};
+        static constexpr std::array names{"",         "apply",   "reject",  "drop",    "complete",
+                                          "read",     "flushed", "install", "barrier", "changed",
+                                          "may_save", "yield",   "close"};
         std::string all;
         for (auto e = step(); e.what != effect::none; e = step()) {
             all += std::string(all.empty() ? "" : " ") + names.at(static_cast<std::size_t>(e.what));

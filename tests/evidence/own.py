@@ -32,7 +32,7 @@ OWN = [
     Bug("standby-loses-commands", "refused-writes", "A standby writes the next records in the place of those that found no space.",
         [("if (first != next_)", "if (!BUG && first != next_)")]),
     Bug("acknowledged-without-standby", "standby", "A primary answers a repeated command from its own disk.",
-        [("return !copier_;", "return BUG || !copier_;")]),
+        [("waits_for_others() const override { return copier_", "waits_for_others() const override { return !BUG && copier_")]),
     Bug("standby-after-full-disk", "full-standby", "A standby whose disk was full does not follow again until it is restarted.",
         [("if (ec != errc::no_space) return fail(ec, what);", "if (BUG || ec != errc::no_space) return fail(ec, what);")]),
     Bug("dead-standby-keeps-log", "full-standby", "A primary keeps its log for a standby that never returns.",

@@ -10,6 +10,7 @@
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/record.hpp>
@@ -205,11 +206,11 @@ inline std::optional<durable_image> oldest_image(durable_codec const& codec,
                                                  position& next, error_code& why)
 {
     asio::io_context io; // Nothing runs on it.
-    snapshot_store store(io, options.directory + "/snapshots", options.snapshots);
+    snapshot_store store(io, state_directory(options.directory).snapshots(), options.snapshots);
     error_code ec;
     for (auto const id : store.ids(ec)) {
         auto const content = store.read(id, ec);
-        auto const at = content.header().position + (codec.of_group ? 1 : 0);
+        auto const at = codec.next_position(content.header().position);
         if (ec || at < first)
             continue;
         durable_image image;
@@ -245,7 +246,8 @@ void read_all(Log& log, F f, Gap gap, error_code& ec)
 inline rehearsal_report rehearse(durable_types const& types, durable_options options,
                                  std::uint64_t state_every, std::ostream& digests, error_code& ec)
 {
-    options.log.directory = options.directory + "/log";
+    state_directory const directory(options.directory);
+    options.log.directory = directory.log();
     options.log.read_only = true;
     closed_log_copy<posix_files<>> log({}, options.log, 0);
     log.open(ec);
@@ -272,10 +274,18 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
             [&] { member.replay_gap(); }, ec);
         first = member.log().base() + 1;
     }
+    posix_files<> files;
+    auto stored = ec ? state_directory::identity() : directory.read_identity(files, ec);
     if (ec)
         return {};
 
     rehearsal all(types, options, state_every, digests);
+    if (auto const moved = merge_commands(stored.commands, listed_commands(types));
+        !moved.empty()) {
+        all.refuse((std::max)(first, position{1}),
+                   "cannot be read: " + text_of_moved(moved, directory.root()));
+        return all.finish();
+    }
     position next = 1;
     log_point point;
     error_code why;

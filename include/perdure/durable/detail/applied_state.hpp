@@ -140,11 +140,12 @@ public:
     {
         if (at != 0)
             reached_ = at;
-        guarded(
-            command,
-            {.from = from, .apply = types_for(types_, command).apply_version, .key = command.key,
-             .opens_session = opens_session},
-            ec);
+        guarded(command,
+                {.from = from,
+                 .apply = types_for(types_, command).apply_version,
+                 .key = command.key,
+                 .opens_session = opens_session},
+                ec);
     }
 
     /// Applies a record during replay, and decodes it into `command`. On failure, `ec` and `reason`
@@ -270,8 +271,9 @@ private:
             if (v == verdict::repeated)
                 result = sessions_.result_of(*how.from);
             else if (awaits_session(*how.from))
-                ec = explained(errc::session_expired, "the client's first command threw while this one "
-                                                 "was in flight; it had no effect, so repeat it");
+                ec = explained(errc::session_expired,
+                               "the client's first command threw while this one "
+                               "was in flight; it had no effect, so repeat it");
             else
                 ec = v == verdict::forgotten ? errc::result_forgotten : errc::session_expired;
         } else if (!how.key.text.empty()) {

@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_CHECKPOINT_ENGINE_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/recoverable.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
@@ -105,7 +106,7 @@ public:
             refuse(ec, "the newest snapshot cannot be loaded");
 
         position const from = loaded.value ? loaded.info.position : 1;
-        if (from < log->front() || from > log->next())
+        if (!reaches_end(from, {log->front(), log->next()}))
             refuse(errc::acknowledged_data_lost,
                    "the replay must start at position " + std::to_string(from) +
                        ", but the log starts at " + std::to_string(log->front()) +

@@ -390,9 +390,11 @@ private:
                  done_function const& done)
     {
         report.log = found;
-        bool const is_damaged = ec ? ec == errc::acknowledged_data_lost : !found.lost.empty() && found.lost.front().first < extent().next;
-        bool const may_look = options_.mode == recovery_mode::tail ||
-                              options_.mode == recovery_mode::point_in_time;
+        bool const is_damaged =
+            ec ? ec == errc::acknowledged_data_lost
+               : !found.lost.empty() && found.lost.front().first < extent().next;
+        bool const may_look =
+            options_.mode == recovery_mode::tail || options_.mode == recovery_mode::point_in_time;
         if (first_scan_ || !is_damaged || !may_look || options_.read_only || !wal())
             return done(ec ? blame_first_scan(ec, report) : ec);
         first_scan_.emplace(ec, found);

@@ -103,10 +103,7 @@ public:
     {
         log_.async_replay(from, std::move(visit), on_loop(std::move(f)));
     }
-    void trim(position up_to) override
-    {
-        log_.async_trim(up_to, on_loop(trim_handler()));
-    }
+    void trim(position up_to) override { log_.async_trim(up_to, on_loop(trim_handler())); }
     void close(done_function f) override { log_.async_close(on_loop(std::move(f))); }
 
     wal_format::log_id id() const override { return log_.id(); }

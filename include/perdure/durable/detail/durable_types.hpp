@@ -123,7 +123,7 @@ struct durable_types {
     std::function<command_forms()> forms{}; ///< The schema versions that this program reads.
     bool exactly_once = false;              ///< See exactly_once_state.
     bool strong_apply = false;              ///< See strong_apply.
-    bool always_decodes = false; ///< Each command that can be encoded can be decoded.
+    bool always_decodes = false;            ///< Each command that can be encoded can be decoded.
     /// See durable_record::opens_session. Groups do without, because all members would have to agree.
     bool opens_sessions_late = false;
 

@@ -68,7 +68,8 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     auto const snapshots = [parts, codec](durable_options const& o) {
         return parts->make_snapshots(state_directory(o.directory).snapshots(), o.snapshots, codec);
     };
-    return new_shared<state_runner<World>>(world, std::move(options), codec, log, snapshots, trials);
+    return new_shared<state_runner<World>>(world, std::move(options), codec, log, snapshots,
+                                           trials);
 }
 
 } // namespace perdure::detail

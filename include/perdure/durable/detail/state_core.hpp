@@ -29,9 +29,9 @@ struct state_request {
     /// Belongs to the caller. Null once the caller is gone.
     any_command* command = nullptr;
     std::optional<client_command> from{};
-    std::size_t bytes = 0; ///< Of its record.
+    std::size_t bytes = 0;      ///< Of its record.
     bool opens_session = false; ///< See durable_record.
-    bool refused = false;  ///< It has its error, and only waits for earlier requests.
+    bool refused = false;       ///< It has its error, and only waits for earlier requests.
     std::uint64_t number = 0;
 };
 
@@ -40,18 +40,18 @@ struct state_request {
 struct state_effect {
     enum class kind : std::uint8_t {
         none,
-        apply,      ///< Apply `decision`, complete `request` if awaited, and call on_progress().
-        reject,     ///< Complete `request` with the log's error `ec`.
-        drop,       ///< Complete `request`, which is committed but is not applied because of `ec`.
-        complete,   ///< Complete `request`, which was refused.
-        read,       ///< Run a read, or fail it with `ec`.
-        flushed,    ///< All requests before a flush have completed.
-        install,    ///< Replace the state, and call on_progress().
-        barrier,    ///< All inputs before a barrier are done. `ec` is halted().
-        changed,    ///< The state has changed.
-        may_save,   ///< A batch has ended, and a snapshot may begin. `moved`: it changed the state.
-        yield,      ///< Call on_turn() in a later turn of the loop.
-        close,      ///< Nothing is in flight. Close the log, and call life().closed().
+        apply,    ///< Apply `decision`, complete `request` if awaited, and call on_progress().
+        reject,   ///< Complete `request` with the log's error `ec`.
+        drop,     ///< Complete `request`, which is committed but is not applied because of `ec`.
+        complete, ///< Complete `request`, which was refused.
+        read,     ///< Run a read, or fail it with `ec`.
+        flushed,  ///< All requests before a flush have completed.
+        install,  ///< Replace the state, and call on_progress().
+        barrier,  ///< All inputs before a barrier are done. `ec` is halted().
+        changed,  ///< The state has changed.
+        may_save, ///< A batch has ended, and a snapshot may begin. `moved`: it changed the state.
+        yield,    ///< Call on_turn() in a later turn of the loop.
+        close,    ///< Nothing is in flight. Close the log, and call life().closed().
     };
     kind what = kind::none;
     bool moved = false;
@@ -252,8 +252,7 @@ public:
     /// The number of the first invariant that does not hold, or 0.
     int check_invariants() const
     {
-        if (!requests_.empty() &&
-            requests_.front().number + requests_.size() != last_number_ + 1)
+        if (!requests_.empty() && requests_.front().number + requests_.size() != last_number_ + 1)
             return 1;
         if (!reads_.empty() && reads_.front().behind > reads_.back().behind)
             return 2;

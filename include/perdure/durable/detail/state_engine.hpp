@@ -81,6 +81,8 @@ public:
     /// Has another state stand there: `who` runs it. @throws std::invalid_argument if that cannot be; see state_beside.
     virtual named_types const& add(std::string const& name, durable_types const&,
                                    std::weak_ptr<state_engine> who) = 0;
+    /// The engine that runs a named state. Null for that engine itself.
+    virtual std::shared_ptr<state_engine> host() const { return nullptr; }
     /// Of the first state, with those beside it.
     virtual durable_types const& types() const noexcept = 0;
     virtual any_state const& beside(std::string const& name) const = 0;

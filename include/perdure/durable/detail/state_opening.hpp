@@ -196,7 +196,8 @@ private:
     void refuse_snapshots(error_code ec)
     {
         if (ec == errc::wrong_log) {
-            report_.detail = "the snapshots in " + directory().snapshots() + " belong to another log";
+            report_.detail =
+                "the snapshots in " + directory().snapshots() + " belong to another log";
             if (report_.log.outcome == recovery_outcome::created)
                 ec = errc::acknowledged_data_lost; // That log is gone.
         }
@@ -258,7 +259,8 @@ private:
     /// The manifest follows the log, because a manifest without a log means that the log is lost.
     void write_manifest()
     {
-        if (stored_.manifest == parts_.manifest && (!commands_changed_ || parts_.manifest.commands.empty()))
+        if (stored_.manifest == parts_.manifest &&
+            (!commands_changed_ || parts_.manifest.commands.empty()))
             return settle_snapshots();
         save_manifest([next = then("/manifest", [this] { settle_snapshots(); })](error_code ec) {
             // A state stays readable on a full disk. The runner tries again later.

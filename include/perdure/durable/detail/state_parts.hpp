@@ -63,7 +63,8 @@ struct state_parts {
         if (!command.key.text.empty())
             command.key = stamped(command.key.text);
         request.opens_session = from && state.awaits_session(*from);
-        auto record = encode_command(codec.types, command, from, options.sessions.clients, log->readers(), ec, request.opens_session);
+        auto record = encode_command(codec.types, command, from, options.sessions.clients,
+                                     log->readers(), ec, request.opens_session);
         if (ec == errc::unsupported_version && log->readers())
             ec = explained(ec, "a member of the group that may have an older program, which "
                                "cannot read this command; upgrade and start all members");

@@ -78,7 +78,10 @@ public:
     std::size_t under_way() const noexcept override { return core_.requests(); }
     std::size_t clients() const noexcept override { return parts_.state.sessions().size(); }
     error_code snapshot_error() const noexcept override { return saver_.error(); }
-    wal_counters log_counters() const override { return log() ? log()->counters() : wal_counters(); }
+    wal_counters log_counters() const override
+    {
+        return log() ? log()->counters() : wal_counters();
+    }
     bool log_is_full() const override { return log() && log()->is_full(); }
     std::optional<std::chrono::duration<double>> snapshot_interval() const override
     {

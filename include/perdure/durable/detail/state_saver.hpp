@@ -89,8 +89,8 @@ public:
             types.new_slices = nullptr;
         bool const whole = !types.new_slices || types.slices_own_a_view;
         save_to(*parts_.snapshots, std::move(*resume), types,
-                [this, runner = runner_.lock(), whole, then = std::move(then)](
-                    error_code ec, snapshot_info info) {
+                [this, runner = runner_.lock(), whole, then = std::move(then)](error_code ec,
+                                                                               snapshot_info info) {
                     if (runner->has_ended())
                         return;
                     taken(ec, std::move(info), whole);
@@ -139,8 +139,11 @@ public:
     void not_trimmed(error_code const& ec)
     {
         error_ = ec;
-        runner_.lock()->tell({durable_event_kind::trim_failed, parts_.state.reached() + 1, ec,
-                              parts_.options.directory + "/log", {}});
+        runner_.lock()->tell({durable_event_kind::trim_failed,
+                              parts_.state.reached() + 1,
+                              ec,
+                              parts_.options.directory + "/log",
+                              {}});
     }
 
 private:
@@ -160,7 +163,8 @@ private:
         to.save(durable_slices(std::move(image), types, options.archive, std::move(slices),
                                std::move(at_end)),
                 next, options.slices,
-                types.slices_own_a_view ? options.snapshot_executor : asio::any_io_executor(), done);
+                types.slices_own_a_view ? options.snapshot_executor : asio::any_io_executor(),
+                done);
     }
 
     /// A large state is encoded beside the loop. Commands pause meanwhile, but the loop does not.
@@ -175,12 +179,13 @@ private:
             }
         };
         auto const encoded = [resume, home = world_.get_executor()] { run_on(home, resume); };
-        to.save_apart(
-            durable_slices(std::move(image), types, parts_.options.archive, runner_.lock(), encoded),
-            next, parts_.options.slices, [resume, done](error_code ec, snapshot_info const& info) {
-                resume(); // The encoding never ends if the type throws.
-                done(ec, info);
-            });
+        to.save_apart(durable_slices(std::move(image), types, parts_.options.archive,
+                                     runner_.lock(), encoded),
+                      next, parts_.options.slices,
+                      [resume, done](error_code ec, snapshot_info const& info) {
+                          resume(); // The encoding never ends if the type throws.
+                          done(ec, info);
+                      });
         core_.pause();
     }
 

@@ -745,7 +745,8 @@ private:
     typename World::timer last_words_; ///< No alarm, because it also acts when it is cancelled.
 
     // While it starts.
-    bool has_started_ = false; ///< Until then the state lacks the log's entries, so a snapshot gains nothing.
+    bool has_started_ =
+        false; ///< Until then the state lacks the log's entries, so a snapshot gains nothing.
     done_function started_;
     durable_report* report_ = nullptr;
 

@@ -133,7 +133,8 @@ private:
     std::shared_ptr<snapshot_exchange<World>> exchange_;
     std::chrono::nanoseconds patience_;
     log_point newest_{};
-    std::deque<log_point> older_; ///< Of earlier snapshots in this life that the store may still have.
+    std::deque<log_point>
+        older_;          ///< Of earlier snapshots in this life that the store may still have.
     log_point saving_{}; ///< Of the snapshot that was begun last.
 };
 

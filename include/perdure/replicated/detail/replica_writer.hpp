@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/durable_log.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/on_disk.hpp>
 #include <perdure/replicated/options.hpp>
@@ -23,7 +24,7 @@ namespace perdure::detail {
 inline wal_options member_log_options(replicated_options const& o)
 {
     auto result = o.storage.log;
-    result.directory = o.directory + "/log";
+    result.directory = state_directory(o.directory).log();
     // What is lost here is known to be lost, and fetched from others.
     result.mode = recovery_mode::salvage;
     result.verify_everything = true;

@@ -30,11 +30,11 @@ namespace perdure::detail {
 class state_beside final : public state_engine, public std::enable_shared_from_this<state_beside> {
 public:
     /// @param any  of the states in the group
-    explicit state_beside(std::shared_ptr<state_engine> const& any) : group_(any)
+    explicit state_beside(std::shared_ptr<state_engine> const& any)
+        : group_(any->host() ? any->host() : any)
     {
-        if (auto const* const other = dynamic_cast<state_beside const*>(any.get()))
-            group_ = other->group_;
     }
+    std::shared_ptr<state_engine> host() const override { return group_; }
 
     /// Before the group is opened. @throws std::invalid_argument naming the state and the rule.
     void begin(std::string const& name, durable_types const& types)
