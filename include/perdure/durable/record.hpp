@@ -57,12 +57,13 @@ struct durable_record {
 /// The most bytes of a record before its command, or before its key and the name of its state.
 inline constexpr std::size_t durable_record_header_max = 24;
 
-/// The record's bytes.
-inline std::vector<std::byte> encode_durable_record(durable_record const& r)
+namespace detail {
+
+/// Replaces `bytes` with the part of a record that precedes its command.
+inline void assign_record_header(std::vector<std::byte>& bytes, durable_record const& r)
 {
-    std::vector<std::byte> bytes;
-    bytes.reserve(durable_record_header_max + r.command.size());
-    byte_writer w(bytes);
+    bytes.resize(durable_record_header_max + 2 + r.key.text.size() + r.state.size());
+    span_writer w(bytes);
     if (!r.key.text.empty()) {
         w.u8(13);
         w.u8(r.apply);
@@ -74,8 +75,7 @@ inline std::vector<std::byte> encode_durable_record(durable_record const& r)
             w.u8(static_cast<std::uint8_t>(text.size()));
             w.bytes(as_bytes(text));
         }
-        w.bytes(r.command);
-        return bytes;
+        return bytes.resize(w.size());
     }
     bool const first = r.apply == 1;
     w.u8(static_cast<std::uint8_t>((!r.from ? 1 : r.clients == 0 ? 2 : 3) + (first ? 0 : 3) +
@@ -92,7 +92,18 @@ inline std::vector<std::byte> encode_durable_record(durable_record const& r)
         w.u8(static_cast<std::uint8_t>(r.state.size()));
         w.bytes(as_bytes(r.state));
     }
-    w.bytes(r.command);
+    bytes.resize(w.size());
+}
+
+} // namespace detail
+
+/// The record's bytes.
+inline std::vector<std::byte> encode_durable_record(durable_record const& r)
+{
+    std::vector<std::byte> bytes;
+    bytes.reserve(durable_record_header_max + 2 + r.command.size());
+    detail::assign_record_header(bytes, r);
+    bytes.insert(bytes.end(), r.command.begin(), r.command.end());
     return bytes;
 }
 

@@ -97,7 +97,7 @@ public:
     /// The forms that all copies read; null: those of this program.
     virtual command_forms const* readers() const { return nullptr; }
     /// `ec` says why the command is refused. It then has no effect.
-    virtual void propose(std::vector<std::byte> record, error_code& ec) = 0;
+    virtual void propose(std::span<std::byte const> record, error_code& ec) = 0;
     /// Whether a commit needs other machines now.
     virtual bool waits_for_others() const = 0;
     /// The error for a committed command that the state does not apply because of `cause`.

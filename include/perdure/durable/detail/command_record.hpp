@@ -28,45 +28,63 @@
 
 namespace perdure::detail {
 
-/// The record of a command. `ec` receives the error that its type threw. See any_command::encode for
-/// `readers`, and durable_record for the other parameters.
+/** Encodes a command into `record`. `ec` receives the error that its type threw.
+ *
+ *  @param header   has the fields about the client
+ *  @param readers  see any_command::append_to
+ */
+template <class Types>
+void encode_command(std::vector<std::byte>& record, Types const& types, any_command const& command,
+                    durable_record& header, command_forms const* readers, error_code& ec)
+{
+    ec = command.not_kept;
+    if (ec)
+        return;
+    auto const& its = types_for(types, command);
+    header.version = its.command_version;
+    header.apply = its.apply_version;
+    header.key = command.key;
+    std::unique_ptr<command_forms> of_state;
+    if (command.state) {
+        header.state = command.state->first;
+        if (readers) {
+            auto forms = forms_named(*readers, readers->beside, command.state->first);
+            if (!forms)
+                return void(ec = errc::unsupported_version);
+            of_state = std::make_unique<command_forms>(std::move(*forms));
+            readers = of_state.get();
+        }
+    }
+    if (readers) {
+        if (!readers->keys && !command.key.text.empty())
+            return void(ec = errc::unsupported_version);
+        header.version = (std::min)(header.version, readers->version);
+        header.apply = readers->apply;
+    }
+    bool encoded = false;
+    translate_encode(
+        [&] {
+            assign_record_header(record, header);
+            command.append_to(record, readers, header.version);
+            encoded = true;
+        },
+        ec);
+    if (!encoded && !ec)
+        ec = errc::cannot_encode; // It threw a system_error without an error.
+}
+
+/// The same into a new record, which is empty after an error.
 template <class Types>
 std::vector<std::byte> encode_command(Types const& types, any_command const& command,
                                       std::optional<client_command> const& from,
                                       std::uint32_t clients, command_forms const* readers,
-                                      error_code& ec, bool opens_session = false)
+                                      error_code& ec)
 {
     std::vector<std::byte> record;
-    ec = command.not_kept;
+    durable_record header{.from = from, .clients = from ? clients : 0};
+    encode_command(record, types, command, header, readers, ec);
     if (ec)
-        return record;
-    auto const& its = types_for(types, command);
-    std::string_view const name = command.state ? command.state->first : std::string_view();
-    std::optional<command_forms> of_state;
-    if (readers && command.state) {
-        of_state = forms_named(*readers, readers->beside, command.state->first);
-        if (!of_state) {
-            ec = errc::unsupported_version;
-            return record;
-        }
-        readers = &*of_state;
-    }
-    if (readers && !readers->keys && !command.key.text.empty()) {
-        ec = errc::unsupported_version;
-        return record;
-    }
-    translate_encode(
-        [&] {
-            std::vector<std::byte> const bytes = command.encode(readers);
-            auto const version =
-                readers ? (std::min)(its.command_version, readers->version) : its.command_version;
-            record = encode_durable_record({version, from, from ? clients : 0, bytes,
-                                            readers ? readers->apply : its.apply_version, name,
-                                            command.key, opens_session});
-        },
-        ec);
-    if (record.empty() && !ec)
-        ec = errc::cannot_encode; // It threw a system_error without an error.
+        record.clear();
     return record;
 }
 
@@ -106,17 +124,6 @@ void decode_command(Types const& types, any_command& command, std::span<std::byt
     }
     if (!decoded)
         refuse(errc::cannot_decode, "cannot be read as a command: has its type changed?");
-}
-
-/// Only checks that a record can be decoded. Returns the reason for `ec`.
-template <class Types>
-char const* examine_record(Types const& types, any_command& command,
-                           std::span<std::byte const> bytes, error_code& ec)
-{
-    durable_record ignored;
-    char const* reason = "";
-    decode_command(types, command, bytes, ignored, reason, ec);
-    return reason;
 }
 
 /* Becomes each command that nobody waits for here: an object for each state. */

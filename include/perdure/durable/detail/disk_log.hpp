@@ -167,7 +167,7 @@ public:
 
     // -- commands
 
-    void propose(std::vector<std::byte> record, error_code& ec) override
+    void propose(std::span<std::byte const> record, error_code& ec) override
     {
         BOOST_ASSERT(owner_);
         BOOST_ASSERT(taken_.empty());
@@ -175,13 +175,12 @@ public:
             ec = copier_->refusal();
         if (ec)
             return;
-        std::span<std::byte const> const bytes(record);
-        records_->append({&bytes, 1}, ec);
+        records_->append({&record, 1}, ec);
         if (ec)
             return;
         ++under_way_;
         if (copier_)
-            copier_->proposed(std::move(record));
+            copier_->proposed({record.begin(), record.end()});
     }
     bool waits_for_others() const override { return copier_ != nullptr; }
 

@@ -77,8 +77,10 @@ class any_command {
 public:
     virtual ~any_command() = default;
 
-    /// Encodes it for readers of these schema versions; null means this program. May throw.
-    virtual std::vector<std::byte> encode(command_forms const* readers) const = 0;
+    /// Encodes it for readers of these schema versions; null means this program. May throw. It also
+    /// throws if the bytes cannot be decoded as `version`, because they would stop every replay.
+    virtual void append_to(std::vector<std::byte>& record, command_forms const* readers,
+                           std::uint16_t version) const = 0;
     /// Reads the command from the bytes. Returns false if they hold none. May throw.
     virtual bool decode(std::span<std::byte const>, std::uint16_t version) = 0;
     /// Applies the command as that version of `apply` did, and keeps the result. May throw.
@@ -123,7 +125,6 @@ struct durable_types {
     std::function<command_forms()> forms{}; ///< The schema versions that this program reads.
     bool exactly_once = false;              ///< See exactly_once_state.
     bool strong_apply = false;              ///< See strong_apply.
-    bool always_decodes = false;            ///< Each command that can be encoded can be decoded.
     /// See durable_record::opens_session. Groups do without, because all members would have to agree.
     bool opens_sessions_late = false;
 

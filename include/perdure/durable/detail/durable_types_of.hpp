@@ -96,6 +96,13 @@ plain_result plain_result_of(Result const& r)
         return {};
 }
 
+/// Types without a `serialize` of the user, which the archive always reads back.
+template <class T>
+inline constexpr bool is_plain_command =
+    std::is_arithmetic_v<T> || std::is_enum_v<T> || std::is_same_v<T, std::string>;
+template <class T>
+inline constexpr bool is_plain_command<std::vector<T>> = is_plain_command<T>;
+
 template <class State, class Command, class Codec>
 class command_of : public any_command {
     using applied = apply_result<State, Command>;
@@ -105,28 +112,27 @@ public:
     std::optional<Command> command;
     typename execute_result<applied>::type result{};
 
-    std::vector<std::byte> encode(command_forms const* readers) const override
+    void append_to(std::vector<std::byte>& record, command_forms const* readers,
+                   std::uint16_t version) const override
     {
-        if (!readers)
-            return Codec::encode(*command);
-        if constexpr (requires { Codec::encode(*command, *readers); })
-            return Codec::encode(*command, *readers);
-        if (readers->version < codec_version<Codec>()) {
-            if constexpr (requires { Codec::encode(*command, readers->version); })
-                return Codec::encode(*command, readers->version);
-            throw boost::system::system_error(make_error_code(errc::unsupported_version),
-                                              "the codec writes only the newest version");
+        auto const append = [&](std::span<std::byte const> bytes) {
+            if (!(is_archived && is_plain_command<Command>)&&!decoded(bytes, version))
+                throw boost::system::system_error(explained(
+                    errc::cannot_encode, "the command's type cannot load what it has saved"));
+            record.insert(record.end(), bytes.begin(), bytes.end());
+        };
+        if constexpr (is_archived) {
+            if (!readers) { // Short commands need no memory from the heap then.
+                memory_sink sink;
+                portable_codec{}.encode(*command, sink);
+                return append(sink.bytes());
+            }
         }
-        return Codec::encode(*command);
+        append(encoded(readers));
     }
     bool decode(std::span<std::byte const> bytes, std::uint16_t version) override
     {
-        if constexpr (requires { Codec::decode(bytes, version); })
-            command = Codec::decode(bytes, version);
-        else if (version == 1)
-            command = Codec::decode(bytes);
-        else
-            command.reset();
+        command = decoded(bytes, version);
         return command.has_value();
     }
     void apply(any_state& state, [[maybe_unused]] std::uint8_t version) override
@@ -165,6 +171,32 @@ public:
     }
     void conclude(error_code ec) override { std::get<0>(result) = ec; }
     error_code outcome() const override { return std::get<0>(result); }
+
+private:
+    static constexpr bool is_archived = std::is_same_v<Codec, archive_command_codec<Command>>;
+
+    std::vector<std::byte> encoded(command_forms const* readers) const
+    {
+        if (!readers)
+            return Codec::encode(*command);
+        if constexpr (requires { Codec::encode(*command, *readers); })
+            return Codec::encode(*command, *readers);
+        if (readers->version < codec_version<Codec>()) {
+            if constexpr (requires { Codec::encode(*command, readers->version); })
+                return Codec::encode(*command, readers->version);
+            throw boost::system::system_error(make_error_code(errc::unsupported_version),
+                                              "the codec writes only the newest version");
+        }
+        return Codec::encode(*command);
+    }
+    static std::optional<Command> decoded(std::span<std::byte const> bytes, std::uint16_t version)
+    {
+        if constexpr (requires { Codec::decode(bytes, version); })
+            return Codec::decode(bytes, version);
+        else if (version == 1)
+            return Codec::decode(bytes);
+        return std::nullopt;
+    }
 };
 
 /// A command whose result a handler waits for: see make_waiter.
@@ -172,7 +204,7 @@ template <class State, class Command, class Codec>
 class waiting_command : public waiting_operation, public command_of<State, Command, Codec> {
 public:
     /// Moves from `*c`.
-    waiting_command(completion_route r, Command* c) : waiting_operation(std::move(r))
+    waiting_command(completion_route&& r, Command* c) : waiting_operation(std::move(r))
     {
         if constexpr (std::is_nothrow_move_constructible_v<Command>) {
             this->command.emplace(std::move(*c));
@@ -269,13 +301,6 @@ inline constexpr bool saved_in_slices =
     viewable_state<State> ||
     (fuzzy_state<State> && !(exactly_once_state<State> && strong_apply<State>));
 
-/// Types without a `serialize` of the user, which the archive always reads back.
-template <class T>
-inline constexpr bool is_plain_command =
-    std::is_arithmetic_v<T> || std::is_enum_v<T> || std::is_same_v<T, std::string>;
-template <class T>
-inline constexpr bool is_plain_command<std::vector<T>> = is_plain_command<T>;
-
 template <class State, class Command, class Codec>
 durable_types types_of()
 {
@@ -295,8 +320,6 @@ durable_types types_of()
     t.snapshots_may_be_ahead = fuzzy_state<State> && !viewable_state<State>;
     t.state_version = version_of<State>();
     t.strong_apply = strong_apply<State>;
-    t.always_decodes =
-        std::is_same_v<Codec, archive_command_codec<Command>> && is_plain_command<Command>;
     if constexpr (has_queries<State>)
         t.query = [](any_state const& s, std::uint32_t number, byte_source& in, byte_sink& out) {
             return answer_query(static_cast<state_of<State> const&>(s).value, number, in, out);

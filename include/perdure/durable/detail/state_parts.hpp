@@ -26,6 +26,7 @@
 #include <span>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -62,22 +63,22 @@ struct state_parts {
         auto const& from = request.from;
         if (!command.key.text.empty())
             command.key = stamped(command.key.text);
-        request.opens_session = from && state.awaits_session(*from);
-        auto record = encode_command(codec.types, command, from, options.sessions.clients,
-                                     log->readers(), ec, request.opens_session);
-        if (ec == errc::unsupported_version && log->readers())
+        durable_record header;
+        if (from) {
+            header.from = from;
+            header.clients = options.sessions.clients;
+            header.opens_session = request.opens_session = state.awaits_session(*from);
+        }
+        auto const* const readers = log->readers();
+        encode_command(buffer, codec.types, command, header, readers, ec);
+        request.bytes = buffer.size();
+        if (!ec)
+            log->propose(buffer, ec);
+        else if (readers && ec == errc::unsupported_version)
             ec = explained(ec, "a member of the group that may have an older program, which "
                                "cannot read this command; upgrade and start all members");
-        // A record that cannot be read would stop every later opening, and every other copy.
-        if (!ec && !types_for(codec.types, command).always_decodes) {
-            examine_record(codec.types, trial_commands(codec.types, record), record, ec);
-            if (ec == errc::cannot_decode)
-                ec = explained(errc::cannot_encode,
-                               "the command's type cannot load what it has saved");
-        }
-        request.bytes = record.size();
-        if (!ec)
-            log->propose(std::move(record), ec);
+        if (buffer.capacity() > buffer_bytes_max)
+            buffer = std::vector<std::byte>();
     }
 
     command_key stamped(std::string_view key) const
@@ -99,7 +100,9 @@ struct state_parts {
     std::shared_ptr<snapshot_trials> trials;
     std::unique_ptr<durable_snapshots> snapshots; ///< Null once the owner is gone.
     applied_state<Types> state;
-    other_commands<Types> spare_commands, trial_commands;
+    other_commands<Types> spare_commands;
+    static constexpr std::size_t buffer_bytes_max = 1 << 17;
+    std::vector<std::byte> buffer; ///< For the record that is being proposed.
     detail::manifest manifest;
 };
 

@@ -341,7 +341,10 @@ private:
     }
     void examine(std::span<std::byte const> record, std::string& reason, error_code& ec) override
     {
-        reason = examine_record(types(), parts_.command_for(record), record, ec);
+        durable_record ignored;
+        char const* text = "";
+        decode_command(types(), parts_.command_for(record), record, ignored, text, ec);
+        reason = text;
     }
 
     error_code decided(std::span<decided_command const> batch) override
@@ -418,7 +421,11 @@ private:
     }
 
     /// Leaves the list empty.
-    static void post(waiting_list& completed) { post_waiters(std::move(completed)); }
+    static void post(waiting_list& completed)
+    {
+        if (!completed.empty())
+            post_waiters(std::move(completed));
+    }
 
     /// Null if the caller is gone, or if the loop has shut down.
     waiting_operation* take_caller(state_request const& r)

@@ -228,7 +228,7 @@ public:
     // -- commands
 
     command_forms const* readers() const override { return forms_.used(); }
-    void propose(std::vector<std::byte> record, error_code& ec) override
+    void propose(std::span<std::byte const> record, error_code& ec) override
     {
         if (phase_ != phase::open)
             ec = phase_ == phase::stopped ? stopped_by_ : error_code(errc::closed);

@@ -153,7 +153,7 @@ public:
         std::tuple<Args...> args;
     };
 
-    retried(completion_route r, what&& w)
+    retried(completion_route&& r, what&& w)
         : waiting_operation(std::move(r)), what_(std::make_shared<what>(std::move(w)))
     {
     }

@@ -29,7 +29,7 @@ public:
     using result = std::invoke_result_t<Job&, Files&, error_code&>;
 
     template <class H, class J>
-    file_job(H&& handler, completion_route route, Files files, J&& job)
+    file_job(H&& handler, completion_route&& route, Files files, J&& job)
         : files_(std::move(files)),
           job_(std::forward<J>(job)),
           route_(std::move(route)),
@@ -119,7 +119,7 @@ struct file_job_initiation {
             });
         blocking_job& made = with_route(
             std::forward<Handler>(handler), executor,
-            [&]<class H>(H&& routed, completion_route route) -> blocking_job& {
+            [&]<class H>(H&& routed, completion_route&& route) -> blocking_job& {
                 return make_operation<file_job<Files, std::decay_t<Job>, std::decay_t<H>>>(
                     std::forward<H>(routed), std::move(route), files, std::forward<Job>(job));
             });

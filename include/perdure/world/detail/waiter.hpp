@@ -29,7 +29,7 @@ namespace perdure::detail {
  */
 class waiting_operation : public list_hook<waiting_operation> {
 public:
-    explicit waiting_operation(completion_route r) : route(std::move(r)) {}
+    explicit waiting_operation(completion_route&& r) : route(std::move(r)) {}
     waiting_operation(waiting_operation const&) = delete;
     waiting_operation& operator=(waiting_operation const&) = delete;
 
@@ -184,7 +184,7 @@ private:
 template <class Data, class... Results>
 class waiter : public waiting_operation {
 public:
-    waiter(completion_route r, Data d) : waiting_operation(std::move(r)), data(std::move(d)) {}
+    waiter(completion_route&& r, Data d) : waiting_operation(std::move(r)), data(std::move(d)) {}
     void abort() override { result = {asio::error::operation_aborted, Results{}...}; }
 
     Data data;
@@ -198,7 +198,7 @@ template <class Waiter, class Handler>
 class handler_waiter final : public Waiter {
 public:
     template <class H, class Data>
-    handler_waiter(H&& handler, completion_route route, Data&& data)
+    handler_waiter(H&& handler, completion_route&& route, Data&& data)
         : Waiter(std::move(route), std::forward<Data>(data)), handler_(std::forward<H>(handler))
     {
     }
@@ -225,7 +225,7 @@ template <class Waiter, class Handler, class Data>
 Waiter& make_waiter(Handler&& handler, asio::any_io_executor const& home, Data data)
 {
     return with_route(std::forward<Handler>(handler), home,
-                      [&]<class H>(H&& routed, completion_route route) -> Waiter& {
+                      [&]<class H>(H&& routed, completion_route&& route) -> Waiter& {
                           return make_operation<handler_waiter<Waiter, std::decay_t<H>>>(
                               std::forward<H>(routed), std::move(route), std::move(data));
                       });
