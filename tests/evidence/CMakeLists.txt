@@ -3,6 +3,7 @@ perdure_test(operation_search.cpp PARTS replicated simulation LABELS sim search 
 perdure_test(call_search.cpp PARTS retry detector simulation LABELS sim long ALONE)
 perdure_test(cut_write_search.cpp PARTS wal simulation LABELS sim search large)
 perdure_test(conformance.cpp PARTS workflow simulation LABELS sim large)
+perdure_test(life_cycle.cpp PARTS standby transaction workflow simulation LABELS sim large)
 perdure_test(explored.cpp PARTS replicated LABELS core large)
 
 # Built and run by tests/soak.sh only, because real processes take real time.
