@@ -12,6 +12,7 @@
 #include <perdure/snapshot/compression.hpp>
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
+#include <perdure/snapshot/encryption.hpp>
 #include <perdure/snapshot/file.hpp>
 #include <perdure/snapshot/format.hpp>
 #include <perdure/snapshot/incremental_writer.hpp>

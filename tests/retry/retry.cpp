@@ -779,3 +779,23 @@ TEST_CASE("retry_options: what cannot be is refused by name", "[retry][sim]")
     CHECK(refused({.hedge_after = 0.9}).find("unless idempotent") != std::string::npos);
     CHECK(refused({}).empty());
 }
+
+TEST_CASE("retry: an operation may drop its handler, which owns the cancellation signal", "[retry]")
+{
+    service s;
+    sim_retry retry(*s.here, {});
+    auto const drops = [] {
+        return asio::async_initiate<asio::deferred_t const, void(error_code)>([](auto) {},
+                                                                              asio::deferred);
+    };
+    auto stop = std::make_shared<asio::cancellation_signal>();
+    auto const slot = stop->slot();
+    bool connected = false; // While the signal still exists.
+    std::shared_ptr<void> owner(nullptr, [&connected, slot, stop = std::move(stop)](void*) {
+        connected = slot.has_handler();
+    });
+    retry.async_call(drops)(
+        asio::bind_cancellation_slot(slot, [owner = std::move(owner)](error_code) {}));
+    CHECK(connected);
+    CHECK(retry.status().running == 0);
+}

@@ -69,6 +69,7 @@ inline void draw(run const& r, cluster&, perdure::incremental_options& o)
 inline void draw(run const& r, cluster& c, perdure::snapshot_options& o)
 {
     // Not drawn: type, log_id, trial_load, because the state fills them in.
+    // Not drawn: keys, encrypts, because a state takes them from its log and its own options.
     r.draw("snapshots.schema_version", o.schema_version, {7});
     r.draw("snapshots.generations", o.generations, {3, 4});
     r.draw("snapshots.load_attempts", o.load_attempts, {1, 5});

@@ -18,6 +18,7 @@
 #include <optional>
 #include <random>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -87,6 +88,49 @@ found load(Catalogue& c)
                      .position;
     return f;
 }
+
+/// Gives wrong answers without an error: `count` listings or reads, from the one numbered `first`.
+class lying_backend : public perdure::memory_backend {
+public:
+    struct lies {
+        int first = 0, count = 0, calls = 0;
+        int kind = 0; ///< 0: short reads. 1: other bytes. 2: a listing lacks the snapshots.
+        bool now(bool listing)
+        {
+            return listing == (kind == 2) && ++calls >= first && calls < first + count;
+        }
+    };
+    struct object : memory_backend::object {
+        lies* told = nullptr;
+        std::size_t read_at(std::uint64_t at, std::span<std::byte> out, error_code& ec)
+        {
+            auto const n = memory_backend::object::read_at(at, out, ec);
+            if (!told->now(false))
+                return n;
+            std::ranges::fill(out, std::byte{'x'});
+            return told->kind == 0 ? 0 : n;
+        }
+    };
+
+    lying_backend(std::shared_ptr<perdure::memory_objects> objects, lies& told)
+        : memory_backend(std::move(objects)), told_(&told)
+    {
+    }
+    object find(std::string const& name, error_code& ec)
+    {
+        return {memory_backend::find(name, ec), told_};
+    }
+    std::vector<perdure::stored_object> list(error_code& ec)
+    {
+        auto all = memory_backend::list(ec);
+        if (told_->now(true))
+            std::erase_if(all, [](auto const& o) { return o.name.ends_with(".snap"); });
+        return all;
+    }
+
+private:
+    lies* told_;
+};
 
 std::uint64_t seed_of_this_run()
 {
@@ -252,6 +296,46 @@ TEST_CASE("incremental snapshots: a changed byte anywhere is found, and the olde
         }
     CHECK(fell_back > 500);
     CHECK(lost > 500);
+}
+
+TEST_CASE("snapshots: one odd answer changes nothing, and an outage puts nothing aside",
+          "[snapshot][core]")
+{
+    random_bytes random{std::mt19937_64(5)};
+    std::vector<bytes> const states{random(6000), random(6000), random(6000)};
+    for (auto const& [kind, count] : {std::pair(0, 1), {1, 1}, {2, 1}, {0, 1000}, {1, 1000}})
+        for (int first = 1;; ++first) {
+            CAPTURE(kind, count, first);
+            auto const objects = std::make_shared<perdure::memory_objects>();
+            lying_backend::lies told;
+            auto const open = [&] {
+                return perdure::snapshot_catalogue(lying_backend(objects, told), options());
+            };
+            for (std::size_t const i : {0U, 1U}) {
+                auto c = open();
+                REQUIRE(save(c, states[i]));
+            }
+            told = {.first = first, .count = count, .kind = kind};
+            {
+                auto c = open();
+                auto const f = load(c);
+                REQUIRE((f.state == states[1] || (f.ec && count != 1)));
+                if (count == 1) {
+                    REQUIRE(!f.report.fell_back());
+                    REQUIRE(save(c, states[2]));
+                }
+            }
+            bool const reached = std::exchange(told, {}).calls >= first;
+            auto c = open();
+            auto const f = load(c);
+            REQUIRE(f.state == states[count == 1 ? 2 : 1]);
+            REQUIRE(f.report.aside_before == 0);
+            error_code ec;
+            c.read(2, ec);
+            REQUIRE(!ec);
+            if (!reached)
+                break;
+        }
 }
 
 TEST_CASE("incremental snapshots: a pack of a newer version is not damage", "[snapshot][core]")

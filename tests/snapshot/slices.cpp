@@ -18,6 +18,7 @@
 #include <boost/asio/thread_pool.hpp>
 
 #include <atomic>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -27,6 +28,7 @@
 #include <string>
 #include <thread>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 namespace asio = boost::asio;
@@ -147,7 +149,159 @@ struct numbers {
     void load_slices(perdure::portable_iarchive& ar) { perdure::load_slices_of(ar, all); }
 };
 
+/// Saves with a generator and calls `between(archive)` after each of its calls.
+template <class Generator, class Between>
+std::vector<std::byte> save_slices(Generator generator, Between between)
+{
+    perdure::memory_sink sink;
+    perdure::portable_oarchive ar(sink);
+    while (generator(ar))
+        between(ar);
+    ar.flush();
+    return sink.release();
+}
+
+template <class... Containers>
+void load_all(std::vector<std::byte> const& bytes, Containers&... containers)
+{
+    perdure::memory_source source(bytes);
+    perdure::portable_iarchive ar(source);
+    (perdure::load_slices_of(ar, containers), ...);
+    CHECK(ar.remaining() == 0);
+}
+
+/// Applies random commands during a save, and replays them on the loaded container.
+/// `apply(container, number, choice)` must be idempotent. The first 100 commands come before.
+template <template <class> class Slices, class Container, class Apply>
+void check_fuzzy(Apply apply)
+{
+    for (unsigned seed = 0; seed != 60; ++seed) {
+        CAPTURE(seed);
+        std::minstd_rand random(seed + 1);
+        Container state, loaded;
+        std::vector<int> log;
+        auto const execute = [&] {
+            log.push_back(static_cast<int>(random() % 100'000));
+            apply(state, static_cast<int>(log.size() - 1), log.back());
+        };
+        while (log.size() != 100)
+            execute();
+        load_all(save_slices(Slices<Container>(state, seed % 4),
+                             [&](perdure::portable_oarchive&) {
+                                 for (auto n = seed % 5 * seed / 8; n != 0 && log.size() < 2000; --n)
+                                     execute();
+                             }),
+                 loaded);
+        for (std::size_t i = 100; i != log.size(); ++i)
+            apply(loaded, static_cast<int>(i), log[i]);
+        REQUIRE((loaded == state));
+    }
+}
+
+/// Replaces all elements of one key by none, one or several.
+constexpr auto replace_key = [](auto& container, int number, int choice) {
+    int const key = choice % 1000 % (10 + number);
+    container.erase(key);
+    for (int i = 0; i != choice / 1000 % 6; ++i)
+        if constexpr (requires { container.begin()->second; })
+            container.emplace(key, number + i);
+        else
+            container.insert(key);
+};
+
+struct client {
+    int credit = 0;
+    void serialize(auto& archive, unsigned) { archive& credit; }
+};
+struct chain_link {
+    chain_link* before = nullptr;
+    void serialize(auto& archive, unsigned) { archive& before; }
+};
+
 } // namespace
+
+TEST_CASE("snapshot slices: every container may change between them", "[snapshot][core]")
+{
+    using perdure::ordered_slices, perdure::range_slices, perdure::sequence_slices;
+    check_fuzzy<ordered_slices, std::map<int, int>>(replace_key);
+    check_fuzzy<ordered_slices, std::multimap<int, int>>(replace_key);
+    check_fuzzy<ordered_slices, std::set<int>>(replace_key);
+    check_fuzzy<ordered_slices, std::multiset<int, std::greater<>>>(replace_key);
+    check_fuzzy<range_slices, std::unordered_map<int, int>>(replace_key);
+    check_fuzzy<range_slices, std::unordered_multimap<int, int>>(replace_key);
+    check_fuzzy<range_slices, std::unordered_multiset<int>>(replace_key);
+    auto const set_index = [](auto& sequence, int number, int choice) {
+        auto const at = static_cast<std::size_t>(choice % (10 + number));
+        if (choice % 97 == 0 || at >= sequence.size())
+            sequence.resize(at + 1);
+        sequence[at] = number;
+    };
+    check_fuzzy<sequence_slices, std::vector<int>>(set_index);
+    check_fuzzy<sequence_slices, std::deque<int>>(set_index);
+    check_fuzzy<sequence_slices, std::deque<int>>([](auto& queue, int number, int choice) {
+        if (queue.empty() || queue.back() < number)
+            queue.push_back(number);
+        while (choice % 3 == 0 && queue.front() < number - 80)
+            queue.pop_front();
+    });
+}
+
+TEST_CASE("snapshot slices: a new object at the address of a freed one is another object",
+          "[snapshot][core]")
+{
+    client place{5000};
+    auto const in_place = [&] { return std::shared_ptr<client>(&place, [](client*) {}); };
+    auto const lasting = std::make_shared<client>(client{7});
+    std::map<int, std::shared_ptr<client>> owners{{0, in_place()}, {1, lasting}, {3, lasting}};
+    std::vector<std::weak_ptr<client>> watchers{lasting, owners[0]};
+    auto const bytes = save_slices(perdure::slices_in_turn(perdure::ordered_slices(owners, 1),
+                                                           perdure::sequence_slices(watchers)),
+                                   [&](perdure::portable_oarchive& ar) {
+                                       if (owners.erase(0) != 0) {
+                                           place.credit = 0;
+                                           owners[2] = in_place();
+                                       }
+                                       ar.state_changed();
+                                   });
+    owners.clear();
+    watchers.clear();
+    load_all(bytes, owners, watchers);
+    CHECK(owners.at(0)->credit == 5000);
+    CHECK(owners.at(2)->credit == 0);
+    CHECK(owners.at(1) == owners.at(3));
+    CHECK(watchers.at(0).lock() == owners.at(1));
+    CHECK(watchers.at(1).expired());
+}
+
+TEST_CASE("snapshot slices: raw pointers name the loaded elements, or are refused",
+          "[snapshot][core]")
+{
+    using perdure::sequence_slices, perdure::slices_in_turn;
+    std::map<int, client> by_id{{1, {10}}, {2, {20}}};
+    std::vector<client> row(100);
+    std::vector<client*> pointers{&by_id[2], &row[3]};
+    auto const all = [&] {
+        return slices_in_turn(slices_in_turn(perdure::ordered_slices(by_id), sequence_slices(row)),
+                              sequence_slices(pointers));
+    };
+    auto const nothing = [](perdure::portable_oarchive&) {};
+    std::map<int, client> loaded_by_id;
+    std::vector<client> loaded_row;
+    std::vector<client*> loaded;
+    load_all(save_slices(all(), nothing), loaded_by_id, loaded_row, loaded);
+    CHECK(loaded == std::vector<client*>{&loaded_by_id[2], &loaded_row[3]});
+
+    CHECK_THROWS_AS(save_slices(all(), [](perdure::portable_oarchive& ar) { ar.state_changed(); }),
+                    boost::system::system_error);
+
+    std::vector<chain_link> chain(100), loaded_chain;
+    chain[1].before = chain.data();
+    auto const bytes = save_slices(sequence_slices(chain), nothing);
+    CHECK_THROWS_AS(load_all(bytes, loaded_chain), boost::system::system_error);
+    std::deque<chain_link> stable;
+    load_all(bytes, stable);
+    CHECK(stable[1].before == &stable[0]);
+}
 
 TEST_CASE("snapshot slices: what the generators write is read back, of any size", "[snapshot][asio]")
 {

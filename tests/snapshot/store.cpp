@@ -25,6 +25,8 @@
 #include <exception>
 #include <fcntl.h>
 #include <filesystem>
+#include <memory>
+#include <system_error>
 #include <thread>
 
 namespace asio = boost::asio;
@@ -759,4 +761,167 @@ TEST_CASE("snapshot_store: without a directory it is refused", "[snapshot][asio]
 {
     asio::io_context io;
     CHECK_THROWS_AS(snapshot_store(io, ""), std::invalid_argument);
+}
+
+namespace {
+
+/// The store as a durable state uses it.
+struct store_of_log {
+    struct result {
+        error_code ec;
+        std::uint64_t id = 0;
+        perdure::snapshot_report report;
+    };
+    using positions = std::vector<std::uint64_t>;
+
+    temporary_directory const dir;
+    asio::io_context io;
+    std::shared_ptr<perdure::detail::snapshot_engine> engine;
+
+    /// With snapshots 1 to 3, at positions 10 to 30.
+    store_of_log()
+    {
+        snapshot_store store(io, dir.path(), {.generations = 3});
+        for (int i = 1; i <= 3; ++i)
+            REQUIRE(!save(io, store, {{"a", i}}, 10 * static_cast<std::uint64_t>(i)));
+    }
+    result run(std::shared_ptr<perdure::detail::snapshot_load> const& operation)
+    {
+        result r;
+        operation->waiting.push(
+            [&](error_code ec, snapshot_info const& info, perdure::snapshot_report const& report) {
+                r = {ec, info.id, report};
+            });
+        operation->start();
+        io.restart();
+        io.run();
+        return r;
+    }
+    result start(std::uint64_t log_start = 0)
+    {
+        engine = nullptr;
+        engine = perdure::detail::make_snapshot_engine(
+            perdure::detail::erase_source<perdure::system_world>(io), dir.path(),
+            {.generations = 3});
+        using loader = perdure::detail::value_loader<state, perdure::portable_codec>;
+        return run(
+            engine->load_for_log(std::make_shared<loader>(perdure::portable_codec{}), log_start));
+    }
+    void interrupt(int id, int times) const
+    {
+        for (int n = 1; n <= times; ++n)
+            write_file(dir / (file_of(id).substr(0, 29) + ".attempt-" + std::to_string(n)), {});
+    }
+};
+
+} // namespace
+
+TEST_CASE("snapshots of a log: a load changes nothing until it is settled", "[snapshot][asio]")
+{
+    store_of_log s;
+    flip(s.dir / file_of(3), 300);
+    auto const before = names_in(s.dir.path());
+    auto const loaded = s.start();
+    CHECK(loaded.id == 2);
+    CHECK(!loaded.report.passed.at(0).put_aside);
+    CHECK(names_in(s.dir.path()) == before);
+    CHECK(s.engine->kept() == store_of_log::positions{10, 20});
+
+    CHECK(s.run(s.engine->settle()).report.passed.at(0).put_aside);
+    CHECK(std::filesystem::exists(s.dir / (file_of(3) + ".corrupt")));
+
+    state const value;
+    perdure::portable_codec const codec;
+    for (std::uint64_t const position : {40U, 50U}) {
+        auto const saving = s.engine->save(perdure::detail::value_to_save(value, codec));
+        saving->waiting.push([](error_code ec, snapshot_info const&) { CHECK(!ec); });
+        saving->start(position, codec.id(), codec.version());
+        s.io.restart();
+        s.io.run();
+    }
+    CHECK(s.engine->kept() == store_of_log::positions{20, 40, 50});
+
+    // Closing cancels a save, and frees the directory although the object lives.
+    auto const saving = s.engine->save(perdure::detail::value_to_save(value, codec));
+    saving->waiting.push([](error_code, snapshot_info const&) {});
+    saving->start(60, codec.id(), codec.version());
+    std::vector<std::uint64_t> ids;
+    error_code ec;
+    s.engine->close([&] { ids = snapshot_store(s.io, s.dir.path()).ids(ec); });
+    s.io.restart();
+    s.io.run();
+    CHECK(ids == std::vector<std::uint64_t>{2, 4, 5});
+}
+
+TEST_CASE("snapshots of a log: interrupted loads cost no snapshot", "[snapshot][asio]")
+{
+    store_of_log s;
+    s.interrupt(3, 2);
+    SECTION("an older one is preferred, and the newer one stays")
+    {
+        CHECK(s.start().id == 2);
+        auto const report = s.run(s.engine->settle()).report;
+        CHECK(report.passed.at(0).crashed_before);
+        CHECK(!report.passed.at(0).put_aside);
+        CHECK(s.engine->kept() == store_of_log::positions{10, 20});
+    }
+    SECTION("unless the log does not reach it")
+    {
+        CHECK(s.start(21).id == 3);
+    }
+    SECTION("or the state cannot be recovered from it")
+    {
+        for (std::uint64_t const id : {2U, 2U, 1U, 1U, 3U})
+            CHECK(s.start().id == id);
+        CHECK(!s.run(s.engine->settle()).report.fell_back());
+        CHECK(names_in(s.dir.path()).size() == 4); // No mark is left.
+        CHECK(s.engine->kept() == store_of_log::positions{10, 20, 30});
+    }
+    SECTION("without a log too, if all were interrupted")
+    {
+        s.interrupt(2, 2);
+        s.interrupt(1, 2);
+        CHECK(snapshot_store(s.io, s.dir.path()).load_newest<state>().info.id == 3);
+        CHECK(names_in(s.dir.path()).size() == 4);
+    }
+}
+
+TEST_CASE("snapshot_store: a new store follows one that was destroyed at any step of a save",
+          "[snapshot][asio]")
+{
+    for (bool const blocking : {false, true})
+        for (int steps = 0; steps != 8; ++steps) {
+            CAPTURE(blocking, steps);
+            temporary_directory const dir;
+            asio::io_context io;
+            perdure::snapshot_options const options{.trial_load = perdure::trial_load_of<state>()};
+            snapshot_store store(io, dir.path(), options);
+            REQUIRE(!save(io, store, {{"a", 1}}, 10));
+            store.async_save(state{{"a", 2}}, 20, [](error_code, snapshot_info const&) {});
+            io.restart();
+            for (int i = 0; i != steps; ++i)
+                io.run_one();
+            store = snapshot_store(io, dir.path(), options);
+            if (blocking)
+                CHECK(store.load_newest<state>().value);
+            CHECK(!save(io, store, {{"a", 3}}, 30));
+            CHECK(store.load_newest<state>().value == state{{"a", 3}});
+            CHECK(names_in(dir.path()).size() == 3);
+        }
+}
+
+TEST_CASE("snapshot_store: a type that is short of descriptors condemns no snapshot",
+          "[snapshot][asio]")
+{
+    struct opens_files : perdure::portable_codec {
+        static void decode(perdure::byte_source&, state&)
+        {
+            throw std::system_error(std::make_error_code(std::errc::too_many_files_open));
+        }
+    };
+    store_of_log s;
+    error_code ec;
+    auto const loaded = snapshot_store(s.io, s.dir.path()).load_newest<state>(ec, opens_files{});
+    CHECK(ec == boost::system::errc::too_many_files_open);
+    CHECK(!loaded.report.fell_back());
 }

@@ -138,7 +138,7 @@ private:
                                                 std::move(what));
             c.engine = engine;
             c.options = options;
-            engine->begin(c);
+            engine->admit(c);
             if (slot.is_connected())
                 asio::cancellation_slot(slot).assign([weak = std::weak_ptr(engine), place = c.slot,
                                                       id = c.id](asio::cancellation_type type) {
@@ -146,6 +146,7 @@ private:
                     if (e && type != asio::cancellation_type::none)
                         e->cancel(place, id);
                 });
+            engine->begin(c); // It may destroy the call, and with it the handler's signal.
         }
     };
 

@@ -71,8 +71,9 @@ public:
         friend class snapshot_catalogue;
         using whole = snapshot_writer<typename Backend::upload>;
         using incremental = incremental_writer<Backend>;
-        explicit writer(whole&& w) : whole_(std::move(w)) {}
-        explicit writer(incremental&& w) : shared_(std::move(w)) {}
+        writer(snapshot_header h, whole&& w) : header_(std::move(h)), whole_(std::move(w)) {}
+        writer(snapshot_header h, incremental&& w) : header_(std::move(h)), shared_(std::move(w)) {}
+        snapshot_header header_;
         // One of the two. Every program with a state compiles this class, and a std::variant compiles more slowly.
         std::optional<whole> whole_;
         std::optional<incremental> shared_;
@@ -105,14 +106,18 @@ public:
         h.codec_version = codec_version;
         h.log_id = options().log_id;
         h.creator = creator();
+        if (options().encrypts)
+            detail::chunk_cipher::prepare(h, *options().keys, std::exchange(store_.salt, {}), ec);
+        if (ec)
+            return std::nullopt;
         if (options().incremental.enabled)
             return begin_incremental(std::move(h), ec);
         auto upload = store_.backend.create(name_of(h.id), ec);
         if (ec)
             return std::nullopt;
         ++store_.next_id;
-        return writer(
-            typename writer::whole(std::move(upload), std::move(h), options().compression));
+        return writer(h, typename writer::whole(std::move(upload), h, options().compression,
+                                                options().keys.get()));
     }
 
     /** Publishes a snapshot, then removes those that are too old and packs that none needs.
@@ -152,7 +157,7 @@ public:
         }
         BOOST_ASSERT(info.id != 0);
         ++store_.counters.snapshots;
-        store_.published(info.id, info.position);
+        store_.published(w.header_);
         if (options().trial_load) {
             store_.on_trial.insert(info.id);
             std::set<std::uint64_t> marks;
@@ -174,7 +179,7 @@ public:
         if (ec)
             return "it cannot be read back";
         auto packs = store_.packs();
-        detail::chunk_reader chunks(object, frame, store_.known, packs);
+        detail::chunk_reader chunks(object, frame, store_.known, packs, options().keys.get());
         for (std::uint32_t p = 0; p != frame.footer.partitions; ++p) {
             detail::partition_source source(chunks, frame, p);
             std::string said;
@@ -302,12 +307,11 @@ private:
         auto const every = options().incremental.full_every;
         auto base = std::exchange(share_nothing_, false) || (every != 0 && h.id % every == 0)
                         ? nullptr
-                        : store_.base(all);
+                        : store_.base(all, h);
         store_.sharing.pin(base);
-        auto const id = h.id;
-        return writer(typename writer::incremental(store_.backend, name_of(id), pack_of(id),
-                                                   std::move(h), options().compression,
-                                                   options().incremental, std::move(base)));
+        return writer(h, typename writer::incremental(store_.backend, name_of(h.id), pack_of(h.id), h,
+                                                      options().compression, options().incremental,
+                                                      std::move(base), options().keys.get()));
     }
 
     static std::string creator()

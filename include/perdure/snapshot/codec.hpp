@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_CODEC_HPP
 
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/shortage.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 
@@ -19,6 +20,7 @@
 #include <memory>
 #include <new>
 #include <string>
+#include <system_error>
 #include <type_traits>
 #include <utility>
 
@@ -202,6 +204,11 @@ void translate_decode(Call&& call, error_code& ec) noexcept
     } catch (boost::system::system_error const& e) {
         ec =
             e.code() == errc::unsupported_version ? errc::unsupported_version : errc::cannot_decode;
+        if (is_shortage(e.code()))
+            ec = e.code();
+    } catch (std::system_error const& e) {
+        ec = is_shortage(e.code()) ? error_code(e.code().value(), boost::system::system_category())
+                                   : error_code(errc::cannot_decode);
     } catch (boost::archive::archive_exception const& e) {
         ec = e.code == boost::archive::archive_exception::unsupported_class_version ||
                      e.code == boost::archive::archive_exception::unsupported_version

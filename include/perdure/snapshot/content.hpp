@@ -6,6 +6,7 @@
 
 #include <perdure/detail/page_array.hpp>
 #include <perdure/snapshot/compression.hpp>
+#include <perdure/snapshot/encryption.hpp>
 #include <perdure/snapshot/format.hpp>
 #include <perdure/snapshot/report.hpp>
 
@@ -66,7 +67,7 @@ public:
 private:
     template <class Object, class Find>
     friend snapshot_content read_snapshot(Object& object, std::span<compressor const> known,
-                                          Find&& find, error_code& ec);
+                                          Find&& find, snapshot_keys const* keys, error_code& ec);
 
     snapshot_header header_;
     snapshot_info info_;

@@ -100,11 +100,16 @@ void save(std::string const& path, T const& value, error_code& ec,
     h.codec = codec.id();
     h.codec_version = codec.version();
     h.creator = "perdure";
+    ec = {};
+    if (options.encrypts)
+        detail::chunk_cipher::prepare(h, *options.keys, {}, ec);
+    if (ec)
+        return;
     detail::replacing_upload<Files> upload(std::move(files), path, ec);
     if (ec)
         return;
     snapshot_writer<detail::replacing_upload<Files>> writer(std::move(upload), std::move(h),
-                                                            options.compression);
+                                                            options.compression, options.keys.get());
     error_code written;
     detail::translate_encode(
         [&] {
@@ -140,7 +145,7 @@ void save(std::string const& path, T const& value, snapshot_options const& optio
 /** Loads a value that save wrote. Everything is verified before the type sees a byte.
  *
  *  @par Errors  condition::corruption: the file is not what was saved. errc::wrong_type: of another type or codec.
- *               errc::wrong_log: of another log.
+ *               errc::wrong_log: of another log. errc::wrong_key: `options.keys` lacks its key.
  *               errc::unsupported_version: written by a newer program. no_such_file_or_directory. Else
  *               what the system reported. The result is then a default-constructed value.
  */
@@ -156,7 +161,7 @@ template <class T, class Codec = portable_codec, world_file_operations Files = p
     auto known = options.decompressors;
     if (options.compression.decompress != nullptr)
         known.push_back(options.compression);
-    auto const content = read_snapshot(file, known, ec);
+    auto const content = read_snapshot(file, known, detail::no_packs{}, options.keys.get(), ec);
     if (ec)
         return T();
     auto const& h = content.header();

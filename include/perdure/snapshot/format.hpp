@@ -59,6 +59,20 @@ inline constexpr std::uint32_t partitions_max = 1u << 16;
 
 /// Flag: the chunks are in packs, and the file holds only their index.
 inline constexpr std::uint32_t flag_shared = 1;
+/// Flag: the chunks are encrypted, and the index ends with a tag.
+inline constexpr std::uint32_t flag_encrypted = 4;
+/// Whether the flags include flag_encrypted.
+constexpr bool is_encrypted(std::uint32_t flags) noexcept
+{
+    return (flags & flag_encrypted) != 0;
+}
+/// The bytes that encryption adds to a chunk.
+inline constexpr std::uint32_t encryption_overhead = 36;
+/// The bytes of an index after its entries.
+constexpr std::size_t index_tag_size(std::uint32_t flags) noexcept
+{
+    return is_encrypted(flags) ? 16 : 0;
+}
 
 /// A file begins with it.
 inline constexpr std::array<std::uint8_t, 8> header_magic{0x89, 'P',  'D',  'S',
@@ -91,7 +105,10 @@ struct snapshot_header {
     std::uint32_t codec_version = 0;
     hash128 log_id{};    ///< The log that `position` counts in; zero if there is none.
     std::string creator{}; ///< The program or library that wrote it, for people.
-    std::uint32_t flags = 0; ///< What a reader must know: snapshot_format::flag_shared.
+    std::uint32_t flags = 0; ///< What a reader must know: snapshot_format::flag_shared, flag_encrypted.
+    std::uint32_t key_id = 0; ///< Which key encrypts it. This and the next two are zero without flag_encrypted.
+    hash128 salt{};           ///< Random, so that each snapshot gets its own key.
+    std::array<std::byte, 16> key_check{}; ///< Distinguishes a wrong key from damage.
 
     friend bool operator==(snapshot_header const&, snapshot_header const&) = default;
 };
@@ -108,7 +125,7 @@ struct snapshot_chunk {
     chunk_compression compression = chunk_compression::none;
     std::uint16_t partition =
         0;              ///< The state's bytes are those of its partitions; see snapshot.md.
-    hash128 raw_hash{}; ///< XXH3-128 of the raw bytes: the name of the content.
+    hash128 raw_hash{}; ///< XXH3-128 of the raw bytes, encrypted if they are: the name of the content.
     std::uint64_t pack = 0; ///< The pack that `offset` counts in; 0: the snapshot's own file.
 
     friend bool operator==(snapshot_chunk const&, snapshot_chunk const&) = default;
@@ -140,6 +157,11 @@ inline std::array<std::byte, header_size> encode_header(snapshot_header const& h
     w.zeros(type_size_max - h.type.size());
     w.u8(static_cast<std::uint8_t>(h.creator.size()));
     w.bytes(as_bytes(h.creator));
+    w.zeros(creator_size_max - h.creator.size());
+    w.u32(h.key_id);
+    w.u64(h.salt.low);
+    w.u64(h.salt.high);
+    w.bytes(h.key_check);
     store_little(bytes.data() + header_size - 4, crc32c(std::span(bytes).first(header_size - 4)));
     return bytes;
 }
@@ -184,7 +206,7 @@ inline snapshot_header decode_header(std::span<std::byte const> file, std::size_
     h.codec = r.u32();
     h.codec_version = r.u32();
     h.flags = r.u32();
-    if (major != major_version || (h.flags & ~flag_shared) != 0)
+    if (major != major_version || (h.flags & ~(flag_shared | flag_encrypted)) != 0)
         return fail(errc::unsupported_version);
     if (r.u32() != chunk_size)
         return fail(errc::malformed);
@@ -200,6 +222,12 @@ inline snapshot_header decode_header(std::span<std::byte const> file, std::size_
     };
     h.type = text(type_size_max);
     h.creator = text(creator_size_max);
+    if (r.ok() && is_encrypted(h.flags)) {
+        h.key_id = r.u32();
+        h.salt.low = r.u64();
+        h.salt.high = r.u64();
+        std::copy_n(r.bytes(h.key_check.size()).begin(), h.key_check.size(), h.key_check.begin());
+    }
     if (!r.ok())
         return fail(errc::malformed);
     size = length;
@@ -317,16 +345,16 @@ inline void check_pack_header(std::span<std::byte const, pack_header_size> bytes
         ec = errc::malformed;
 }
 
-/// The index and the footer, which end the file. `header` is the file's header as written.
+/// The index and the footer, which end the file. `header` is the file's header as written, and `tag` that of an encrypted index.
 PERDURE_DECL std::vector<std::byte> encode_end(std::span<snapshot_chunk const> chunks,
                                                std::span<std::byte const> header, std::uint64_t id,
                                                std::uint64_t index_offset, std::uint32_t partitions = 1,
-                                               std::uint32_t flags = 0);
+                                               std::uint32_t flags = 0, std::span<std::byte const> tag = {});
 #if PERDURE_BODIES
 PERDURE_DECL std::vector<std::byte> encode_end(std::span<snapshot_chunk const> chunks,
                                                std::span<std::byte const> header, std::uint64_t id,
                                                std::uint64_t index_offset, std::uint32_t partitions,
-                                               std::uint32_t flags)
+                                               std::uint32_t flags, std::span<std::byte const> tag)
 {
     std::vector<std::byte> bytes;
     bytes.reserve(chunks.size() * entry_size(flags) + footer_size);
@@ -345,6 +373,7 @@ PERDURE_DECL std::vector<std::byte> encode_end(std::span<snapshot_chunk const> c
             w.u64(c.pack);
         raw_total += c.raw_size;
     }
+    w.bytes(tag);
     xxh3_stream digest;
     digest.update(header.data(), header.size());
     digest.update(bytes.data(), bytes.size());
@@ -408,7 +437,7 @@ inline footer decode_footer(std::span<std::byte const, footer_size> bytes, std::
     f.raw_total = r.u64();
     f.digest.low = r.u64();
     f.digest.high = r.u64();
-    std::uint64_t const end = std::uint64_t{f.chunk_count} * entry_size(flags) + footer_size;
+    std::uint64_t const end = std::uint64_t{f.chunk_count} * entry_size(flags) + index_tag_size(flags) + footer_size;
     ec = {};
     if (end > file_size || f.index_offset != file_size - end || f.partitions == 0 ||
         f.partitions > partitions_max)
@@ -461,7 +490,10 @@ PERDURE_DECL std::vector<snapshot_chunk> decode_index(std::span<std::byte const>
             return {};
         }
         bool const placed = shared ? c.pack != 0 && c.offset >= pack_header_size : c.offset == offset;
-        if (!placed || c.partition >= f.partitions || !plausible(c)) {
+        auto plain = c;
+        if (is_encrypted(flags))
+            plain.stored_size -= (std::min)(c.stored_size, encryption_overhead);
+        if (!placed || c.partition >= f.partitions || !plausible(plain)) {
             ec = errc::malformed;
             return {};
         }
@@ -470,6 +502,7 @@ PERDURE_DECL std::vector<snapshot_chunk> decode_index(std::span<std::byte const>
         raw_total += c.raw_size;
         chunks.push_back(c);
     }
+    r.bytes(index_tag_size(flags));
     if (!r.finished() || offset != f.index_offset || raw_total != f.raw_total) {
         ec = errc::malformed;
         return {};

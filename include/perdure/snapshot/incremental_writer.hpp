@@ -8,7 +8,7 @@
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/chunker.hpp>
 #include <perdure/snapshot/compression.hpp>
-#include <perdure/snapshot/detail/chunk_compressor.hpp>
+#include <perdure/snapshot/detail/chunk_encoder.hpp>
 #include <perdure/snapshot/format.hpp>
 #include <perdure/snapshot/incremental_options.hpp>
 #include <perdure/snapshot/report.hpp>
@@ -77,20 +77,19 @@ struct shared_chunks {
 template <snapshot_backend Backend>
 class incremental_writer {
 public:
-    /// @param backend  outlives the writer.
+    /// @param backend, keys  outlive the writer. `keys` is needed if the header says that it is encrypted.
     incremental_writer(Backend& backend, std::string name, std::string pack_name,
                        snapshot_header header, compressor how, incremental_options options,
-                       std::shared_ptr<shared_chunks const> base)
+                       std::shared_ptr<shared_chunks const> base, snapshot_keys const* keys = nullptr)
         : backend_(&backend),
           name_(std::move(name)),
           pack_name_(std::move(pack_name)),
-          header_(std::move(header)),
-          compressor_(how),
+          header_(sharing(std::move(header))),
+          encoder_(how, header_, keys, failed_),
           options_(options),
           base_(std::move(base)),
           next_(new shared_chunks())
     {
-        header_.flags |= snapshot_format::flag_shared;
     }
 
     /// Adds raw bytes to a partition. The first error stays.
@@ -120,13 +119,13 @@ public:
         std::uint64_t size = 0;
         if (!failed_) {
             auto const header = format::encode_header(header_);
-            auto const end = format::encode_end(chunks_, header, header_.id, header.size(),
-                                                partitions_, header_.flags);
+            auto const end = encoder_.end(chunks_, header_, header.size(), partitions_, failed_);
             std::array<std::span<std::byte const>, 2> const parts{header, end};
             size = header.size() + end.size();
-            footer =
-                format::decode_footer(std::span<std::byte const>(end).last<format::footer_size>(),
-                                      size, failed_, header_.flags);
+            if (!failed_)
+                footer = format::decode_footer(
+                    std::span<std::byte const>(end).last<format::footer_size>(), size, failed_,
+                    header_.flags);
             if (!failed_) {
                 auto upload = backend_->create(name_, failed_);
                 if (!failed_)
@@ -151,13 +150,21 @@ public:
     snapshot_counters const& counters() const noexcept { return counters_; }
 
 private:
+    static snapshot_header sharing(snapshot_header h)
+    {
+        h.flags |= snapshot_format::flag_shared;
+        return h;
+    }
+
     void put(std::span<std::byte const> raw, std::uint16_t partition)
     {
         if (!failed_ && chunks_.size() == UINT32_MAX)
             failed_ = errc::too_large;
         if (failed_)
             return;
-        auto const hash = xxh3_128(raw.data(), raw.size());
+        auto const hash = encoder_.name(raw, failed_);
+        if (failed_)
+            return;
         auto const size = static_cast<std::uint32_t>(raw.size());
         auto const* known = next_->find(hash, size);
         if (known == nullptr && base_) {
@@ -200,7 +207,7 @@ private:
             pack_size_ = header.size();
         }
         c.offset = pack_size_;
-        auto const stored = compressor_.store(raw, c);
+        auto const stored = encoder_.store(raw, c, failed_);
         auto const frame = snapshot_format::encode_shared_frame(c);
         buffer_.insert(buffer_.end(), frame.begin(), frame.end());
         buffer_.insert(buffer_.end(), stored.begin(), stored.end());
@@ -222,7 +229,8 @@ private:
     Backend* backend_;
     std::string name_, pack_name_;
     snapshot_header header_;
-    detail::chunk_compressor compressor_;
+    error_code failed_;
+    detail::chunk_encoder encoder_;
     incremental_options options_;
     std::shared_ptr<shared_chunks const> base_;
     std::shared_ptr<shared_chunks> next_;
@@ -236,7 +244,6 @@ private:
     std::uint64_t moved_ = 0; // raw bytes written anew out of sparse packs
     std::uint32_t partitions_ = 1;
     snapshot_counters counters_;
-    error_code failed_;
 };
 
 } // namespace perdure

@@ -7,11 +7,13 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/compression.hpp>
+#include <perdure/snapshot/encryption.hpp>
 #include <perdure/snapshot/format.hpp>
 #include <perdure/snapshot/incremental_options.hpp>
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -40,8 +42,8 @@ struct snapshot_options {
     /// a load is not counted, and stays as long as an older good one does.
     std::uint32_t generations = 2;
 
-    /** Loads that ended the process after which a snapshot is put aside, 1 or more: a mark is made before the user's
-     *  type sees a byte, and removed when it returns or throws.
+    /** Interrupted loads after which an older snapshot is preferred, 1 or more. A mark is made before the user's
+     *  type sees a byte, and removed when it returns or throws. The last snapshot that can be tried is never given up.
      */
     std::uint32_t load_attempts = 2;
 
@@ -60,6 +62,12 @@ struct snapshot_options {
      *  snapshot_info::detail says why. It takes the time of a load and the memory of one more state. Empty: no trial.
      */
     std::function<void(byte_source&)> trial_load{};
+
+    /// The keys of encrypted snapshots. Without its key, a snapshot is refused with errc::wrong_key.
+    std::shared_ptr<snapshot_keys const> keys{};
+
+    /// Encrypts new snapshots with `keys`. Plain ones still load.
+    bool encrypts = false;
 };
 
 namespace detail {
@@ -86,6 +94,7 @@ inline void check(snapshot_options const& o)
     require(o.generations >= 2, "generations", o.generations,
             "at least 2 must be kept, so that one bad snapshot loses nothing");
     require(o.load_attempts != 0, "load_attempts", 0, "at least 1 is needed to load anything");
+    require(!o.encrypts || o.keys != nullptr, "encrypts", "true", "it needs snapshot_options.keys");
     auto const size = o.incremental.chunk_size;
     require(size >= 4096 && size <= 256 * 1024 && (size & (size - 1)) == 0,
             "incremental.chunk_size", size, "it must be a power of two from 4096 to 262144");

@@ -696,6 +696,15 @@ private:
     }
     void move_known_parts(void const* from, void const* to, std::size_t size,
                           std::size_t since) noexcept;
+    // For load_slices_of, whose containers grow while they are read.
+    friend std::size_t count_parts(portable_iarchive const& ar) noexcept { return ar.parts_; }
+    friend void relocate_parts(portable_iarchive& ar, void const* from, void const* to,
+                               std::size_t size, std::size_t since)
+    {
+        if (since < ar.parts_)
+            ar.relocate(from, to, size, since);
+    }
+    void relocate(void const* from, void const* to, std::size_t size, std::size_t since);
     void own_alone(std::uint32_t id);
     void abandon(std::uint32_t id);
     std::shared_ptr<void> const& shared_by(std::uint32_t id);
@@ -831,6 +840,15 @@ PERDURE_DECL void portable_iarchive::remember_part(void* object,
 PERDURE_DECL void portable_iarchive::move_known_parts(void const* from, void const* to,
                                                       std::size_t size, std::size_t since) noexcept
 {
+    objects_->moved(from, to, size, since);
+}
+PERDURE_DECL void portable_iarchive::relocate(void const* from, void const* to, std::size_t size,
+                                              std::size_t since)
+{
+    if (objects_->is_named(from, size, since))
+        detail::throw_archive_error(errc::malformed,
+                                    "a raw pointer names an element of a vector that still grows: "
+                                    "use an index or a deque");
     objects_->moved(from, to, size, since);
 }
 PERDURE_DECL void portable_iarchive::own_alone(std::uint32_t id)

@@ -110,6 +110,10 @@ public:
     /// Forgets the objects that were saved through pointers: later pointers to them write them anew.
     void forget_objects();
 
+    /// Call it between slices if the state has changed. A raw pointer between the slices before and after is then
+    /// refused with errc::cannot_encode, because its address may belong to another object. Shared objects stay shared.
+    void state_changed() noexcept;
+
 private:
     template <class T>
     void save_override(T const& t)
@@ -483,7 +487,7 @@ private:
     template <class T>
     void put(std::shared_ptr<T> const& p)
     {
-        put_pointer<std::remove_const_t<T>>(p.get(), detail::pointer_kind::shared, true);
+        put_pointer<std::remove_const_t<T>>(p.get(), detail::pointer_kind::shared, true, p);
     }
 
     template <class T>
@@ -502,7 +506,8 @@ private:
     using serializer_for = boost::archive::detail::pointer_oserializer<portable_oarchive, T>;
 
     template <class T>
-    void put_pointer(T const* p, detail::pointer_kind kind, bool track)
+    void put_pointer(T const* p, detail::pointer_kind kind, bool track,
+                     std::weak_ptr<void const> const& owner = {})
     {
         using eti_type = typename boost::serialization::type_info_implementation<T>::type;
         using boost::archive::archive_exception;
@@ -536,13 +541,13 @@ private:
                 throw archive_exception(archive_exception::unregistered_class);
             }
         }
-        put_object_at(object, *serializer, derived, kind, track);
+        put_object_at(object, *serializer, derived, kind, track, owner);
     }
 
     std::uint32_t version_for_readers(char const* name, std::uint32_t own) const noexcept;
     // 1: a new object; 2: one that was written through a pointer before; 3: one that was written by value.
     void put_object_at(void const* object, pointer_serializer const& serializer, bool derived,
-                       detail::pointer_kind kind, bool track);
+                       detail::pointer_kind kind, bool track, std::weak_ptr<void const> const& owner);
     // A class met before is named by its number; a new one by its key, its registration, or the pointer's own type.
     void put_class(pointer_serializer const& serializer, bool derived);
     void register_class(pointer_serializer const& serializer);
@@ -577,6 +582,12 @@ PERDURE_DECL void portable_oarchive::forget_objects()
 {
     if (pointers_)
         pointers_->objects.forget();
+}
+
+PERDURE_DECL void portable_oarchive::state_changed() noexcept
+{
+    if (pointers_)
+        pointers_->objects.state_changed();
 }
 
 PERDURE_DECL void portable_oarchive::note_failure() noexcept
@@ -631,7 +642,8 @@ PERDURE_DECL void portable_oarchive::remember_part(void const* object,
 
 PERDURE_DECL void portable_oarchive::put_object_at(void const* object,
                                                    pointer_serializer const& serializer,
-                                                   bool derived, detail::pointer_kind kind, bool track)
+                                                   bool derived, detail::pointer_kind kind, bool track,
+                                                   std::weak_ptr<void const> const& owner)
 {
     auto& known = pointers();
     if (track) {
@@ -640,11 +652,11 @@ PERDURE_DECL void portable_oarchive::put_object_at(void const* object,
             put_class(serializer, derived);
             return put_number(*part);
         }
-        if (auto const* const before = known.objects.find(object, serializer, kind)) {
+        if (auto const* const before = known.objects.find(object, serializer, kind, owner)) {
             put_number(std::uint8_t{2});
             return put_number(*before);
         }
-        known.objects.add(object, serializer, known.object_count, kind);
+        known.objects.add(object, serializer, known.object_count, kind, owner);
     }
     ++known.object_count;
     put_number(std::uint8_t{1});

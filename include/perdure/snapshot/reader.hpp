@@ -8,6 +8,7 @@
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/compression.hpp>
 #include <perdure/snapshot/content.hpp>
+#include <perdure/snapshot/detail/chunk_cipher.hpp>
 #include <perdure/snapshot/format.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/snapshot/writer.hpp>
@@ -20,6 +21,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <new>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -42,6 +44,9 @@ struct snapshot_frame {
     snapshot_header header;
     snapshot_format::footer footer;
     std::vector<snapshot_chunk> chunks;
+    // If it is encrypted: header and index, which are not authenticated yet, and their tag.
+    std::vector<std::byte> outline{};
+    chunk_cipher::tag tag{};
 };
 
 /// Reads header, index and footer, and no chunk.
@@ -73,10 +78,16 @@ snapshot_frame read_frame(Object& object, std::uint64_t size, error_code& ec)
         ec = errc::malformed;
     if (ec)
         return {};
-    std::vector<std::byte> index(result.footer.chunk_count * format::entry_size(flags));
+    auto const entries = result.footer.chunk_count * format::entry_size(flags);
+    std::vector<std::byte> index(entries + format::index_tag_size(flags));
     read_exactly(object, result.footer.index_offset, index, ec);
     if (!ec)
         result.chunks = format::decode_index(header, index, result.footer, ec, flags);
+    if (!ec && format::is_encrypted(flags)) {
+        result.outline = chunk_cipher::outline(header, std::span(index).first(entries),
+                                               result.footer.partitions);
+        std::copy_n(index.data() + entries, result.tag.size(), result.tag.begin());
+    }
     return result;
 }
 
@@ -105,9 +116,22 @@ class chunk_reader {
 public:
     // All of them outlive it.
     chunk_reader(Object& object, snapshot_frame const& frame, std::span<compressor const> known,
-                 Find& find)
-        : object_(&object), frame_(&frame), known_(known), find_(&find)
+                 Find& find, snapshot_keys const* keys = nullptr)
+        : object_(&object), frame_(&frame), known_(known), find_(&find), keys_(keys)
     {
+    }
+
+    // Checks the key of an encrypted snapshot, and authenticates its header and index.
+    void authenticate(error_code& ec)
+    {
+        ec = {};
+        if (cipher_)
+            return;
+        chunk_cipher cipher(frame_->header, keys_, ec);
+        if (!ec && cipher.encrypts())
+            cipher.check_index(frame_->outline, frame_->tag, ec);
+        if (!ec)
+            cipher_.emplace(std::move(cipher));
     }
 
     // Fills `raw`, which has the chunk's raw size.
@@ -127,23 +151,31 @@ public:
             }
             how = &*found;
         }
-        if (how != nullptr)
-            stored_.resize(c.stored_size);
-        std::span<std::byte> const stored = how != nullptr ? std::span<std::byte>(stored_) : raw;
-        read_stored(number, stored, ec);
+        authenticate(ec);
         if (ec)
             return;
+        bool const direct = how == nullptr && !cipher_->encrypts();
+        if (!direct)
+            stored_.resize(c.stored_size);
+        read_stored(number, direct ? raw : std::span<std::byte>(stored_), ec);
+        std::span<std::byte const> stored = stored_;
+        if (!ec && cipher_->encrypts())
+            stored = cipher_->open(c, stored_, ec);
+        if (ec)
+            return;
+        if (!direct && how == nullptr)
+            std::copy(stored.begin(), stored.end(), raw.begin());
         try {
             if (how != nullptr && !how->decompress(stored, raw))
                 ec = errc::malformed;
         } catch (std::bad_alloc const&) {
             ec = make_error_code(boost::system::errc::not_enough_memory);
         }
-        if (!ec && xxh3_128(raw.data(), raw.size()) != c.raw_hash)
+        if (!ec && cipher_->name(raw, ec) != c.raw_hash && !ec)
             ec = errc::checksum_mismatch;
     }
 
-    // Fills `stored`, which has the chunk's stored size. That needs no compressor.
+    // Fills `stored`, which has the chunk's stored size. That needs no compressor and no key.
     void read_stored(std::uint32_t number, std::span<std::byte> stored, error_code& ec)
     {
         BOOST_ASSERT(number < frame_->chunks.size());
@@ -176,6 +208,8 @@ private:
     snapshot_frame const* frame_;
     std::span<compressor const> known_;
     Find* find_;
+    snapshot_keys const* keys_;
+    std::optional<chunk_cipher> cipher_; // once the index is authenticated
     std::vector<std::byte> stored_;
 };
 
@@ -236,11 +270,13 @@ private:
  *  gives a pointer to the pack with that id, for snapshots that share chunks.
  *
  *  @par Errors  condition::corruption: the bytes are not what was written. errc::unsupported_version: written by a
- *               newer library, or compressed in a way that is not in `known`. Else: what reading reported.
+ *               newer library, or compressed in a way that is not in `known`. errc::wrong_key: it is encrypted, and
+ *               `keys` lacks its key. If `keys` is null, all its checksums were verified, and the result has its header and
+ *               info. Else: what reading reported.
  */
 template <class Object, class Find>
 snapshot_content read_snapshot(Object& object, std::span<compressor const> known, Find&& find,
-                               error_code& ec)
+                               snapshot_keys const* keys, error_code& ec)
 {
     snapshot_content content;
     std::uint64_t const size = object.size(ec);
@@ -250,8 +286,23 @@ snapshot_content read_snapshot(Object& object, std::span<compressor const> known
     if (ec)
         return {};
     content.header_ = frame.header;
+    content.info_ = describe(content.header_, frame.footer, size);
+    detail::chunk_reader chunks(object, frame, known, find, keys);
+    if (keys == nullptr && snapshot_format::is_encrypted(frame.header.flags)) {
+        std::vector<std::byte> stored;
+        for (std::uint32_t i = 0; i != frame.chunks.size(); ++i) {
+            stored.resize(frame.chunks[i].stored_size);
+            chunks.read_stored(i, stored, ec);
+            if (ec)
+                return {};
+        }
+        ec = errc::wrong_key;
+        return content;
+    }
+    chunks.authenticate(ec);
+    if (ec)
+        return {};
     content.views_.resize(frame.footer.partitions);
-    detail::chunk_reader chunks(object, frame, known, find);
     std::uint64_t rest = frame.footer.raw_total;
     for (std::uint32_t i = 0; i != frame.chunks.size(); ++i) {
         auto const& c = frame.chunks[i];
@@ -262,8 +313,15 @@ snapshot_content read_snapshot(Object& object, std::span<compressor const> known
             return {};
         content.views_[c.partition].push_back(raw);
     }
-    content.info_ = describe(content.header_, frame.footer, size);
     return content;
+}
+
+/// The same without keys.
+template <class Object, class Find>
+snapshot_content read_snapshot(Object& object, std::span<compressor const> known, Find&& find,
+                               error_code& ec)
+{
+    return read_snapshot(object, known, find, nullptr, ec);
 }
 
 /// The same for a snapshot that stands alone; one that shares chunks is refused with errc::unsupported_version.

@@ -15,10 +15,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
+#include <memory>
 #include <optional>
 #include <stdexcept>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 namespace perdure {
 
@@ -102,10 +104,90 @@ struct slices_codec {
     }
 };
 
+namespace detail {
+
+/// In place of a slice's count: the elements so far are void, and the container begins again.
+inline constexpr std::uint64_t slices_restart = UINT64_MAX;
+
+inline void restart_slices(portable_oarchive& ar)
+{
+    ar.state_changed();
+    ar << slices_restart;
+}
+
+template <class Container>
+concept has_mapped_type = requires { typename Container::mapped_type; };
+
+template <class Container, class Element>
+void save_element(portable_oarchive& ar, Element const& e)
+{
+    if constexpr (has_mapped_type<Container>)
+        ar << e.first << e.second;
+    else
+        ar << e;
+}
+
+/// The place in any range that does not change.
+template <class Range>
+class range_cursor {
+public:
+    explicit range_cursor(Range const& range) : at_(range.begin()), end_(range.end()) {}
+
+    bool save(portable_oarchive& ar, std::size_t step)
+    {
+        std::uint64_t n = 0;
+        auto last = at_;
+        for (; n != step && last != end_; ++n)
+            ++last;
+        ar << n;
+        for (; at_ != last; ++at_)
+            save_element<Range>(ar, *at_);
+        return n != 0;
+    }
+
+private:
+    typename Range::const_iterator at_, end_;
+};
+
+/// The place in a hash table is a bucket. Unlike an iterator, it survives every change but a rehash.
+template <class Table>
+    requires set_or_map<Table> && hashed<Table>
+class range_cursor<Table> {
+public:
+    explicit range_cursor(Table const& table) : table_(&table) {}
+
+    bool save(portable_oarchive& ar, std::size_t step)
+    {
+        if (std::exchange(buckets_, table_->bucket_count()) != table_->bucket_count() && at_ != 0) {
+            restart_slices(ar);
+            at_ = 0;
+        }
+        found_.clear();
+        for (auto const first = at_; at_ != buckets_ && found_.size() < step && (at_ - first) / 16 < step; ++at_)
+            for (auto e = table_->begin(at_); e != table_->end(at_); ++e)
+                found_.push_back(std::addressof(*e));
+        if (found_.empty() && at_ != buckets_)
+            return true; // A count of 0 would end the container.
+        ar << static_cast<std::uint64_t>(found_.size());
+        for (auto const* e : found_)
+            save_element<Table>(ar, *e);
+        return !found_.empty();
+    }
+
+private:
+    Table const* table_;
+    std::size_t buckets_ = 0;
+    std::size_t at_ = 0;
+    std::vector<typename Table::value_type const*> found_;
+};
+
+} // namespace detail
+
 /** Elements of a vector, a deque or the like, in slices; load_slices_of reads them.
  *
- *  Elements may change and be appended between slices, and the container may move its memory; it
- *  must not shrink below what was written.
+ *  Elements may change, and be added or removed at the back, between slices, and the container may move its memory.
+ *  If the front of a deque changes, the generator begins again, and writes all elements in one call. Other changes must
+ *  not move elements to other indices.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -114,11 +196,33 @@ class sequence_slices {
 public:
     /// @param sequence  lives as long as the generator.
     explicit sequence_slices(Sequence const& sequence, std::size_t elements_per_call = per_call)
-        : sequence_(&sequence), step_(elements_per_call)
+        : sequence_(&sequence), step_(std::max<std::size_t>(elements_per_call, 1))
     {
     }
 
     bool operator()(portable_oarchive& ar)
+    {
+        if (front_has_moved()) { // At once, because a busy queue would never be finished.
+            detail::restart_slices(ar);
+            at_ = 0;
+            step_ = SIZE_MAX;
+            return save_some(ar) && save_some(ar);
+        }
+        return save_some(ar);
+    }
+
+private:
+    bool front_has_moved()
+    {
+        if constexpr (detail::plain_sequence<Sequence>) {
+            void const* const front = sequence_->empty() ? nullptr : std::addressof(sequence_->front());
+            return std::exchange(front_, front) != front && at_ != 0;
+        } else {
+            return false;
+        }
+    }
+
+    bool save_some(portable_oarchive& ar)
     {
         std::size_t const n = (std::min)(step_, sequence_->size() - (std::min)(at_, sequence_->size()));
         ar << static_cast<std::uint64_t>(n);
@@ -135,7 +239,6 @@ public:
         return true;
     }
 
-private:
     static constexpr std::size_t per_call =
         std::max<std::size_t>(16, 65536 / sizeof(typename Sequence::value_type) /
                                       (std::is_arithmetic_v<typename Sequence::value_type> ? 1 : 16));
@@ -143,11 +246,13 @@ private:
     Sequence const* sequence_;
     std::size_t step_;
     std::size_t at_ = 0;
+    void const* front_ = nullptr; ///< Of a deque, whose elements stay in place when its ends change.
 };
 
 /** Elements of an ordered map or set, in slices; load_slices_of reads them.
  *
- *  Elements may be added, changed and removed between slices: the generator goes on behind the last key that it wrote.
+ *  Elements may be added, changed and removed between slices: the generator continues after the last key that it wrote.
+ *  So elements with equivalent keys are all written in one call.
  *
  *  @par Complexity  one search for each call of the generator.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
@@ -157,7 +262,7 @@ class ordered_slices {
 public:
     /// @param elements  lives as long as the generator.
     explicit ordered_slices(Ordered const& elements, std::size_t elements_per_call = 64)
-        : elements_(&elements), step_(elements_per_call)
+        : elements_(&elements), step_(std::max<std::size_t>(elements_per_call, 1))
     {
     }
 
@@ -168,63 +273,53 @@ public:
         std::uint64_t n = 0;
         for (; n != step_ && end != elements_->end(); ++n)
             ++end;
-        ar << n;
-        if (n == 0)
-            return false;
-        for (; at != end; ++at) {
-            if constexpr (requires { at->second; })
-                ar << at->first << at->second;
-            else
-                ar << *at;
+        if (n != 0) {
+            auto last = end;
+            last_ = key_of(*--last);
+            if constexpr (!detail::unique_keys<Ordered>)
+                for (auto const after = elements_->upper_bound(*last_); end != after; ++end)
+                    ++n;
         }
-        --at;
-        if constexpr (requires { at->second; })
-            last_ = at->first;
-        else
-            last_ = *at;
-        return true;
+        ar << n;
+        for (; at != end; ++at)
+            detail::save_element<Ordered>(ar, *at);
+        return n != 0;
     }
 
 private:
+    static auto const& key_of(auto const& element)
+    {
+        if constexpr (detail::has_mapped_type<Ordered>)
+            return element.first;
+        else
+            return element;
+    }
+
     Ordered const* elements_;
     std::size_t step_;
     std::optional<typename Ordered::key_type> last_;
 };
 
-/** Elements of any range that does not change meanwhile, in slices; load_slices_of reads them.
+/** Elements of an unordered container or any other range, in slices; load_slices_of reads them.
  *
- *  For unordered containers, which have no place to go on from after a change: use it on a copy or a view, or while
- *  nothing is written.
+ *  A standard unordered container may change between slices. After a rehash, the generator begins again. Other ranges
+ *  must not change: use a copy or a view of them.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 template <class Range>
 class range_slices {
 public:
-    /// @param range  lives as long as the generator, and does not change.
+    /// @param range  lives as long as the generator.
     explicit range_slices(Range const& range, std::size_t elements_per_call = 64)
-        : at_(range.begin()), end_(range.end()), step_(elements_per_call)
+        : cursor_(range), step_(std::max<std::size_t>(elements_per_call, 1))
     {
     }
 
-    bool operator()(portable_oarchive& ar)
-    {
-        auto last = at_;
-        std::uint64_t n = 0;
-        for (; n != step_ && last != end_; ++n)
-            ++last;
-        ar << n;
-        for (; at_ != last; ++at_) {
-            if constexpr (requires { at_->second; })
-                ar << at_->first << at_->second;
-            else
-                ar << *at_;
-        }
-        return n != 0;
-    }
+    bool operator()(portable_oarchive& ar) { return cursor_.save(ar, step_); }
 
 private:
-    typename Range::const_iterator at_, end_;
+    detail::range_cursor<Range> cursor_;
     std::size_t step_;
 };
 
@@ -257,25 +352,36 @@ private:
 template <class Container>
 void load_slices_of(portable_iarchive& ar, Container& elements)
 {
+    // Raw pointers that are read later may name the elements, so the archive must know their final places.
+    [[maybe_unused]] auto const first_part = count_parts(ar);
     while (true) {
         std::uint64_t n = 0;
         ar >> n;
         if (n == 0)
             return;
+        if constexpr (requires { elements.clear(); })
+            if (n == detail::slices_restart) {
+                elements.clear();
+                continue;
+            }
         // An element takes a byte at least, so a count above what remains is a lie.
         if (n > ar.remaining())
             detail::throw_archive_error(errc::too_large, "a slice claims more elements than bytes");
-        if constexpr (requires { typename Container::mapped_type; }) {
+        if constexpr (detail::has_mapped_type<Container>) {
             for (; n != 0; --n) {
                 std::pair<typename Container::key_type, typename Container::mapped_type> e{};
-                ar >> e.first >> e.second;
-                elements.insert(elements.end(), std::move(e));
+                ar >> e.first;
+                auto const* const key = std::addressof(e.first);
+                auto const at = elements.insert(elements.end(), std::move(e));
+                ar.reset_object_address(std::addressof(at->first), key);
+                ar >> at->second;
             }
         } else if constexpr (requires { typename Container::key_type; }) {
             for (; n != 0; --n) {
                 typename Container::key_type e{};
                 ar >> e;
-                elements.insert(elements.end(), std::move(e));
+                auto const* const key = std::addressof(e);
+                ar.reset_object_address(std::addressof(*elements.insert(elements.end(), std::move(e))), key);
             }
         } else {
             using value_type = typename Container::value_type;
@@ -295,6 +401,14 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
                 auto array = boost::serialization::make_array(elements.data() + before,
                                                               static_cast<std::size_t>(n));
                 ar >> array;
+            } else if constexpr (detail::may_be_named<value_type> && requires { elements.back(); }) {
+                for (; n != 0; --n) {
+                    void const* const before = elements.empty() ? nullptr : std::addressof(elements.front());
+                    elements.push_back(value_type{});
+                    if (void const* const now = std::addressof(elements.front()); before != nullptr && now != before)
+                        relocate_parts(ar, before, now, (elements.size() - 1) * sizeof(value_type), first_part);
+                    ar >> elements.back();
+                }
             } else {
                 for (; n != 0; --n) {
                     value_type e{};

@@ -41,7 +41,7 @@ namespace perdure {
  *  flushes of a log, come between. Several saves and loads may be under way at once.
  *
  *  Destroying the store cancels its operations as if each was cancelled; store and loop may be
- *  destroyed in any order.
+ *  destroyed in any order. A new store of this process waits for the last file job of the old one.
  *
  *  @par Thread safety  Distinct objects: safe. One object: initiate from its executor; on a loop with several threads
  *                      give it a strand.
@@ -230,8 +230,8 @@ public:
 
     /** Loads the newest snapshot that is good, on the calling thread.
      *
-     *  A snapshot whose bytes are not what was written is put aside, and the next older one is
-     *  tried; so is one that ended the process in `load_attempts` earlier loads. One whose bytes the
+     *  A snapshot that is damaged in two reads is put aside, and the next older one is
+     *  tried; so is one with `load_attempts` interrupted loads, if an older one is intact. One whose bytes the
      *  type rejects is passed over and stays where it is. `report` says which. After a fallback the log is needed from the older position.
      *
      *  The value is a fresh object: a failure leaves nothing half loaded.
@@ -240,8 +240,9 @@ public:
      *  @par Errors  errc::no_snapshot: there never was one. errc::no_good_snapshot: there are, and none is good.
      *               errc::wrong_type: the newest good one is of another type or codec. errc::wrong_log: of another log.
      *               errc::unsupported_version: it was written by a newer program, and an older
-     *               snapshot would silently lose data. errc::locked: another store has the directory. Else what
-     *               the system reported. The value is empty and nothing but bad snapshots was touched.
+     *               snapshot would silently lose data. errc::wrong_key: it is encrypted, and its key is missing.
+     *               errc::locked: another store has the directory. Else what the system reported.
+     *               The value is empty and nothing but bad snapshots was touched.
      */
     template <class T, class Codec = portable_codec>
         requires snapshot_codec<Codec, T> && std::default_initializable<T>

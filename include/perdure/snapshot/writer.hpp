@@ -8,7 +8,7 @@
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/compression.hpp>
-#include <perdure/snapshot/detail/chunk_compressor.hpp>
+#include <perdure/snapshot/detail/chunk_encoder.hpp>
 #include <perdure/snapshot/format.hpp>
 #include <perdure/snapshot/report.hpp>
 
@@ -35,9 +35,12 @@ namespace perdure {
 template <class Upload>
 class snapshot_writer {
 public:
-    /// Writes nothing yet.
-    snapshot_writer(Upload upload, snapshot_header header, compressor how = {})
-        : upload_(std::move(upload)), header_(std::move(header)), compressor_(how)
+    /// Writes nothing yet. `keys` is needed if the header says that it is encrypted, and outlives the writer.
+    snapshot_writer(Upload upload, snapshot_header header, compressor how = {},
+                    snapshot_keys const* keys = nullptr)
+        : upload_(std::move(upload)),
+          header_(std::move(header)),
+          encoder_(how, header_, keys, failed_)
     {
     }
 
@@ -52,8 +55,8 @@ public:
             c.offset = size_;
             c.raw_size = static_cast<std::uint32_t>(raw.size());
             c.partition = partition;
-            c.raw_hash = xxh3_128(raw.data(), raw.size());
-            auto const stored = compressor_.store(raw, c);
+            c.raw_hash = encoder_.name(raw, failed_);
+            auto const stored = encoder_.store(raw, c, failed_);
             auto const frame = snapshot_format::encode_frame(
                 c, static_cast<std::uint32_t>(chunks_.size()), header_.id);
             BOOST_ASSERT(c.offset != 0 && stored.size() == c.stored_size);
@@ -72,12 +75,11 @@ public:
         begin();
         snapshot_format::footer footer;
         if (!failed_) {
-            auto const header = snapshot_format::encode_header(header_);
-            auto const end =
-                snapshot_format::encode_end(chunks_, header, header_.id, size_, partitions_);
-            footer = snapshot_format::decode_footer(
-                std::span<std::byte const>(end).last<snapshot_format::footer_size>(),
-                size_ + end.size(), failed_);
+            auto const end = encoder_.end(chunks_, header_, size_, partitions_, failed_);
+            if (!failed_)
+                footer = snapshot_format::decode_footer(
+                    std::span<std::byte const>(end).last<snapshot_format::footer_size>(),
+                    size_ + end.size(), failed_, header_.flags);
             BOOST_ASSERT(failed_ || footer.chunk_count == chunks_.size());
             BOOST_ASSERT(failed_ || footer.index_offset == size_);
             write(end, {});
@@ -106,11 +108,11 @@ private:
 
     Upload upload_;
     snapshot_header header_;
-    detail::chunk_compressor compressor_;
+    error_code failed_;
+    detail::chunk_encoder encoder_;
     std::vector<snapshot_chunk> chunks_;
     std::uint32_t partitions_ = 1;
     std::uint64_t size_ = 0;
-    error_code failed_;
 };
 
 /// Memory for one chunk.

@@ -53,13 +53,14 @@ public:
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
 
+    void admit(retry_call& c) override { take_slot(c); }
+
     void begin(retry_call& c) override
     {
         now_ = world_.now();
         if (options_.deadline.count() != 0)
             c.options.deadline = (std::min)(c.options.deadline, after(now_, options_.deadline));
         c.options.idempotent |= options_.idempotent;
-        take_slot(c);
         budget_.called();
         queue(c, false);
         set_timer();

@@ -94,8 +94,8 @@ public:
     std::chrono::nanoseconds asked{0}; ///< The pause that the last failed attempt requested.
     time_point next{};                 ///< The start of the next attempt, if there is one.
     error_code cause{};                ///< The error of the last failure.
-    std::uint64_t id = 0;              ///< The call's unique id, set by begin().
-    std::uint32_t slot = 0;            ///< Its index in the engine, set by begin().
+    std::uint64_t id = 0;              ///< The call's unique id, set by admit().
+    std::uint32_t slot = 0;            ///< Its index in the engine, set by admit().
     unsigned made = 0;                 ///< The number of attempts so far.
     int winner = -1;                   ///< The place of the attempt whose result counts.
     int last = 0;                      ///< The place of the last failure.
@@ -118,6 +118,9 @@ class retry_engine {
 public:
     virtual ~retry_engine() = default;
     virtual asio::any_io_executor const& executor() const noexcept = 0;
+    /// Gives the call its slot and id.
+    virtual void admit(retry_call&) = 0;
+    /// After admit(). The call may be gone afterwards.
     virtual void begin(retry_call&) = 0;
     /// An attempt came to its end. Its call may be gone afterwards.
     virtual void ended(std::shared_ptr<retry_attempt>, error_code) = 0;

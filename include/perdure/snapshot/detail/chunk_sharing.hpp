@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_CHUNK_SHARING_HPP
 
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/snapshot/detail/shortage.hpp>
 #include <perdure/snapshot/incremental_writer.hpp>
 #include <perdure/snapshot/reader.hpp>
 
@@ -33,6 +34,10 @@ public:
         if (open_.size() >= 64)
             open_.clear(); // Descriptors are few.
         auto object = backend_->find(name_(id), ec);
+        if (is_shortage(ec) && !open_.empty()) {
+            open_.clear();
+            object = backend_->find(name_(id), ec);
+        }
         if (ec == boost::system::errc::no_such_file_or_directory)
             ec = errc::truncated; // It was durable before the snapshot that needs it.
         if (ec)

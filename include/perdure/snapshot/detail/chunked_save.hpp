@@ -46,15 +46,20 @@ public:
         BOOST_ASSERT(writing_ && !*writer_);
         if (failed_)
             return dropped({});
+        auto const& world = state_->world;
+        auto const salt = state_->catalogue.options().encrypts
+                              ? hash128{world.entropy(), world.entropy()}
+                              : hash128{};
         state_->run(
-            state_->world,
-            [this, position, codec, codec_version, predecessors = state_->predecessors(),
+            world,
+            [this, position, codec, codec_version, salt, predecessors = state_->predecessors(),
              alone = std::exchange(state_->shares_nothing, false)](error_code& ec) {
                 if (alone)
                     state_->catalogue.share_nothing();
                 state_->open(predecessors, ec);
                 if (ec)
                     return;
+                state_->inventory().salt = salt;
                 if (auto begun = state_->catalogue.begin(position, codec, codec_version, ec))
                     writer_->emplace(std::move(*begun));
                 if (!ec && partitions_)

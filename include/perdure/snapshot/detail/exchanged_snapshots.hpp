@@ -84,7 +84,8 @@ private:
         std::unique_ptr<opened> found;
         for (auto id = ids.rbegin(); id != ids.rend(); ++id) {
             found = std::make_unique<opened>(all.backend(), catalogue::name_of(*id),
-                                             &catalogue::pack_of, all.known(), ec);
+                                             &catalogue::pack_of, all.known(),
+                                             all.options().keys.get(), ec);
             if (ec != condition::corruption)
                 break;
         }

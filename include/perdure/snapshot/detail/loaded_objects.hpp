@@ -12,6 +12,7 @@
 #include <boost/serialization/extended_type_info.hpp>
 #include <boost/serialization/void_cast.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -91,12 +92,25 @@ public:
     }
 
     // The part with this number among those of its class, as one of a wanted class.
-    void* part(serializer const& s, std::uint64_t number, type const& wanted) const
+    void* part(serializer const& s, std::uint64_t number, type const& wanted)
     {
         auto const of_class = numbers_.find(&s);
         if (of_class == numbers_.end() || number >= of_class->second.size())
             throw_archive_error(errc::malformed, "a pointer names an object that was not read");
-        return as(parts_[of_class->second[static_cast<std::size_t>(number)]], s, wanted);
+        auto const index = of_class->second[static_cast<std::size_t>(number)];
+        named_.resize((std::max)(named_.size(), index + 1));
+        named_[index] = true;
+        return as(parts_[index], s, wanted);
+    }
+
+    // Whether a pointer was read that names a part in these bytes, from number `since` on.
+    bool is_named(void const* first, std::size_t size, std::size_t since) const noexcept
+    {
+        auto const begin = reinterpret_cast<std::uintptr_t>(first);
+        for (; since < named_.size(); ++since)
+            if (named_[since] && reinterpret_cast<std::uintptr_t>(parts_[since]) - begin < size)
+                return true;
+        return false;
     }
 
     void own_alone(std::uint32_t id)
@@ -150,6 +164,7 @@ private:
 
     std::vector<object> objects_;
     std::vector<void*> parts_; // in the order in which they begin
+    std::vector<bool> named_;  // the parts that pointers name
     std::map<serializer const*, std::vector<std::size_t>> numbers_; // of the parts of each class
     std::pair<void const*, serializer const*> expected_{};
 };

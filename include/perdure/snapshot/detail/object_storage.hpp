@@ -106,6 +106,9 @@ public:
         std::string current;
         auto const bytes = client().get(catalogue_key(), current, ec);
         auto found = ec ? object_catalogue() : decode_object_catalogue(bytes, ec);
+        // A cache has answered. Its catalogue lacks objects that this owner has published.
+        if (!ec && owner != 0 && found.owner == owner && found.revision < catalogue.revision)
+            ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
         if (ec)
             return;
         catalogue = std::move(found);

@@ -122,6 +122,7 @@ private:
                 return std::nullopt;
             loaded_ = id;
             store_->unusable.erase(id);
+            store_->damaged.erase(id);
             return content.info();
         }
         if (confirm_damage(ec))
@@ -178,6 +179,7 @@ private:
                 return false;
             }
             v.damaged = true;
+            store_->damaged.insert(id);
             v.wrong_checksum = again == errc::checksum_mismatch && again == v.passed.reason;
         }
         return true;

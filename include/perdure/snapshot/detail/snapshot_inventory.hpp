@@ -46,9 +46,11 @@ public:
     std::vector<compressor> known;
     chunk_sharing sharing;
     std::set<std::uint64_t> unusable; ///< Passed over by a load, and still there.
+    std::set<std::uint64_t> damaged;  ///< Those of them that are put aside instead of removed.
     std::set<std::uint64_t> on_trial; ///< Published, but not yet loaded on trial.
     std::uint64_t next_id = 1;
     snapshot_counters counters;
+    hash128 salt{}; ///< For the next encrypted snapshot, from a World. Zero: from the system.
 
     /// Also reports a failed check, from then on.
     void open(error_code& ec)
@@ -86,10 +88,10 @@ public:
         return all;
     }
 
-    void published(std::uint64_t id, std::uint64_t position)
+    void published(snapshot_header const& h)
     {
-        seen_.insert(id);
-        positions_[id] = position;
+        seen_.insert(h.id);
+        headers_[h.id] = h;
     }
 
     // -- reading
@@ -111,7 +113,7 @@ public:
         auto object = backend.find(listing::name_of(id), ec);
         if (ec)
             return {};
-        auto content = read_snapshot(object, known, packs(), ec);
+        auto content = read_snapshot(object, known, packs(), options.keys.get(), ec);
         if (!ec && content.header().id != id)
             ec = errc::malformed; // It was renamed by hand, so its place in the order is unknown.
         return content;
@@ -124,7 +126,9 @@ public:
         snapshot_frame frame;
         auto object = find(id, frame, ec);
         auto open = packs();
-        chunk_reader chunks(object, frame, known, open);
+        chunk_reader chunks(object, frame, known, open, options.keys.get());
+        if (!ec)
+            chunks.authenticate(ec);
         std::vector<std::byte> raw;
         for (std::uint32_t i = 0; !ec && i != frame.chunks.size(); ++i) {
             raw.resize(frame.chunks[i].raw_size);
@@ -133,19 +137,26 @@ public:
         return !ec && frame.header.id != id ? errc::malformed : ec;
     }
 
-    /// Nothing if the snapshot is of another type or log, or if `ec` is set.
-    std::optional<std::uint64_t> position_of(std::uint64_t id, error_code& ec)
+    /// Null after an error.
+    snapshot_header const* header_of(std::uint64_t id, error_code& ec)
     {
         ec = {};
-        if (auto const at = positions_.find(id); at != positions_.end())
-            return at->second;
+        if (auto const at = headers_.find(id); at != headers_.end())
+            return &at->second;
         snapshot_frame frame;
         find(id, frame, ec);
         if (ec == condition::corruption)
             find(id, frame, ec); // One bad read proves nothing.
-        if (ec || !same_type(options, frame.header) || !same_log(options, frame.header))
+        return ec ? nullptr : &(headers_[id] = std::move(frame.header));
+    }
+
+    /// Nothing if the snapshot is of another type or log, or after an error.
+    std::optional<std::uint64_t> position_of(std::uint64_t id, error_code& ec)
+    {
+        auto const* const h = header_of(id, ec);
+        if (h == nullptr || !same_type(options, *h) || !same_log(options, *h))
             return std::nullopt;
-        return positions_[id] = frame.header.position;
+        return h->position;
     }
 
     /// The positions of the usable snapshots, lowest first. Nothing if one cannot be read now.
@@ -168,12 +179,20 @@ public:
         return std::vector<std::uint64_t>(sorted.begin(), sorted.end());
     }
 
-    /// The chunks that the next snapshot may share: those of the newest usable one.
-    std::shared_ptr<shared_chunks const> base(listing const& all)
+    /// The chunks that the next snapshot may share: those of the newest usable one, if it has the
+    /// same key.
+    std::shared_ptr<shared_chunks const> base(listing const& all, snapshot_header const& next)
     {
         auto contents = contents_of(all);
         for (auto const id : unusable)
             contents.snapshots.erase(id);
+        error_code ec;
+        auto const* const h =
+            contents.snapshots.empty() ? nullptr : header_of(*contents.snapshots.rbegin(), ec);
+        bool const encrypted = snapshot_format::is_encrypted(next.flags);
+        if (h == nullptr || snapshot_format::is_encrypted(h->flags) != encrypted ||
+            (encrypted && (h->key_id != next.key_id || h->log_id != next.log_id)))
+            return nullptr;
         return sharing.base(contents, chunks_reader());
     }
 
@@ -246,7 +265,10 @@ public:
             if (state.exists) {
                 if (!is_replaced(all, id))
                     return broken_ = PERDURE_BROKEN_INVARIANT;
-                backend.remove(listing::name_of(id), ec);
+                if (damaged.contains(id))
+                    put_aside(id, ec);
+                else
+                    backend.remove(listing::name_of(id), ec);
                 if (ec)
                     return {}; // It may still be there, and needs its packs.
                 forget(id);
@@ -276,8 +298,9 @@ private:
     {
         sharing.forget(id);
         unusable.erase(id);
+        damaged.erase(id);
         seen_.erase(id);
-        positions_.erase(id);
+        headers_.erase(id);
     }
 
     void remove_packs()
@@ -312,7 +335,7 @@ private:
     }
 
     std::set<std::uint64_t> seen_; ///< The snapshots that exist, as far as is known.
-    std::map<std::uint64_t, std::uint64_t> positions_;
+    std::map<std::uint64_t, snapshot_header> headers_;
     std::uint64_t newest_aside_ = 0; ///< In the last listing.
     error_code broken_;
     bool opened_ = false;

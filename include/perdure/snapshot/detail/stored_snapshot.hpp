@@ -27,17 +27,19 @@ namespace perdure::detail {
 template <snapshot_backend Backend, class PackName>
 class stored_snapshot {
 public:
-    /// The back end and the compressors must outlive this object. After an error, the object is
+    /// The back end, compressors and keys must outlive this object. After an error, the object is
     /// unusable.
     stored_snapshot(Backend& backend, std::string const& name, PackName pack_name,
-                    std::span<compressor const> known, error_code& ec)
+                    std::span<compressor const> known, snapshot_keys const* keys, error_code& ec)
         : object_(backend.find(name, ec)),
           packs_(backend, std::move(pack_name)),
-          chunks_(object_, frame_, known, packs_)
+          chunks_(object_, frame_, known, packs_, keys)
     {
         std::uint64_t const size = ec ? 0 : object_.size(ec);
         if (!ec)
             frame_ = read_frame(object_, size, ec);
+        if (!ec)
+            chunks_.authenticate(ec);
         if (!ec && frame_.footer.partitions != 1)
             ec = errc::wrong_type;
         if (ec)
