@@ -5,6 +5,7 @@
 
 #include "support/catch.hpp"
 #include "wal/faulty_log.hpp"
+#include <perdure/wal/answer_repair.hpp>
 
 #include <boost/asio/steady_timer.hpp>
 
@@ -13,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <span>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -58,6 +60,26 @@ void write_damaged_log(temporary_directory const& d, std::vector<int> const& dam
                 std::fstream(path, std::ios::in | std::ios::out | std::ios::binary)
                     .seekp(static_cast<std::streamoff>(at))
                     .put('!');
+}
+
+error_code trimmed_up_to(fixture& f, position up_to)
+{
+    error_code result = errc::timed_out;
+    f.log.async_trim(up_to, [&](error_code ec) { result = ec; });
+    f.run();
+    return result;
+}
+
+/// Runs the loop until the log reports a shortage, and ends that.
+void end_shortage(fixture& f)
+{
+    f.io.restart();
+    while (f.events.empty() && f.io.run_one() != 0) {
+    }
+    REQUIRE(!f.events.empty());
+    CHECK(f.events.front().kind == wal_event_kind::no_space);
+    f.faults->clear();
+    f.run();
 }
 
 /// The records of async_replay, and its final position.
@@ -452,17 +474,15 @@ TEST_CASE("wal: a cut that runs out of file descriptors loses no later record", 
             f.log.async_truncate(1, [&](error_code ec) { cut = ec; });
             f.run();
             f.faults->clear();
-            CHECK(f.appended("later").ec.failed() == (cut == errc::log_failed));
+            CHECK((!cut || cut == errc::no_space));
+            CHECK(!f.appended("later").ec);
             acknowledged = f.acknowledged;
         }
         fixture again(d);
         again.log.open();
-        auto found = read_all(again.log);
-        if (cut == errc::log_failed) // It is cut or whole.
-            found.erase(2);
-        if (!cut || cut == errc::log_failed)
+        if (!cut)
             acknowledged.erase(2);
-        CHECK(found == acknowledged);
+        CHECK(read_all(again.log) == acknowledged);
     }
 }
 
@@ -813,4 +833,347 @@ TEST_CASE("wal: the first step of an opening changes nothing, and shows the log 
         CHECK((replayed(f, 15) == end));
         CHECK(f.appended("next").at == next);
     }
+}
+
+TEST_CASE("wal: an opening that fails has changed nothing, and holds no lock",
+          "[wal][asio]")
+{
+    int const error = GENERATE(EIO, EMFILE);
+    // Salvage takes bytes that the disk cannot read for lost, but not a shortage.
+    auto const mode = error == EIO ? recovery_mode::point_in_time : recovery_mode::salvage;
+    temporary_directory d;
+    write_damaged_log(d, {6});
+    auto const before = contents_of(d.path());
+    auto o = fixture::options(d, 8192);
+    o.mode = mode;
+    fixture f(o);
+    // The same object tries again, and would meet its own lock.
+    error_code ec;
+    std::uint64_t nth = 0;
+    for (;;) {
+        CAPTURE(error, nth);
+        if (error == EIO)
+            f.faults->fail(system_call::fsync, error, ++nth, call_faults::for_ever);
+        else
+            f.faults->fail(system_call::open, error, ++nth);
+        f.log.open(ec);
+        f.faults->clear();
+        if (!ec)
+            break;
+        REQUIRE(ec.value() == error);
+        REQUIRE((contents_of(d.path()) == before));
+    }
+    CHECK(nth > 3);
+    CHECK(read_all(f.log).size() == (error == EIO ? 5u : 19u));
+}
+
+TEST_CASE("wal: a shortage of descriptors or memory passes like a full disk", "[wal][asio]")
+{
+    int const error = GENERATE(EMFILE, ENFILE, ENOMEM);
+    // The second call opens the directory to sync it, where ENOMEM may come from the sync itself.
+    auto const later = GENERATE(1u, 2u);
+    auto const nth = error == ENOMEM ? 1u : later;
+    temporary_directory d;
+    std::map<position, std::string> acknowledged;
+    {
+        fixture f(d, 8192);
+        f.log.open();
+        f.run();
+        f.faults->fail(system_call::open, error, nth, call_faults::for_ever);
+        for (int n = 0; n != 20; ++n)
+            f.appended(numbered_record(n));
+        CHECK(f.results.back()->ec == errc::no_space);
+        REQUIRE(!f.events.empty());
+        CHECK(f.events.back().cause.value() == error);
+        f.faults->clear();
+        CHECK(!f.appended(numbered_record(20)).ec);
+        acknowledged = f.acknowledged;
+    }
+    fixture again(d, 8192);
+    again.log.open();
+    CHECK(read_all(again.log) == acknowledged);
+}
+
+TEST_CASE("wal: records that cannot be refused any more wait for the end of a shortage",
+          "[wal][asio]")
+{
+    temporary_directory d;
+    auto o = fixture::options(d, 8192);
+    o.after_failure = after_failure::continue_elsewhere;
+    o.second_directory = d / "second";
+    fixture f(o);
+    f.log.open();
+    f.run();
+    SECTION("an append to memory")
+    {
+        f.faults->fail(system_call::pwritev, ENOSPC, 1, call_faults::for_ever);
+        f.append("first", durability::memory);
+    }
+    SECTION("a continuation")
+    {
+        f.faults->fail(system_call::fdatasync, EIO);
+        f.faults->fail(system_call::open, EMFILE, 1, call_faults::for_ever);
+        f.append("first");
+    }
+    end_shortage(f);
+    CHECK(f.appended("second").at == 2);
+    CHECK(read_all(f.log) == std::map<position, std::string>{{1, "first"}, {2, "second"}});
+}
+
+TEST_CASE("wal: a thread that waits for space behind an append to memory needs no loop",
+          "[wal][asio]")
+{
+    temporary_directory d;
+    fixture f(d);
+    f.log.open();
+    f.run();
+    f.faults->fail(system_call::pwritev, ENOSPC);
+    CHECK(f.log.append("first", durability::memory) == 1);
+    CHECK(f.log.append("second") == 2);
+    CHECK(f.faults->all_happened());
+}
+
+TEST_CASE("wal: a refused record stays out of the log, however little of it was missing",
+          "[wal][asio]")
+{
+    temporary_directory d;
+    {
+        fixture f(d);
+        f.log.open();
+        auto const empty = f.log.counters().bytes;
+        f.appended("first");
+        auto const group_bytes = f.log.counters().bytes - empty;
+        f.faults->shorten(system_call::pwritev, group_bytes - 1);
+        f.faults->fail(system_call::pwritev, ENOSPC, 2);
+        auto const refused = f.appended("again");
+        REQUIRE(refused.ec == errc::no_space);
+        REQUIRE(refused.at == 0);
+    }
+    fixture again(d);
+    again.log.open();
+    CHECK(again.log.next_position() == 2);
+}
+
+TEST_CASE("wal: a trim needs no space", "[wal][asio]")
+{
+    temporary_directory d;
+    write_damaged_log(d, {});
+    auto const files = contents_of(d.path()).size();
+    {
+        fixture f(d, 8192);
+        f.faults->fail(system_call::fallocate, ENOSPC, 1, call_faults::for_ever);
+        REQUIRE(f.log.open().no_space);
+        CHECK(!trimmed_up_to(f, 12));
+        CHECK(contents_of(d.path()).size() < files);
+    }
+    // Only the lock file explains the missing segments, and only those that the trim has removed.
+    auto const trimmed = contents_of(d.path());
+    auto const oldest = trimmed.begin()->first;
+    std::filesystem::rename(oldest, d / "away");
+    fixture again(d, 8192);
+    error_code ec;
+    again.log.open(ec);
+    CHECK(ec == errc::segment_missing);
+    std::filesystem::rename(d / "away", oldest);
+    again.log.open();
+    CHECK(again.log.first_position() > 1);
+    CHECK(read_all(again.log).contains(13));
+    CHECK(again.appended("next").at == 21);
+}
+
+TEST_CASE("wal: a trim reports files that stay, and the next one removes them", "[wal][asio]")
+{
+    temporary_directory d;
+    write_damaged_log(d, {});
+    fixture f(d, 8192);
+    f.log.open();
+    f.run();
+    auto const oldest = contents_of(d.path()).begin()->first;
+    f.faults->fail(system_call::unlink, EIO);
+    CHECK(trimmed_up_to(f, 12) == boost::system::errc::io_error);
+    CHECK(std::filesystem::exists(oldest));
+    CHECK(!trimmed_up_to(f, 12));
+    CHECK(!std::filesystem::exists(oldest));
+}
+
+TEST_CASE("wal: a log knows its second directory", "[wal][asio]")
+{
+    temporary_directory d;
+    auto o = fixture::options(d, 8192);
+    o.after_failure = after_failure::continue_elsewhere;
+    o.second_directory = d / "second";
+    auto const open_error = [](wal_options const& options) {
+        error_code ec;
+        fixture(options).log.open(ec);
+        return ec;
+    };
+    auto unnamed = o;
+    unnamed.second_directory.clear();
+    {
+        fixture f(o);
+        f.log.open();
+        f.appended("first");
+        f.faults->fail(system_call::fdatasync, EIO);
+        for (int n = 2; n <= 20; ++n)
+            REQUIRE(!f.appended(numbered_record(n)).ec);
+        SECTION("its segments are removed, whatever the first disk answers")
+        {
+            CHECK(!trimmed_up_to(f, 1));
+            auto const files = contents_of(d / "second").size();
+            f.faults->fail(system_call::unlink, EROFS);
+            CHECK(!trimmed_up_to(f, 12));
+            CHECK(contents_of(d / "second").size() < files);
+        }
+    }
+    std::filesystem::rename(d / "second", d / "away");
+    CHECK(open_error(unnamed) == errc::segment_missing);
+    CHECK(open_error(o) == errc::segment_missing);
+    CHECK(!std::filesystem::exists(d / "second"));
+    std::filesystem::create_directory(d / "second");
+    CHECK(open_error(o) == errc::segment_missing);
+    auto const mount = [&] {
+        std::filesystem::remove_all(d / "second");
+        std::filesystem::rename(d / "away", d / "second");
+    };
+    SECTION("it can be dropped after a trim and a close")
+    {
+        mount();
+        {
+            fixture f(o);
+            CHECK(f.log.open().recovered.last == 20);
+            f.appended("in the first directory");
+            CHECK(!trimmed_up_to(f, 21));
+            f.log.async_close([](error_code ec) { CHECK(!ec); });
+            f.run();
+        }
+        CHECK(!open_error(unnamed));
+        CHECK(!open_error(unnamed));
+    }
+    SECTION("its records do not come back once their loss was accepted")
+    {
+        auto lossy = o;
+        lossy.mode = recovery_mode::point_in_time;
+        CHECK(fixture(lossy).log.open().outcome == recovery_outcome::damaged);
+        CHECK(!open_error(o));
+        mount();
+        CHECK(open_error(o) == errc::segment_missing);
+        auto const foreign = contents_of(d / "second");
+        CHECK(fixture(lossy).log.open().recovered.last <= 2);
+        CHECK(open_error(o) == errc::wrong_log);
+        CHECK((contents_of(d / "second") == foreign));
+    }
+}
+
+TEST_CASE("wal: a retention spares renewed holds, and checks the age with every write",
+          "[wal][asio]")
+{
+    temporary_directory d;
+    std::uint64_t now_ms = 1000;
+    auto o = fixture::options(d, 8192);
+    o.retention.age_max = 1h;
+    o.unix_time_ms = [&] { return now_ms; };
+    {
+        fixture f(o);
+        f.log.open();
+        for (int n = 1; n <= 20; ++n)
+            f.appended(numbered_record(n));
+    }
+    now_ms += 7'200'000;
+    fixture f(o);
+    error_code ec;
+    basic_log_hold<faulty_world> hold;
+    auto const renew = [&] { hold = f.log.hold(1, "reader", ec); };
+    SECTION("before the opening")
+    {
+        renew();
+        f.log.open();
+    }
+    SECTION("after the opening")
+    {
+        f.log.open();
+        renew();
+    }
+    SECTION("in its handler")
+    {
+        f.log.async_open([&](error_code, recovery_report const&) { renew(); });
+    }
+    f.run();
+    CHECK(!ec);
+    CHECK(read_all(f.log).size() == 20);
+    hold.release();
+    auto const first = f.log.first_position();
+    now_ms += 7'200'000;
+    f.appended("does not fill a segment");
+    CHECK(f.log.first_position() > first);
+}
+
+TEST_CASE("wal: a replay holds its records, and ends when its visitor throws or destroys the log",
+          "[wal][asio]")
+{
+    temporary_directory d;
+    write_damaged_log(d, {});
+    fixture f(d, 8192);
+    f.log.open();
+    f.run();
+    position seen = 0;
+    faulty_log::outcome result{};
+    std::function<void()> act;
+    f.log.async_replay(
+        1,
+        [&](position, std::span<std::byte const>) {
+            if (++seen == 2)
+                act();
+        },
+        [&](error_code ec, position next) { result = {ec, next}; });
+    SECTION("a trim")
+    {
+        act = [&] { f.log.async_trim(20, [](error_code ec) { CHECK(!ec); }); };
+        f.run();
+        CHECK(!result.ec);
+        CHECK(seen == 20);
+        CHECK(f.log.first_position() == 21);
+    }
+    SECTION("an exception")
+    {
+        act = [] { throw std::runtime_error("cannot use it"); };
+        CHECK_THROWS_AS(f.run(), std::runtime_error);
+        f.run();
+        CHECK(result.ec == boost::asio::error::operation_aborted);
+        CHECK(result.at == 2);
+        CHECK(f.log.holds().empty());
+    }
+    SECTION("destruction")
+    {
+        act = [&] { faulty_wal const last_owner(std::move(f.log)); };
+        f.run();
+        CHECK(result.ec == boost::asio::error::operation_aborted);
+        CHECK(seen == 2);
+    }
+}
+
+TEST_CASE("wal: a repair gets only durable records", "[wal][asio]")
+{
+    struct empty_copy final : repair_copy {
+        void read(std::span<key_range const>, visitor const&, error_code& ec) override { ec = {}; }
+    } mine;
+    temporary_directory d;
+    fixture f(d);
+    f.log.open();
+    f.appended("durable");
+    f.appended("not yet", durability::os);
+    std::vector<std::string> sent;
+    repair mend(mine);
+    while (auto const question = mend.next()) {
+        async_answer_repair(f.log, {question->begin(), question->end()},
+                            [&](error_code ec, std::vector<std::byte> const& answer) {
+                                REQUIRE(!ec);
+                                auto const keep = [&](repair_item const& item) {
+                                    sent.emplace_back(as_text(item.bytes));
+                                };
+                                mend.take(answer, keep, ec);
+                                REQUIRE(!ec);
+                            });
+        f.run();
+    }
+    CHECK(sent == std::vector<std::string>{"durable"});
 }

@@ -526,3 +526,18 @@ TEST_CASE("wal: a log looks for stalls while it writes, and seals when it rests"
     auto const under_way = q.plan({10});
     CHECK(!q.core.next_deadline()); // Nobody wants to hear of stalls.
 }
+
+TEST_CASE("wal: a front that has passed a hold reaches no seal", "[wal][core]")
+{
+    fixture f;
+    f.open();
+    CHECK(!f.core.trim(20));
+    // The bug: a hold that the front has ignored.
+    const_cast<log_holds&>(f.core.keeping().holds()).add(10, "a reader"); // NOLINT
+    auto p = f.plan({});
+    CHECK(p.seal.front == 1);
+    CHECK(p.trimmed.empty());
+    auto r = f.done(p);
+    CHECK(f.core.written({}, r, start) == outcome::failed);
+    CHECK(f.core.cause() == errc::broken_invariant);
+}

@@ -55,6 +55,7 @@ private:
 } // namespace detail
 
 /** Answers a question of a repair from a log that is open: of a closed_log_copy on another machine, say.
+ *  The answer has only durable records, because after a power cut others may get their positions.
  *
  *  @par Completion signature        void(error_code, std::vector<std::byte>): the answer.
  *  @par Errors                      those of answer_repair; closed; acknowledged_data_lost where the log cannot be read.
@@ -70,8 +71,9 @@ template <class World, asio::completion_token_for<void(error_code, std::vector<s
     auto& engine = *detail::log_access::engine(log);
     detail::log_view<any_world> const view{engine};
     return view.world().async_file_job(
-        [question = std::move(question), is_open = engine.is_open(), chain = view.chain(),
-         front = engine.front(), directories = view.directories(),
+        [question = std::move(question), is_open = engine.is_open(),
+         chain = view.durable_chain(engine.front()), front = engine.front(),
+         directories = view.directories(),
          packing = view.packing()](any_files& files, error_code& ec) {
             ec = errc::closed;
             if (!is_open)

@@ -58,7 +58,7 @@ struct log_access {
  *                      errc::log_failed, durable() tells what is safe, and the log can be opened
  *                      anew by another object. Lack of space is not final: what waits fails with
  *                      errc::no_space, has not been written, and appending works again once there
- *                      is space.
+ *                      is space. The same holds for a lack of file descriptors or memory.
  *  @par Destroying     cancels everything outstanding. The log and the loop may go in any order.
  *                      Without async_close() the next opening reads the newest segment.
  *  @par Thread safety  Appending: from any thread. Everything else: from the executor, or before
@@ -101,7 +101,7 @@ public:
      *
      *  @par Errors  what the report explains: acknowledged_data_lost, segment_missing, truncated,
      *               checksum_mismatch, malformed, unsupported_version, locked; or the system's.
-     *               The log is unchanged then, and may be opened again.
+     *               The log is unchanged and unlocked then, and may be opened again.
      *  @par Preconditions  it is not open, being opened or closed.
      */
     recovery_report open(error_code& ec) { return calls{*engine_}.open(ec); }
@@ -390,10 +390,11 @@ public:
 
     /** The same as replay() off the loop; `f` is called on get_executor(), for up to half a MiB at a time.
      *
-     *  What is appended meanwhile is not read.
+     *  Records that are appended meanwhile are not read. A hold keeps the unread ones from being trimmed.
      *
      *  @par Completion signature        void(error_code, position): behind the last record passed.
-     *  @par Errors                      as replay; operation_aborted if the log is destroyed meanwhile.
+     *  @par Errors                      as replay; operation_aborted if the log is destroyed meanwhile, or
+     *                                   if `f` throws. The exception leaves the loop's run().
      *  @par Per-operation cancellation  none.
      */
     template <std::invocable<position, std::span<std::byte const>> F,
@@ -420,7 +421,8 @@ public:
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      position_out_of_range if `up_to` is not durable yet;
-     *                                   log_failed; or the system's: some segments are still there.
+     *                                   log_failed; no_space if not even the lock file can be overwritten;
+     *                                   or the system's: some segments stay, and the next trim tries again.
      *  @par Per-operation cancellation  none.
      */
     template <asio::completion_token_for<plain_signature> Token = asio::deferred_t>
@@ -438,7 +440,8 @@ public:
 
     /** Keeps the records from `from` on from being trimmed, until the hold is moved or destroyed.
      *
-     *  `who` tells people what blocks a trim: see holds().
+     *  `who` tells people what blocks a trim: see holds(). Holds end with the log object. A log with a
+     *  retention therefore accepts them before it is opened; compare first_position() afterwards.
      *  @par Errors  position_out_of_range if `from` was trimmed or not given out yet; closed.
      */
     basic_log_hold<World> hold(position from, std::string who, error_code& ec)

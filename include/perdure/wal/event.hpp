@@ -19,7 +19,7 @@ namespace perdure {
 enum class wal_event_kind : std::uint8_t {
     disk_stalled,  ///< A write or sync has taken longer than wal_options::stall_after; it goes on.
     disk_answered, ///< The one that stalled is done.
-    no_space,      ///< What waited was not written, if anything did; appending works again once there is space.
+    no_space,      ///< Space, file descriptors or memory lack; see `cause`. Appending works again once that has passed.
     continued,     ///< A write or sync failed, and all that was not durable stands in a new segment.
     failed,        ///< A write or sync failed: the log takes no more.
 };

@@ -70,7 +70,7 @@ struct wal_options {
     /// What happens when a write or sync fails.
     perdure::after_failure after_failure = perdure::after_failure::stop;
     /// On another disk, for continue_elsewhere. Once segments may be there, every opening needs it.
-    /// Mount it first: if it is empty, the log may open without its newest records, and report no loss.
+    /// If it is missing, empty or another one, opening reports errc::segment_missing, or a loss; see `mode`.
     std::string second_directory{};
     /// After that long a write or sync that has not come back is an event. Zero: never.
     std::chrono::milliseconds stall_after{1000};
@@ -90,7 +90,8 @@ struct wal_options {
     /// exist. Everything that would change it fails with errc::read_only. If its lock file can be read, nobody else may have it open.
     bool read_only = false;
     /// A full disk is a slow one: what was to be written is tried again until there is space, or the log is closed. The log's executor has to
-    /// run meanwhile. `on_event` is told when it begins to wait. Else what waits fails with errc::no_space.
+    /// run meanwhile. `on_event` is told when it begins to wait. Else what waits fails with errc::no_space, unless it shares a group with
+    /// an append to memory that has completed. A lack of file descriptors or memory counts as a full disk.
     bool waits_for_space = false;
 };
 

@@ -15,7 +15,8 @@ namespace perdure {
 /** How much of a log is kept without anybody asking for it. Zero: no limit.
  *
  *  A log gives back whole segments, so it keeps up to one segment more than a limit says, and always
- *  the segment in use. Holds win over limits.
+ *  the segment in use. Holds win over limits. The log applies them after the handler of its opening
+ *  has run and when a segment is full, and the age also with every write.
  */
 struct retention_limits {
     std::uint64_t records_max = 0;        ///< Keep the last so many positions.
@@ -41,8 +42,9 @@ inline position retention_front(std::span<chain_segment const> chain, retention_
                                 std::uint64_t now_ms)
 {
     std::uint64_t bytes = 0;
-    for (auto const& s : chain)
-        bytes += s.used_bytes;
+    if (limits.bytes_max != 0)
+        for (auto const& s : chain)
+            bytes += s.used_bytes;
     position const last = chain.back().positions.last;
     std::size_t i = 0;
     for (; i + 1 < chain.size(); ++i) {

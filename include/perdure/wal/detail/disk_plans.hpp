@@ -42,6 +42,8 @@ struct opened_log {
 
 using footer_bytes = std::array<std::byte, wal_format::frame_bytes + wal_format::footer_bytes>;
 
+struct group_plan;
+
 /// What became of a group_job. The group comes back, with its memory.
 struct write_result {
     group_builder group;
@@ -49,7 +51,11 @@ struct write_result {
     std::uint64_t size = 0;   ///< Of what was sealed, without the link.
     bool rotated = false;     ///< The segment is another one now.
     bool synced = false;
-    bool failed = false;              ///< More than lack of space.
+    bool failed = false;  ///< More than a shortage.
+    bool removed = false; ///< After a shortage: group_plan::trimmed has left the log,
+    error_code removal;   ///< and this error has left some of its files.
+    /// A continuation that a shortage has kept from beginning. It still has the group.
+    std::shared_ptr<group_plan> postponed;
     std::vector<chain_segment> begun; ///< If that was to be done: see group_plan::begins.
 };
 
@@ -84,6 +90,8 @@ struct group_plan {
     /// The log has no segment to write to, because there was no space when it was opened. It gets one, and the group comes back
     /// to be planned.
     bool begins = false;
+    /// The segments to remove without a seal, if there is no space for this one.
+    std::vector<std::uint64_t> trimmed;
     log_mark synced;  ///< In the segment in use: up to there it is on disk.
     log_mark written; ///< Up to there it was written.
 };

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_GROUP_JOB_HPP
 #define PERDURE_WAL_DETAIL_GROUP_JOB_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/wal/detail/disk_plans.hpp>
 #include <perdure/wal/detail/log_files.hpp>
 
@@ -31,13 +32,48 @@ struct group_job : group_plan {
     {
         BOOST_ASSERT(disk && "a job runs once");
         write_result r;
-        if (begins) {
-            r.begun = disk->begin(fs, seal.now_ms, ec);
-            r.failed = ec && ec != errc::no_space;
-            r.group = std::move(group);
+        ec = {};
+        if (gives_up && must_wait(fs, ec)) {
+            r.postponed = new_shared<group_plan>(std::move(static_cast<group_plan&>(*this)));
             disk.reset();
             return r;
         }
+        if (begins)
+            r.begun = disk->begin(fs, seal.now_ms, ec);
+        else if (!ec)
+            disk->settle_cut(fs, ec);
+        if (ec)
+            r.failed = gives_up || !(begins ? is_shortage(ec) : lacks_descriptors(ec));
+        else if (!begins)
+            write_and_sync(fs, r, ec);
+        if (ec && !r.failed && !trimmed.empty())
+            make_room(fs, r);
+        before.clear();
+        r.group = std::move(group);
+        disk.reset(); // The loop may come to this job's end much later, and the log be gone.
+        return r;
+    }
+
+private:
+    // Makes the segment of a continuation. Returns whether a shortage has prevented that.
+    bool must_wait(Files& fs, error_code& ec)
+    {
+        disk->move_on();
+        disk->prepare(fs, *next, ec);
+        return is_shortage(ec) && !disk->cannot_prepare(*next);
+    }
+
+    void make_room(Files& fs, write_result& r)
+    {
+        error_code ec;
+        disk->note_front(seal.front, ec);
+        r.removed = !ec;
+        if (r.removed)
+            disk->remove(fs, trimmed, r.removal);
+    }
+
+    void write_and_sync(Files& fs, write_result& r, error_code& ec)
+    {
         BOOST_ASSERT(link.empty() || at == wal_format::page_bytes);
         BOOST_ASSERT(!next || !link.empty());
         BOOST_ASSERT(gives_up ? next && sync : before.empty());
@@ -55,13 +91,8 @@ struct group_job : group_plan {
         if (keeps && !ec)
             unsynced->emplace_back().assign(group);
         BOOST_ASSERT(ec || !r.failed);
-        before.clear();
-        r.group = std::move(group);
-        disk.reset(); // The loop may come to this job's end much later, and the log be gone.
-        return r;
     }
 
-private:
     void write(Files& fs, write_result& r, error_code& ec)
     {
         // Packed groups share memory: those of a continuation are written one after the other.
@@ -90,16 +121,16 @@ private:
         // The link comes last: from then on the segment counts, and the one before ends where it says.
         if (!ec && link.size() != 0)
             disk->write_link(at, link.bytes(), ec);
-        r.failed = ec && (gives_up || ec != errc::no_space || (!r.rotated && !disk->rewrite(synced, written)));
+        r.failed = ec && (gives_up || ec != errc::no_space ||
+                          (!r.rotated && !disk->rewrite(synced, written)) ||
+                          !disk->retract(at + link.size() + r.size));
     }
 
     void enter_next(Files& fs, write_result& r, error_code& ec)
     {
-        if (gives_up)
-            disk->move_on();
         disk->prepare(fs, *next, ec);
         if (ec) {
-            r.failed = gives_up || ec != errc::no_space || disk->cannot_prepare(*next);
+            r.failed = !is_shortage(ec) || disk->cannot_prepare(*next);
             return;
         }
         bool left = true;

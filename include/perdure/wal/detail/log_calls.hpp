@@ -116,6 +116,8 @@ recovery_report log_calls<World>::open(error_code& ec) const
         auto files = log.world().blocking_files();
         auto found = job(files, ec);
         auto report = log_opened(log, opening_steps::both, ec, std::move(found));
+        if (!ec)
+            retain_after_opening(log);
         // A log of this process that was destroyed may still end on the disk.
         if (ec != errc::locked || !log.world().lets_threads_wait() ||
             !ending_logs::instance().wait(log.directory(), ended, std::chrono::seconds(10)))

@@ -12,6 +12,7 @@
 #include <perdure/wal/detail/disk_plans.hpp>
 #include <perdure/wal/detail/log_keeping.hpp>
 #include <perdure/wal/detail/log_writing.hpp>
+#include <perdure/wal/detail/shortage.hpp>
 #include <perdure/wal/event.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/wal/position.hpp>
@@ -39,7 +40,8 @@ namespace perdure::detail {
  * Invariants:
  *   1. one job is under way at a time, and none begins once the log has failed or is closed;
  *   2. a group is acknowledged only if it follows the end, and was synced if that was asked for;
- *   3. a segment is removed only after a durable seal, and only if no trim or hold wants it;
+ *   3. a segment is removed only once a seal or the lock file durably has a front after it, and
+ *      only if no trim or hold wants it;
  *   4. a cut gives no position out again.
  */
 class log_core {
@@ -107,6 +109,7 @@ public:
         ended_ = now;
         writing_.open(log);
         keeping_.open(log.front);
+        sealed_front_ = log.front;
         if (!options_->read_only && !writing_.is_begun())
             lack_space(log.shortage, log.lacks, options_->directory);
     }
@@ -122,7 +125,7 @@ public:
         if (!writing_.is_linked() || !writing_.is_begun())
             return std::nullopt;
         begin_work(now);
-        return writing_.footer(0, keeping_.front(), now_ms);
+        return writing_.footer(0, front_to_seal(), now_ms);
     }
     void closed()
     {
@@ -149,8 +152,12 @@ public:
     {
         BOOST_ASSERT(writes());
         begin_work(now);
-        return writing_.is_begun() ? writing_.plan(keeping_.front(), now_ms)
-                                   : writing_.plan_beginning(now_ms);
+        auto const front = front_to_seal();
+        auto job = writing_.is_begun() ? writing_.plan(front, now_ms)
+                                       : writing_.plan_beginning(front, now_ms);
+        if (job.begins || flight().records == 0)
+            job.trimmed = first_segments(removable_without_seal());
+        return job;
     }
 
     /// The result of writing a group.
@@ -158,7 +165,7 @@ public:
         written,
         again,     ///< Now there is a segment to write to: plan() it.
         elsewhere, ///< The segment in use has failed: plan_elsewhere().
-        no_space,  ///< Nothing of it was written.
+        no_space,  ///< A shortage: nothing of it was written.
         failed,    ///< An unknown part of it was written.
         dropped,   ///< The log was closed meanwhile, and nobody waits.
     };
@@ -178,6 +185,8 @@ public:
         writing_.land(r);
         if (r.rotated)
             writing_.enter_next();
+        if (r.removed)
+            writing_.drop_front(static_cast<std::ptrdiff_t>(removable_without_seal()));
         if (!ec && !begun && may_acknowledge(r.synced)) {
             writing_.accept(r.synced);
             if (flight().continues)
@@ -186,19 +195,18 @@ public:
         }
         if (is_closed)
             return outcome::dropped;
-        return r.failed || ec != errc::no_space ? outcome::failed : outcome::no_space;
+        return r.failed || cause_ || !is_shortage(ec) ? outcome::failed : outcome::no_space;
     }
     /// The same group, with all that is not durable, in a new segment.
     group_plan plan_elsewhere(error_code const& cause, write_result r, std::uint64_t salt,
                               std::uint64_t now_ms)
     {
         BOOST_ASSERT(working_ && writes());
-        return writing_.plan_elsewhere(cause, std::move(r), keeping_.front(), salt, now_ms);
+        return writing_.plan_elsewhere(cause, std::move(r), front_to_seal(), salt, now_ms);
     }
-    /// The group was given up, and its positions are given out again.
+    /// Reports the shortage for which the group waits, or was given up.
     void gave_up(error_code const& cause)
     {
-        BOOST_ASSERT(!working_);
         lack_space(cause, flight().wants,
                    writing_.counters().failures == 0 ? options_->directory : segment_directory());
     }
@@ -259,6 +267,14 @@ public:
         keeping_.trim(up_to + 1);
         return {};
     }
+    /// The reason why a hold is refused. A log with a retention accepts holds before it is read.
+    error_code refusal_to_hold(position from, position next) const
+    {
+        bool const is_unread = is(status::initial) || (is(status::opening) && !between_steps_);
+        if (is_unread && !options_->retention.empty())
+            return from < keeping_.front() ? errc::position_out_of_range : error_code();
+        return refusal_to_read(from, next);
+    }
     log_holds::id hold(position from, std::string who)
     {
         return keeping_.hold(from, std::move(who));
@@ -266,26 +282,19 @@ public:
     void move_hold(log_holds::id n, position from) { keeping_.move_hold(n, from); }
     void release(log_holds::id n) { keeping_.release(n); }
     /// Trims the records that the retention policy no longer covers.
-    void retain(std::uint64_t now_ms)
-    {
-        if (options_->retention.empty())
-            return;
-        auto const front = retention_front(writing_.chain(), options_->retention, now_ms);
-        // Only durable records are trimmed.
-        keeping_.trim((std::min)(front, writing_.durable() + 1));
-    }
+    void retain(std::uint64_t now_ms) { retain(options_->retention, now_ms); }
+    /// The same for their age alone, in constant time unless segments go.
+    void expire(std::uint64_t now_ms) { retain({.age_max = options_->retention.age_max}, now_ms); }
+    /// Whether the log has segments without a wanted record.
+    bool has_trimmed() const { return keeping_.has_trimmed(writing_.chain()); }
     /// Whether segments can go. Only when a durable seal says that their positions are not wanted may the files be removed.
-    bool wants_removal() const { return !refusal() && keeping_.has_trimmed(writing_.chain()); }
+    bool wants_removal() const { return !refusal() && has_trimmed(); }
     /// The segments that can be removed now that a group is durable, oldest first.
     std::vector<std::uint64_t> take_trimmed()
     {
         BOOST_ASSERT(writing_.durable() == writing_.written());
-        std::vector<std::uint64_t> gone;
-        auto const& chain = writing_.chain();
-        auto const n = log_keeping::trimmed_segments(chain, writing_.flight().front);
-        for (std::size_t i = 0; i != n; ++i)
-            gone.push_back(chain[i].header.sequence);
-        writing_.drop_front(static_cast<std::ptrdiff_t>(n));
+        auto gone = first_segments(log_keeping::trimmed_segments(writing_.chain(), flight().front));
+        writing_.drop_front(static_cast<std::ptrdiff_t>(gone.size()));
         return gone;
     }
 
@@ -316,7 +325,7 @@ public:
         auto const& active = writing_.active();
         auto const header =
             writing_.header_of_next(active.header.sequence, salt, now_ms, active.used_bytes);
-        return cut_plan{writing_.chain(), last, given, keeping_.front(), header, now_ms, false};
+        return cut_plan{writing_.chain(), last, given, front_to_seal(), header, now_ms, false};
     }
     void cut(error_code const& ec, cut_plan done, time_point now)
     {
@@ -381,6 +390,40 @@ private:
             add_event(wal_event_kind::disk_answered, {}, now - began_);
     }
 
+    void retain(retention_limits const& limits, std::uint64_t now_ms)
+    {
+        if (limits.empty())
+            return;
+        auto const front = retention_front(writing_.chain(), limits, now_ms);
+        // Only durable records are trimmed.
+        keeping_.trim((std::min)(front, writing_.durable() + 1));
+    }
+
+    std::vector<std::uint64_t> first_segments(std::size_t n) const
+    {
+        std::vector<std::uint64_t> sequences;
+        for (std::size_t i = 0; i != n; ++i)
+            sequences.push_back(writing_.chain()[i].header.sequence);
+        return sequences;
+    }
+    std::size_t removable_without_seal() const
+    {
+        auto const& chain = writing_.chain();
+        auto const n = log_keeping::trimmed_segments(chain, writing_.flight().front);
+        return n != 0 && n + 1 == chain.size() && !writing_.is_linked_durably() ? n - 1 : n;
+    }
+
+    // Checked in every build, because the next opening removes the segments before a sealed front.
+    // After a failed check, seals keep the last good front, and may_acknowledge() stops the log.
+    position front_to_seal()
+    {
+        if (keeping_.may_remove_before(keeping_.front()))
+            sealed_front_ = keeping_.front();
+        else
+            cause_ = PERDURE_BROKEN_INVARIANT;
+        return sealed_front_;
+    }
+
     // Checked in every build, because acknowledgements and the removal of trimmed segments follow.
     bool may_acknowledge(bool synced)
     {
@@ -391,7 +434,7 @@ private:
 
     bool may_continue() const
     {
-        return options_->after_failure == after_failure::continue_elsewhere &&
+        return options_->after_failure == after_failure::continue_elsewhere && !cause_ &&
                !writing_.flight().continues && writing_.is_begun();
     }
     std::string const& segment_directory() const
@@ -418,6 +461,7 @@ private:
     life_cycle life_;
     bool between_steps_ = false;
     error_code cause_;
+    position sealed_front_ = 1;
     std::uint64_t lacked_ = 0;
     bool working_ = false;
     bool stalled_ = false;

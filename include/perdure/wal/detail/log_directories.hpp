@@ -38,41 +38,51 @@ struct log_directories {
     typename Files::file open(Files& fs, std::uint64_t sequence, open_mode mode,
                               error_code& ec) const
     {
-        auto f = fs.open(path(first, sequence), mode, ec);
-        if (is_elsewhere(ec))
-            f = fs.open(path(second, sequence), mode, ec);
+        typename Files::file f;
+        in_either(ec, [&](std::string const& in) { f = fs.open(path(in, sequence), mode, ec); });
         return f;
     }
 
+    /// Returns the directory that had the segment.
     template <class Files>
-    void remove(Files& fs, std::uint64_t sequence, error_code& ec) const
+    std::string const& remove(Files& fs, std::uint64_t sequence, error_code& ec) const
     {
-        fs.remove(path(first, sequence), ec);
-        if (is_elsewhere(ec))
-            fs.remove(path(second, sequence), ec);
+        return in_either(ec, [&](std::string const& in) { fs.remove(path(in, sequence), ec); });
     }
 
     /// Renames a segment in its directory, unless the name is taken.
     template <class Files>
     void rename(Files& fs, std::uint64_t sequence, std::string const& name, error_code& ec) const
     {
-        fs.rename(path(first, sequence), first + '/' + name, rename_mode::no_replace, ec);
-        if (is_elsewhere(ec))
-            fs.rename(path(second, sequence), second + '/' + name, rename_mode::no_replace, ec);
+        in_either(ec, [&](std::string const& in) {
+            fs.rename(path(in, sequence), in + '/' + name, rename_mode::no_replace, ec);
+        });
     }
 
     template <class Files>
     void sync(Files& fs, error_code& ec) const
     {
         fs.sync_directory(first, ec);
-        if (!ec && !second.empty())
-            fs.sync_directory(second, ec);
+        error_code later;
+        if (!second.empty())
+            fs.sync_directory(second, ec ? later : ec);
     }
 
 private:
-    bool is_elsewhere(error_code const& ec) const
+    // Calls `act`, which sets `ec`, for the directory that has the file, and returns that directory.
+    // A failed first disk may answer with any error, even for a file that it does not have.
+    template <class Act>
+    std::string const& in_either(error_code& ec, Act act) const
     {
-        return ec == boost::system::errc::no_such_file_or_directory && !second.empty();
+        act(first);
+        if (!ec || second.empty())
+            return first;
+        auto const first_error = ec;
+        act(second);
+        if (ec != boost::system::errc::no_such_file_or_directory)
+            return second;
+        ec = first_error;
+        return first;
     }
 };
 

@@ -111,6 +111,7 @@ public:
     virtual void replay(position from, std::unique_ptr<record_visitor>, position_handler,
                         asio::any_io_executor) = 0;
 
+    /// The handler gets the system's error if files stay. The next trim tries them again.
     virtual void trim(position up_to, plain_handler, asio::any_io_executor) = 0;
     virtual log_holds::id hold(position from, std::string who, error_code&) = 0;
     virtual void move_hold(log_holds::id, position from) = 0;

@@ -13,6 +13,7 @@
 
 #include <boost/system/errc.hpp>
 
+#include <array>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -177,16 +178,15 @@ public:
         directory_source<Files> source(fs, directories);
         log_truncation<directory_source<Files>> cut(source, plan.chain, plan.front, packing_);
         auto const log = cut.run(plan.last, plan.given, ec);
-        if (ec)
-            return;
         chain_segment made;
-        file f = segments_.make_with_groups(fs, plan.header, cut, log, plan.now_ms, made, ec);
+        file f;
+        if (!ec)
+            f = segments_.make_with_groups(fs, plan.header, cut, log, plan.now_ms, made, ec);
         if (ec) {
-            // Under its name it counts, whether or not the directory was synced. So the log is unchanged only if the
-            // name is known not to exist.
-            error_code open_ec;
-            file const named = fs.open(segments_.path(plan.header.sequence), open_mode::read, open_ec);
-            plan.failed = named.is_open() || open_ec != boost::system::errc::no_such_file_or_directory;
+            plan.failed = may_be_named(fs, plan.header.sequence, ec);
+            cut_withdrawn_ = cut_withdrawn_ || segments_.was_withdrawn(plan.header.sequence);
+            if (!plan.failed && is_shortage(ec))
+                ec = errc::no_space;
             return;
         }
         BOOST_ASSERT(made.link.last <= plan.last && made.positions.last == plan.given);
@@ -201,6 +201,16 @@ public:
         for (auto const sequence : log.obsolete)
             directories.remove(fs, sequence, ignored);
         directories.sync(fs, ignored);
+    }
+
+    /// Call it before each write. A cut that was withdrawn must not come back after a crash, because
+    /// it would drop the records that follow it.
+    void settle_cut(Files& fs, error_code& ec)
+    {
+        if (!cut_withdrawn_)
+            return;
+        fs.sync_directory(segments_.directory(), ec);
+        cut_withdrawn_ = ec.failed();
     }
 
     /// The group with its records compressed and encrypted as the segment's header says; not sealed
@@ -264,6 +274,25 @@ public:
         return !ec;
     }
 
+    /// After a write for which there was no space: erases the seal that would end at `end`, so that
+    /// the group never counts. It may be complete, because its last bytes may be zeros anyway.
+    bool retract(std::uint64_t end)
+    {
+        std::array<std::byte, group_builder::seal_size> seal{};
+        error_code ec;
+        auto const at = end - seal.size();
+        auto n = active_.read_at(at, seal, ec);
+        while (n != 0 && seal[n - 1] == std::byte{}) // Those bytes may have no space.
+            --n;
+        if (ec || n == 0)
+            return !ec;
+        seal = {};
+        active_.write_at(at, std::span<std::byte const>(seal).first(n), ec);
+        if (!ec)
+            active_.sync(sync_mode::data, ec);
+        return !ec;
+    }
+
     /// Ends the log: the next opening finds nothing to recover.
     void close(std::uint64_t used, std::span<std::byte const> footer, error_code& ec)
     {
@@ -284,16 +313,39 @@ public:
         close(newest.used_bytes, footer_of(newest, newest.positions.last, 0, front, 0), ignored);
     }
 
-    /// Removes segments from the front, oldest first.
+    /// Removes trimmed segments, and those that an earlier call has left. An error does not keep the
+    /// others from being removed.
     void remove(Files& fs, std::vector<std::uint64_t> const& sequences, error_code& ec)
     {
-        for (auto const sequence : sequences) {
-            segments_.directories().remove(fs, sequence, ec);
-            if (ec && ec != boost::system::errc::no_such_file_or_directory)
-                return;
+        std::lock_guard lock(removal_mutex_);
+        auto const& in = segments_.directories();
+        unremoved_.insert(unremoved_.end(), sequences.begin(), sequences.end());
+        ec = {};
+        std::array<std::string const*, 2> changed{};
+        for (auto const sequence : std::exchange(unremoved_, {})) {
+            error_code failed;
+            auto const& directory = in.remove(fs, sequence, failed);
+            if (!failed)
+                changed[&directory == &in.first ? 0 : 1] = &directory;
+            if (!failed || failed == boost::system::errc::no_such_file_or_directory)
+                continue;
+            ec = failed;
+            // The next opening removes the segments on a disk that the log may have given up.
+            if (in.second.empty() || &directory == &in.second)
+                unremoved_.push_back(sequence);
         }
-        segments_.directories().sync(fs, ec);
+        for (auto const* const directory : changed) {
+            error_code failed;
+            if (directory)
+                fs.sync_directory(*directory, failed);
+            // Files that a crash brings back are harmless.
+            if (!ec && !is_shortage(failed))
+                ec = failed;
+        }
     }
+
+    /// Allows remove() for the segments before `front`, if there is no space for a seal.
+    void note_front(position front, error_code& ec) { lock_.write_front(front, ec); }
 
     void close_all()
     {
@@ -304,6 +356,19 @@ public:
     }
 
 private:
+    // Whether a segment exists although making it has failed. Under its name it counts, whether or
+    // not the directory was synced.
+    bool may_be_named(Files& fs, std::uint64_t sequence, error_code const& cause)
+    {
+        if (segments_.is_unproven(sequence))
+            return true;
+        if (is_shortage(cause))
+            return false;
+        error_code ec;
+        fs.open(segments_.path(sequence), open_mode::read, ec);
+        return ec != boost::system::errc::no_such_file_or_directory;
+    }
+
     opened_log refuse(error_code const& ec)
     {
         opened_log out;
@@ -381,6 +446,9 @@ private:
     file next_;
     wal_format::segment_header next_header_;
     std::uint64_t next_sequence_ = 0;
+    bool cut_withdrawn_ = false;
+    std::mutex removal_mutex_; // A thread may also remove segments while a file job does.
+    std::vector<std::uint64_t> unremoved_;
 };
 
 } // namespace perdure::detail

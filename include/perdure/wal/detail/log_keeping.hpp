@@ -20,11 +20,11 @@ namespace perdure::detail {
  *
  * Invariants (check_invariants):
  *   1. the front only grows, and never passes the position that trims want;
- *   2. no hold is before the front.
+ *   2. the front has passed no hold since the opening.
  */
 class log_keeping {
 public:
-    void open(position front) { front_ = wanted_ = front; }
+    void open(position front) { front_ = wanted_ = opened_at_ = front; }
 
     /// The first position that can be read.
     position front() const noexcept { return front_; }
@@ -72,7 +72,7 @@ public:
     /// Whether trims have released all records before `front`, and no hold needs one of them.
     bool may_remove_before(position front) const noexcept
     {
-        return front <= holds_.limit(wanted_);
+        return front <= (std::max)(opened_at_, holds_.limit(wanted_));
     }
 
     /// The positions behind `last` were given up.
@@ -94,11 +94,12 @@ private:
     {
         if (front_ > wanted_)
             return 1;
-        return holds_.limit(front_) == front_ ? 0 : 2;
+        return may_remove_before(front_) ? 0 : 2;
     }
 
     position front_ = 1;
     position wanted_ = 1;
+    position opened_at_ = 1; // A hold from before the opening may want older records.
     log_holds holds_;
     std::vector<position> cuts_;
 };

@@ -86,9 +86,11 @@ void accept_appends(Log& log, opened_log& found, completion_batch& at_once)
     auto const& writing = log.core.writing();
     log.collector.open(writing.active().header, writing.written() + 1);
     if (log.core.failure())
-        log.collector.refuse(log.core.failure(), at_once);
-    else if (writing.is_begun())
-        segment_entered(log);
+        return log.collector.refuse(log.core.failure(), at_once);
+    if (!writing.is_begun())
+        return;
+    prepare_next_segment(log);
+    seal_if_trimmed(log);
 }
 
 template <class Log>

@@ -11,6 +11,7 @@
 #include <perdure/wal/detail/log_segments.hpp>
 
 #include <chrono>
+#include <condition_variable>
 #include <cstddef>
 #include <memory>
 #include <mutex>
@@ -34,7 +35,8 @@ namespace perdure::detail {
  * Invariants:
  *   1. one group is in flight at a time;
  *   2. a waiter succeeds only once its record is as durable as it asked for;
- *   3. a group is put behind a seal only while it waits for space.
+ *   3. a group is put behind a seal only after it has found no space;
+ *   4. a shortage fails the log only if the log may not wait any more.
  */
 template <class Log>
 class log_pump {
@@ -42,12 +44,10 @@ class log_pump {
     using duty = log_collector::duty;
     using status = log_core::status;
     using task = log_core::task;
+    using outcome = log_core::outcome;
 
 public:
-    explicit log_pump(Log& log)
-        : log_(log), pause_(log.world()), waits_for_space_(log.options.waits_for_space)
-    {
-    }
+    explicit log_pump(Log& log) : log_(log), pause_(log.world()) {}
 
     void listen(std::weak_ptr<log_listener> l) { listener_ = std::move(l); }
 
@@ -82,8 +82,11 @@ public:
             error_code ec;
             auto r = (*next)(fs, ec);
             next = written(ec, std::move(r));
-            if (full_)
+            if (next || !full_)
+                continue;
+            if (log_.options.waits_for_space)
                 return log_.post([this] { wait_for_space(); }); // Keeps the baton.
+            next = wait_here(); // Only with that option must the loop run.
         }
         bool others = false;
         {
@@ -102,9 +105,11 @@ public:
     bool is_full() const noexcept { return full_; }
     void stop_waiting_for_space()
     {
-        waits_for_space_ = false;
-        if (full_)
-            pause_.cancel();
+        may_wait_ = false;
+        if (!full_)
+            return;
+        pause_.cancel();
+        stopped_waiting_.notify_all();
     }
 
 private:
@@ -203,12 +208,13 @@ private:
     // Returns what is to be written next of the same group. Else whoever waits for it is told.
     std::optional<job> written(error_code const& ec, write_result r)
     {
-        using outcome = log_core::outcome;
         auto& core = log_.core;
         completion_batch done(*log_.completions);
         waiter_list landed;
         {
             std::lock_guard lock(log_.mutex);
+            if (r.postponed && postpone(ec, r))
+                return std::nullopt;
             auto const became = core.written(ec, r, log_.world().now());
             if (r.rotated || became == outcome::elsewhere || became == outcome::again)
                 log_.tell_readers();
@@ -221,32 +227,27 @@ private:
                 if (!core.is(status::closed))
                     segment_entered(log_);
             }
-            if (became == outcome::again)
+            if (became == outcome::again || (became == outcome::no_space && make_room(r)))
                 return plan();
-            if (behind_seal_ && core.writes() &&
-                (became == outcome::written || became == outcome::no_space)) {
+            if (behind_seal_ && core.writes() && became == outcome::written) {
                 core.flight().group = *std::exchange(behind_seal_, std::nullopt);
-                if (became == outcome::written) {
-                    synced(); // The next write comes behind the removal of segments.
-                    return plan();
-                }
+                synced(); // The next write comes behind the removal of segments.
+                return plan();
             }
-            bool const waited =
-                std::exchange(full_, became == outcome::no_space && waits_for_space_);
+            bool const waited = std::exchange(full_, false);
             if (became == outcome::written) {
                 if (r.synced)
                     synced();
                 landed = log_.collector.land();
                 PERDURE_COSTLY_ASSERT(are_served(landed));
                 news_ = {{}, core.flight().first, core.flight().records};
-            } else if (full_) {
+                expire();
+            } else if (became == outcome::no_space && give_up(done)) {
+                core.gave_up(ec);
+            } else if (became == outcome::no_space && may_wait_) {
+                full_ = true;
                 if (!waited)
                     core.gave_up(ec);
-            } else if (became == outcome::no_space &&
-                       log_.collector.roll_back(core.flight().first, done)) {
-                core.gave_up(ec);
-                finish(log_.trims, errc::no_space);
-                news_.ec = errc::no_space;
             } else if (became != outcome::dropped) {
                 fail_log(log_, ec, done);
                 news_.ec = core.failure();
@@ -256,6 +257,69 @@ private:
         done.add(std::move(landed), {});
         done.post();
         return std::nullopt;
+    }
+
+    // After a shortage: whether a trim has freed space or may do so, and the next job is worth trying.
+    bool make_room(write_result const& r)
+    {
+        auto& core = log_.core;
+        auto& flight = core.flight();
+        bool const was_seal = behind_seal_.has_value();
+        if (was_seal)
+            flight.group = *std::exchange(behind_seal_, std::nullopt);
+        if (r.removed)
+            segments_removed(log_, take_trims(log_), r.removal);
+        if (r.removed || flight.front != core.keeping().front())
+            return true;
+        if (!core.has_trimmed()) {
+            finish(log_.trims, {});
+            return false;
+        }
+        if (was_seal || !core.writing().is_begun() || flight.group.records() == 0)
+            return false;
+        // A seal that says what was trimmed needs little space, and may give much back.
+        behind_seal_ = std::exchange(flight.group, {});
+        flight.group.begin(core.writing().active().header, behind_seal_->first());
+        flight.sync = true;
+        return true;
+    }
+
+    // After a shortage: refuses the group, unless it is to wait, or an append to memory has already
+    // been given one of its positions.
+    bool give_up(completion_batch& done)
+    {
+        if ((may_wait_ && log_.options.waits_for_space) ||
+            !log_.collector.roll_back(log_.core.flight().first, done))
+            return false;
+        finish(log_.trims, errc::no_space);
+        news_.ec = errc::no_space;
+        return true;
+    }
+
+    // Whether a continuation waits for the end of a shortage. It cannot be refused, because it
+    // holds records that were written before. Otherwise `r` becomes a failure.
+    bool postpone(error_code const& ec, write_result& r)
+    {
+        if (!may_wait_ || !log_.core.writes() ||
+            (ec == errc::no_space && !log_.options.waits_for_space)) {
+            r.group = std::move(r.postponed->group);
+            r.failed = true;
+            return false;
+        }
+        postponed_ = std::move(r.postponed);
+        if (!std::exchange(full_, true))
+            log_.core.gave_up(ec);
+        log_.tell_owner();
+        return true;
+    }
+
+    // Records age even if no segment fills up.
+    void expire()
+    {
+        if (log_.options.retention.age_max.count() == 0 || log_.core.flight().records == 0)
+            return;
+        log_.core.expire(log_.now_ms());
+        seal_if_trimmed(log_);
     }
 
     bool are_served(waiter_list const& waiters) const
@@ -278,25 +342,30 @@ private:
     {
         pause_.expires_after(pause_when_full);
         pause_.wait([this, alive = log_.shared_from_this()](error_code) {
-            if (auto again = try_again())
+            std::unique_lock lock(log_.mutex);
+            auto again = try_again();
+            lock.unlock();
+            if (again)
                 submit(std::move(*again));
         });
+    }
+    // The same for a thread that leads.
+    std::optional<job> wait_here()
+    {
+        std::unique_lock lock(log_.mutex);
+        if (may_wait_)
+            stopped_waiting_.wait_for(lock, pause_when_full);
+        return try_again();
     }
     // Nothing once the log has ended.
     std::optional<job> try_again()
     {
-        std::lock_guard lock(log_.mutex);
-        auto& core = log_.core;
-        if (!core.writes())
+        if (!log_.core.writes())
             return std::nullopt;
-        BOOST_ASSERT(full_ && !behind_seal_ && !core.is_working());
-        // A seal that says what was trimmed needs little space, and may give much back.
-        auto& flight = core.flight();
-        if (core.wants_removal() && core.writing().is_begun() && flight.group.records() != 0) {
-            behind_seal_ = std::exchange(flight.group, {});
-            flight.group.begin(core.writing().active().header, behind_seal_->first());
-            flight.sync = true;
-        }
+        BOOST_ASSERT(full_);
+        if (auto const continuation = std::exchange(postponed_, {}))
+            return job{std::move(*continuation), log_.disk};
+        BOOST_ASSERT(!behind_seal_ && !log_.core.is_working());
         return plan();
     }
 
@@ -314,9 +383,11 @@ private:
     group_news news_; // By the baton's holder.
 
     // Under the log's lock. Only the baton's holder changes `full_`, so it reads that without the lock.
-    bool waits_for_space_;
+    bool may_wait_ = true; // Until the log closes, or its owner is in a hurry.
     bool full_ = false;                        // The group in flight waits for space.
     std::optional<group_builder> behind_seal_; // That group, while a seal is written before it.
+    std::shared_ptr<group_plan> postponed_; // Or its continuation.
+    std::condition_variable stopped_waiting_;
 };
 
 } // namespace perdure::detail

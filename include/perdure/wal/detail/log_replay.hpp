@@ -41,7 +41,8 @@ public:
     void start()
     {
         error_code ec;
-        hold_ = log_->hold(next_, "replay", ec);
+        if (!log_->refuses_to_read(next_, ec))
+            hold_ = log_->hold(next_, "replay", ec);
         if (ec)
             finish(ec);
         else

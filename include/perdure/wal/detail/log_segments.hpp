@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <mutex>
 #include <utility>
 #include <vector>
 
@@ -46,25 +47,56 @@ void segment_entered(Log& log)
     seal_if_trimmed(log);
 }
 
-/// Removes trimmed segments, once the group whose seal records the trim is durable.
+/// Applies the retention once the program has had its turn to renew its holds. Any thread, without
+/// the lock.
 template <class Log>
-void remove_trimmed(Log& log)
+void retain_after_opening(Log& log)
 {
-    // Trims that came since the group was taken wait for the next one.
-    auto const count = (std::min)(log.core.flight().trims, log.trims.size());
-    auto gone = log.core.take_trimmed();
-    if (gone.empty() && count == 0)
+    if (log.options.retention.empty())
         return;
+    log.post([&log] {
+        std::lock_guard lock(log.mutex);
+        if (log.core.refusal())
+            return;
+        log.core.retain(log.now_ms());
+        seal_if_trimmed(log);
+    });
+}
+
+/// Takes the trims that the group in flight serves. Later ones wait for the next group.
+template <class Log>
+std::vector<plain_waiter> take_trims(Log& log)
+{
+    auto const count = (std::min)(std::exchange(log.core.flight().trims, 0), log.trims.size());
     std::vector<plain_waiter> done;
     for (std::size_t i = 0; i != count; ++i)
         done.push_back(std::move(log.trims[i]));
     log.trims.erase(log.trims.begin(), log.trims.begin() + static_cast<std::ptrdiff_t>(count));
+    return done;
+}
+
+template <class Log>
+void segments_removed(Log& log, std::vector<plain_waiter> trims, error_code const& ec)
+{
+    log.removal_failed = ec.failed();
+    finish(trims, ec);
+}
+
+/// Removes trimmed segments, once the group whose seal records the trim is durable.
+template <class Log>
+void remove_trimmed(Log& log)
+{
+    auto done = take_trims(log);
+    auto gone = log.core.take_trimmed();
+    if (gone.empty() && done.empty())
+        return;
     log.world().file_job(
         [disk = log.disk, gone = std::move(gone)](any_files& fs, error_code& ec) mutable {
             std::exchange(disk, {})->remove(fs, gone, ec);
         },
-        [alive = log.shared_from_this(), done = std::move(done)](error_code ec) mutable {
-            finish(done, ec);
+        [self = log.shared_from_this(), done = std::move(done)](error_code ec) mutable {
+            std::lock_guard lock(self->mutex);
+            segments_removed(*self, std::move(done), ec);
         });
 }
 

@@ -132,7 +132,7 @@ public:
     {
         std::lock_guard lock(mutex);
         plain_waiter w{std::move(handler), std::move(ex)};
-        if (auto const ec = core.trim(up_to); ec || !core.wants_removal())
+        if (auto const ec = core.trim(up_to); ec || !(core.wants_removal() || removal_failed))
             return finish(w, ec);
         trims.push_back(std::move(w));
         pump.want_seal();
@@ -141,7 +141,7 @@ public:
     log_holds::id hold(position from, std::string who, error_code& ec) override
     {
         std::lock_guard lock(mutex);
-        ec = core.refusal_to_read(from, collector.next());
+        ec = core.refusal_to_hold(from, collector.next());
         return ec ? 0 : core.hold(from, std::move(who));
     }
     void move_hold(log_holds::id n, position from) override
@@ -255,6 +255,7 @@ public:
         new_shared<log_files<typename World::files>>(directories(), options.packing);
     log_core core{options};
     std::vector<plain_waiter> closers, trims, cuts;
+    bool removal_failed = false; // The next trim tries again, and reports the error.
     void (*cut)(log_state&) =
         nullptr; // Set with the first of `cuts`, so that only programs that cut compile it.
 
@@ -270,10 +271,12 @@ private:
                      ex = std::move(ex)](error_code ec, opened_log found) mutable {
             auto report = log_opened(*self, steps, ec, std::move(found));
             ec = opening_error(ec, self->options.directory, report);
-            dispatch_to(ex,
-                        [handler = std::move(handler), ec, report = std::move(report)]() mutable {
-                            handler(ec, std::move(report));
-                        });
+            dispatch_to(ex, [weak = self->weak_from_this(), handler = std::move(handler), ec,
+                             report = std::move(report)]() mutable {
+                handler(ec, std::move(report));
+                if (auto const log = weak.lock(); log && !ec)
+                    retain_after_opening(*log);
+            });
         };
         world_.file_job(log_opening_job(*this, steps), std::move(done), slot);
     }

@@ -107,6 +107,8 @@ public:
     wal_format::segment_header const& next_header() const noexcept { return next_header_; }
     /// Whether the segment in use has its link, or anything.
     bool is_linked() const noexcept { return linked_; }
+    /// Whether that link is durable. Until then the segment before it must stay.
+    bool is_linked_durably() const noexcept { return durable_end_.offset > wal_format::page_bytes; }
     /// Whether there is a segment to write to.
     bool is_begun() const noexcept { return lacks_ == 0; }
     position written() const noexcept { return written_; }
@@ -140,7 +142,7 @@ public:
     // -- a group
 
     /// What is to be done before flight().group can be planned, unless is_begun().
-    group_plan plan_beginning(std::uint64_t now_ms)
+    group_plan plan_beginning(position front, std::uint64_t now_ms)
     {
         BOOST_ASSERT(!is_begun());
         BOOST_ASSERT(flight_.group.first() == written_ + 1);
@@ -150,6 +152,7 @@ public:
         flight_.wants = lacks_;
         group_plan j;
         j.begins = true;
+        j.seal.front = flight_.front = front;
         j.seal.now_ms = now_ms;
         j.group = std::move(flight_.group);
         return j;
@@ -247,6 +250,7 @@ public:
             name_next(link.sequence, salt, now_ms);
         flight_.wants = next_header_.allocated_bytes;
         begin_next(link, now_ms);
+        flight_.front = front;
         flight_.continues = true;
         flight_.rotates = false;
         flight_.cause = cause;

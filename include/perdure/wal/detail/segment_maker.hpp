@@ -136,9 +136,13 @@ public:
     {
         error_code ec;
         fs.remove(path(sequence), ec);
-        if (!ec && is_unproven(sequence))
+        if (ec)
+            return;
+        withdrawn_ = sequence;
+        if (is_unproven(sequence))
             unproven_ = 0;
     }
+    bool was_withdrawn(std::uint64_t sequence) const noexcept { return sequence == withdrawn_; }
 
 private:
     log_directories directories_;
@@ -146,6 +150,7 @@ private:
     group_packer packer_;
     std::uint64_t unproven_ = 0; // A segment whose name may not be durable, and the error.
     error_code unproven_cause_;
+    std::uint64_t withdrawn_ = 0;
 };
 
 } // namespace perdure::detail
