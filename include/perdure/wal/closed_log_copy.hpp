@@ -105,6 +105,7 @@ public:
     void read(std::span<key_range const> ranges, visitor const& visit, error_code& ec) override
     {
         ec = {};
+        source_.forget_shortage();
         auto const wanted = detail::log_keys::positions(ranges);
         bool more = true;
         auto const pass = [&](position p, std::span<std::byte const> bytes) {
@@ -129,6 +130,8 @@ public:
                         pass(p, bytes);
                 },
                 [](position_range) {}, ec);
+        if (source_.shortage()) // Salvage has taken those records for lost.
+            ec = source_.shortage();
     }
 
     /// The position of a record that read() passed to its visitor.

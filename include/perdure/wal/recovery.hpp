@@ -164,7 +164,7 @@ public:
 
 private:
     template <class Files>
-    friend class detail::log_reading;
+    friend class detail::log_reading; // It reads path_.
 
     using item = surveyed_segment;
     using mark = log_mark;
@@ -178,26 +178,6 @@ private:
     static std::string name_of(std::uint64_t sequence)
     {
         return wal_format::segment_name(sequence);
-    }
-
-    // The last position of the segment that holds `p`, as far as links tell.
-    position segment_end(position p) const
-    {
-        for (auto const& step : path_)
-            if (step.next && step.next->last >= p)
-                return (std::min)(step.next->last, out_.last);
-        return out_.last;
-    }
-
-    // Moves the front past segments that a trim has removed without a seal.
-    void skip_removed()
-    {
-        auto const front = out_.front;
-        for (auto const& step : path_)
-            if (!step.of && step.next->last < options_.removed_before)
-                out_.front = step.next->last + 1;
-        if (out_.front != front)
-            path_ = detail::path_to(survey_, head_, out_.front);
     }
 
     void decide()
@@ -247,7 +227,8 @@ private:
         }
         out_.front = head_scan_.front;
         path_ = detail::path_to(survey_, head_, out_.front);
-        skip_removed();
+        if (detail::skip_removed(path_, options_.removed_before, out_.front))
+            path_ = detail::path_to(survey_, head_, out_.front);
         verify_path();
         if (out_.error)
             return;

@@ -32,7 +32,7 @@ public:
     {
         files_ = &files;
         file_ = {};
-        shortage_ = {};
+        forget_shortage();
     }
 
     void list(error_code& ec)
@@ -77,6 +77,7 @@ public:
     std::string const& failed_in() const noexcept { return failed_in_; }
     /// Why a read has failed, if that will pass.
     error_code const& shortage() const noexcept { return shortage_; }
+    void forget_shortage() noexcept { shortage_ = {}; }
 
 private:
     bool open(std::uint64_t sequence, error_code& ec)

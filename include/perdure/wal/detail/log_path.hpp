@@ -69,6 +69,27 @@ std::vector<path_step> path_to(segment_survey<Source> const& survey, std::size_t
     return path;
 }
 
+/// Moves `front` past the missing segments that a trim has removed without a seal. Returns whether
+/// there are any.
+inline bool skip_removed(std::vector<path_step> const& path, position removed_before,
+                         position& front)
+{
+    auto const sealed = front;
+    for (auto const& step : path)
+        if (!step.of && step.next->last < removed_before)
+            front = step.next->last + 1;
+    return front != sealed;
+}
+
+/// The last position of the segment that holds `p`, as far as links tell, and at most `last`.
+inline position segment_end(std::vector<path_step> const& path, position p, position last)
+{
+    for (auto const& step : path)
+        if (step.next && step.next->last >= p)
+            return (std::min)(step.next->last, last);
+    return last;
+}
+
 /// How far a path holds.
 struct path_verdict {
     std::vector<chain_segment> chain; ///< Up to the damage.

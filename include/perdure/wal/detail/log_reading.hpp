@@ -61,7 +61,7 @@ public:
     {
         source_.use(fs);
         record_copies out;
-        out.last = recovery_.segment_end(from);
+        out.last = segment_end(recovery_.path_, from, log_.last);
         recovery_.for_each_rewritten(
             {from, out.last},
             [&](position at, std::span<std::byte const> record) {
