@@ -128,11 +128,11 @@ public:
 private:
     perdure::wal_format::segment_header header_of_next()
     {
-        auto h = perdure::detail::header_for(options_, id_, 0);
-        h.sequence = ++sequence_max_;
-        h.after = chain.back().header.sequence;
-        h.salt = sequence_max_ * 0xbf58476d1ce4e5b9ULL;
-        if (!describe_packing(options_.packing, h))
+        ++sequence_max_;
+        auto h = perdure::detail::header_for(
+            options_, id_, 0,
+            {sequence_max_, chain.back().header.sequence, sequence_max_ * 0xbf58476d1ce4e5b9ULL});
+        if (perdure::detail::lacks_key(h))
             error = perdure::errc::wrong_key;
         return h;
     }

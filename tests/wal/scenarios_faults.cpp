@@ -314,7 +314,8 @@ TEST_CASE("scenario P8: a sync hangs: the loop goes on, appends wait for room, a
               (i % 2 == 0 ? wal_event_kind::disk_stalled : wal_event_kind::disk_answered));
         CHECK(f.events[i].took >= 20ms);
     }
-    CHECK(filesystem::is_empty(d / "second"));
+    for (auto const& entry : filesystem::directory_iterator(d / "second"))
+        CHECK(!wal_format::segment_sequence(entry.path().filename().string()));
 }
 
 // -- etcd -------------------------------------------------------------------------------------------
@@ -386,7 +387,7 @@ TEST_CASE("scenario E12: a segment that no disk can hold is an error of opening,
     check_reopened(d, {});
 }
 
-TEST_CASE("scenario E15: segments that go while they are read are an error, and none that a hold keeps go",
+TEST_CASE("scenario E15: a trim removes no segment that a replay has yet to read",
           "[wal][asio]")
 {
     bool const holds = GENERATE(false, true);
@@ -411,8 +412,9 @@ TEST_CASE("scenario E15: segments that go while they are read are an error, and 
         [&](error_code e, position) { ended = e; });
     f.run();
     REQUIRE(ended);
-    CHECK(ended->failed() == !holds);
-    CHECK(found.size() == (holds ? 60 : found.rbegin()->first)); // In order, and none left out.
+    CHECK(!*ended);
+    CHECK(found.size() == 60);
+    CHECK(f.log.first_position() == (holds ? 1u : 51u));
     for (auto const& [p, text] : found)
         CHECK(text == f.acknowledged.at(p));
 }
@@ -470,9 +472,11 @@ TEST_CASE("scenario NewFileErrorDuringWrite: without a next segment appending fa
         f.run();
         f.faults->fail(system_call::open, EMFILE, 1, call_faults::for_ever);
         append_many(f, 100);
-        CHECK(f.results.back()->ec == errc::log_failed);
-        CHECK(f.log.failure() == boost::system::errc::too_many_files_open);
+        CHECK(f.results.back()->ec == errc::no_space);
+        CHECK(!f.log.failure());
         CHECK(f.acknowledged.size() >= 10); // The segment that was prepared was filled.
+        f.faults->clear();
+        CHECK(!f.appended("it works again").ec);
         acknowledged = f.acknowledged;
     }
     check_reopened(d, acknowledged);
