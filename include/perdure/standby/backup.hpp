@@ -32,7 +32,8 @@ namespace perdure {
  *  machine. To lose nothing, use a standby.
  *
  *  The log keeps all records that the storage lacks, however long the storage is unreachable. The
- *  storage keeps the same history as the directory.
+ *  storage keeps the same history as the directory. It holds the records as plain text, unless the
+ *  state sets durable_options::encrypts_copies.
  *
  *  @par Memory         twice backup_options::part_bytes.
  *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, which is that
@@ -72,9 +73,9 @@ public:
      *  @par Completion signature        void(error_code)
      *  @par Errors                      wrong_log: the storage has the backup of another directory
      *                                   (even the one that this was restored from), or records that
-     *                                   this one has lost. closed: the state is not open. The
-     *                                   storage's errors; if it is locked, give its back end
-     *                                   `take_over`.
+     *                                   this one has lost or replaced. closed: the state is not
+     *                                   open. The storage's errors; if it is locked, give its back
+     *                                   end `take_over`. A failed opening unlocks the storage.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
@@ -113,7 +114,7 @@ private:
 } // namespace perdure
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
-#include <perdure/standby/detail/backup_core.hpp>
+#include <perdure/standby/detail/backup_runner.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
 

@@ -5,16 +5,14 @@
 #define PERDURE_STANDBY_RESTORE_BACKUP_HPP
 
 #include <perdure/snapshot/backend.hpp>
+#include <perdure/standby/detail/backup_draft.hpp>
 #include <perdure/standby/detail/restorer.hpp>
 #include <perdure/standby/restore_options.hpp>
 #include <perdure/world/posix_files.hpp>
 
-#include <boost/system/errc.hpp>
-
-#include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace perdure {
@@ -27,40 +25,37 @@ namespace perdure {
  *  they are older than the snapshot that the state begins with. restored_backup::unreadable names
  *  them.
  *
+ *  A restore that fails removes its files. After a crash, no program can open what it has written;
+ *  restore again.
+ *
  *  @param from       the storage, as basic_backup got it
- *  @param directory  a path that does not exist, or an empty directory. After an error, you can
- *                    remove `directory`.unfinished.
+ *  @param directory  a path that does not exist, or an empty directory. That may be a mount point
+ *                    with `lost+found`.
+ *  @param to         the point in time, and the keys of an encrypted backup
  *  @param salt       drawn at random
  *  @par Errors       file_exists. no_snapshot: the backup has no state as of `to`.
  *                    checksum_mismatch and others: an object that it needs is damaged.
  *                    unsupported_version: an object has a newer format; restored_backup::unreadable
- *                    names it. The errors of the storage and the system.
+ *                    names it. wrong_key: the backup is encrypted, and `to` lacks its key.
+ *                    wrong_log: the objects belong to several logs. The errors of the storage and
+ *                    the system.
  */
 template <snapshot_backend Backend, world_file_operations Files = posix_files<>>
 restored_backup restore_backup(Backend& from, std::string const& directory, restore_point to,
                                std::uint64_t salt, error_code& ec, Files files = {})
 {
-    from.open(ec);
+    detail::backup_draft draft(files, directory);
+    draft.check(ec);
+    if (!ec)
+        from.open(ec);
     auto const objects = ec ? std::vector<stored_object>() : from.list(ec);
-    if (!ec && !files.list(directory, ec).empty())
-        ec = make_error_code(boost::system::errc::file_exists);
-    if (ec == boost::system::errc::no_such_file_or_directory)
-        ec = {};
-    // Without a closing slash, so that the draft lies beside the directory and not in it.
-    auto const target = directory.substr(0, directory.find_last_not_of('/') + 1);
-    auto const draft = target + ".unfinished";
     restored_backup done;
     if (!ec)
-        done = detail::restorer(from, files, draft, to).run(objects, salt, ec);
+        done = detail::restorer(from, files, draft, std::move(to)).run(objects, salt, ec);
     if (!ec)
-        files.sync_directory(draft, ec);
-    if (!ec)
-        files.rename(draft, target, rename_mode::replace, ec);
-    if (!ec)
-        files.sync_directory(target.find('/') == target.npos
-                                 ? "."
-                                 : target.substr(0, (std::max)(target.rfind('/'), std::size_t{1})),
-                             ec);
+        draft.publish(ec);
+    if (ec)
+        draft.discard();
     return done;
 }
 

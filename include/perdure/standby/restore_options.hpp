@@ -5,6 +5,7 @@
 #define PERDURE_STANDBY_RESTORE_OPTIONS_HPP
 
 #include <perdure/wal/format.hpp>
+#include <perdure/wal/packing.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <cstdint>
@@ -13,11 +14,13 @@
 
 namespace perdure {
 
-/// The target of a point-in-time restore. By default, the whole backup is restored.
+/// The target of a point-in-time restore, and its keys. By default, the whole backup is restored.
 struct restore_point {
     position last = wal_format::position_limit; ///< The last record to restore.
     /// Leaves out records that were sent after this time, in milliseconds since 1970.
     std::uint64_t unix_ms = ~std::uint64_t{0};
+    /// The state's `log.packing`. Its keys decrypt the backup, and encrypt the restored log.
+    log_packing packing{};
 };
 
 /// The result of restore_backup().
@@ -27,7 +30,8 @@ struct restored_backup {
     /// The restored snapshots, each by the position of the first record that it lacks.
     std::vector<position> snapshots{};
     std::vector<std::string> damaged{}; ///< The objects that were left out because of damage.
-    /// The objects that this program could not read: their format is newer, or the storage reported an error.
+    /// The objects that this program could not read: their format is newer, their key is missing, or
+    /// the storage reported an error.
     std::vector<std::string> unreadable{};
 };
 

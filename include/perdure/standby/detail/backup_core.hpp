@@ -4,354 +4,307 @@
 #ifndef PERDURE_STANDBY_DETAIL_BACKUP_CORE_HPP
 #define PERDURE_STANDBY_DETAIL_BACKUP_CORE_HPP
 
+#include <perdure/bytes/codec.hpp>
+#include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/disk_log.hpp>
-#include <perdure/standby/detail/backup_mirror.hpp>
+#include <perdure/detail/life_cycle.hpp>
+#include <perdure/durable/detail/recoverable.hpp>
+#include <perdure/error.hpp>
+#include <perdure/standby/backup_options.hpp>
+#include <perdure/standby/detail/backup_part.hpp>
 #include <perdure/time.hpp>
-#include <perdure/wal/log_follower.hpp>
-#include <perdure/world/detail/driver.hpp>
-
-#include <boost/asio/error.hpp>
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
 #include <deque>
-#include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/* Follows the log of a durable state, and sends it in parts.
+/// The end of a backup, as an opening finds it.
+struct backup_end {
+    position next = 0;         ///< The position after its last part. 0: there is no part.
+    std::uint64_t unix_ms = 0; ///< When that part was sent.
+    /// The checksums of the records before `next`, if no marks prove that the log has the same ones.
+    std::vector<std::uint32_t> samples{};
+};
+
+/// Records on their way to the storage.
+struct outgoing_part {
+    std::vector<std::byte> bytes;
+    position_range positions;
+    std::uint64_t unix_ms = 0;
+    bool is_finished = false; ///< An attempt has added the header and the checksum.
+};
+
+/// One visit to the storage: it stores a part, if there is one, and takes one step of other work.
+struct backup_round {
+    std::shared_ptr<outgoing_part> part;
+    position last = 0; ///< The last record before that part.
+    position end = 0;  ///< The log's last record.
+
+    struct result {
+        bool sent = false;  ///< The storage has the part.
+        bool more = false;  ///< The next round has work even without a part.
+        bool whole = false; ///< A restore reaches the last record that was sent.
+        std::uint64_t bytes = 0;
+        error_code unsent{}, unreadable{}; ///< See backup_contents.
+    };
+};
+
+/* Decides when a backup reads the log, when it sends, and what it may confirm.
  *
- *     read() -> pending_ -> send() -> outgoing_ -> the storage has it: the log may trim it
- *                                      |-> snapshots, by steps
+ *     opening:  inspect the storage -> compare its last records with the log -> claim it, or release it
+ *     open:     read -> pending_ -> outgoing_ -> the storage has it, and the log may trim it
  *
  * Invariants:
  *   1. the storage has only records that were read;
- *   2. the parts that wait end with the last record that was read;
+ *   2. the pending parts end with the last record that was read;
  *   3. each part begins after those in the storage (checked in every build);
- *   4. one read and one job run at a time.
+ *   4. one read and one job run at a time;
+ *   5. the storage is claimed only after all checks, so a refused opening changes nothing.
  */
-template <class World>
-class backup_core final : public backup_engine, public driver<backup_core<World>, World> {
-    using base = driver<backup_core, World>;
-    using base::executor_, base::on_loop, base::world_;
-
+class backup_core {
 public:
-    backup_core(World world, std::shared_ptr<state_engine> state,
-                std::unique_ptr<backup_storage> storage, backup_options options)
-        : base(std::move(world)),
-          apart_(world_.apart()),
-          state_(std::move(state)),
-          mirror_(std::make_shared<backup_mirror>(std::move(storage))),
-          options_(std::move(options)),
-          timer_(world_)
-    {
-    }
+    struct effects {
+        bool read = false; ///< Read the log's next records.
+        /// End the opening. Claim the storage for records from first_needed() on, or release it if
+        /// this holds an error.
+        std::optional<error_code> verdict{};
+        std::optional<backup_round> round{};
+        std::optional<time_point> wake_at{};
+    };
 
-    bool has_ended() const noexcept { return phase_ == phase::ended; }
-    asio::any_io_executor const& executor() const noexcept override { return executor_; }
+    explicit backup_core(backup_options const& o) : every_(o.every), part_bytes_(o.part_bytes) {}
 
-    void open(waiting<> who) override
-    {
-        if (phase_ != phase::initial)
-            return who->complete_all(phase_ == phase::ended ? errc::closed : errc::already_open);
-        auto* const log = wal();
-        if (log == nullptr)
-            return who->complete_all(errc::closed);
-        phase_ = phase::opening;
-        opening_ = std::move(who);
-        // The hold keeps the log from being trimmed during the opening.
-        error_code ec;
-        hold_ = log->hold(log->first_position(), "backup", ec);
-        if (ec)
-            return end(ec);
-        job([state = state_->directory(), fresh = world_.entropy() | 1](
-                backup_mirror& m, any_files& files,
-                error_code& e) { return m.open(files, state, fresh, e); },
-            [this](error_code failed, backup_mirror::found f) {
-                auto* const there = wal();
-                if (!failed && (there == nullptr || f.next > there->next_position()))
-                    failed = there == nullptr ? errc::closed : errc::wrong_log;
-                if (failed)
-                    return end(failed);
-                BOOST_ASSERT(opening_);
-                phase_ = phase::open;
-                auto const from = (std::max)(f.next, there->first_position());
-                last_ = from - 1;
-                hold_.move_to(from);
-                follower_.emplace(*there, from, "backup reads");
-                // Records that the backup lacks count as being as old as its last part.
-                auto const now = options_.unix_time_ms();
-                missing_.push_back(
-                    {there->next_position() - 1,
-                     world_.now() - std::chrono::milliseconds(
-                                        f.next != 0 && f.unix_ms < now ? now - f.unix_ms : 0)});
-                std::exchange(opening_, nullptr)->complete_all({});
-                read_ = last_;
-                wanted_ = there->next_position() - 1;
-                read();
-                tick();
-            });
-    }
+    life_cycle const& life() const noexcept { return life_; }
+    /// The log must keep the records from here on.
+    position first_needed() const noexcept { return last_ + 1; }
+    /// Whether a state can be restored that has the record at this position.
+    bool has(position at) const noexcept { return whole_ && at <= last_; }
 
-    void reach(position at, waiting<> who) override
-    {
-        if (phase_ != phase::open)
-            return who->complete_all(errc::closed);
-        reaching_.emplace(at, std::move(who));
-        wanted_ = (std::max)(wanted_, at);
-        answer();
-        read();
-        send();
-    }
-
-    backup_status status() const override
+    backup_status status(time_point now) const
     {
         backup_status s{whole_ ? last_ : 0, {}, bytes_, cause_, failures_};
         auto const oldest =
             std::ranges::find_if(missing_, [&](note const& n) { return n.up_to > last_; });
         if (oldest != missing_.end())
-            s.age = world_.now() - oldest->since;
+            s.age = now - oldest->since;
         return s;
     }
 
-    std::string const& directory() const noexcept override { return state_->directory(); }
+    // -- inputs
 
-    void abandon() override { end(asio::error::operation_aborted); }
-
-private:
-    enum class phase : std::uint8_t { initial, opening, open, ended };
-
-    struct part {
-        std::vector<std::byte> bytes;
-        position_range positions;
-        backup_format::group group{};
-        bool finished = false;
-    };
-    /// Records up to there were logged after that time.
-    struct note {
-        position up_to;
-        time_point since;
-    };
-
-    /// Null when the state is closed.
-    basic_wal<World>* wal() const
+    /// Unless this fails, the caller inspects the storage.
+    [[nodiscard]] error_code open() noexcept
     {
-        auto* const log = dynamic_cast<disk_log<World>*>(state_->log().get());
-        return log ? log->wal() : nullptr;
+        auto const refused = life_.begin_opening();
+        busy_ = busy_ || !refused;
+        return refused;
     }
 
-    /// Runs `work(mirror, files, ec)` beside the state's own jobs, and then `f(ec, result)` if this
-    /// object still exists.
-    template <class Work, class F>
-    void job(Work work, F f)
+    /// Returns the position from which the caller reads the log.
+    position on_inspected(backup_end found, log_extent log, time_point now, std::uint64_t unix_ms)
     {
-        apart_.async_file_job(
-            [m = mirror_, work = std::move(work)](any_files& files, error_code& ec) mutable {
-                return work(*m, files, ec);
-            },
-            on_loop(std::move(f)));
+        busy_ = false;
+        found_ = std::move(found);
+        last_ = (std::max)(found_.next, log.first) - 1;
+        read_ = (std::max)(first_sample(), log.first) - 1;
+        wanted_ = last_;
+        // Records that the backup lacks count as being as old as its last part.
+        auto const age =
+            found_.next != 0 && found_.unix_ms < unix_ms ? unix_ms - found_.unix_ms : 0;
+        missing_.push_back({log.next - 1, now - std::chrono::milliseconds(age)});
+        return read_ + 1;
     }
 
-    void end(error_code why)
+    /// The storage is claimed, or the opening has failed and holds nothing.
+    void on_opened(error_code const& ec, time_point now)
     {
-        phase_ = phase::ended;
-        cause_ = why;
-        timer_.cancel();
-        follower_.reset();
-        hold_.release();
-        if (auto const who = std::exchange(opening_, nullptr))
-            who->complete_all(why);
-        for (auto const& [at, who] : std::exchange(reaching_, {}))
-            who->complete_all(why);
+        busy_ = false;
+        found_ = {};
+        cause_ = ec;
+        if (ec)
+            return life_.not_opened();
+        life_.opened();
+        ticked_ = now;
+        wanted_ = (std::max)(wanted_, missing_.back().up_to);
+        wants_round_ = true;
     }
 
-    /// Reads in large batches instead of group by group, because the log writes on the same thread.
-    void read()
+    /// A caller waits for this position.
+    void want(position at) noexcept
     {
-        if (has_ended() || reading_ || pending_.size() > 1 || read_ >= wanted_)
+        wanted_ = (std::max)(wanted_, at);
+        wants_round_ = true;
+        read_failed_ = false;
+    }
+
+    void on_record(position at, std::span<std::byte const> record)
+    {
+        read_ = at;
+        if (at <= last_) {
+            if (found_.samples.at(static_cast<std::size_t>(at - first_sample())) != crc32c(record))
+                stop(errc::wrong_log);
             return;
-        reading_ = true;
-        follower_->async_next(on_loop([this](error_code ec) {
-            BOOST_ASSERT(reading_);
-            reading_ = false;
-            if (ec == errc::closed || ec == errc::log_truncated ||
-                ec == asio::error::operation_aborted)
-                return end(ec);
-            if (ec) { // Again, at the next tick.
-                cause_ = ec;
-                ++failures_;
-                return;
-            }
-            follower_->visit(
-                [&](position at, std::span<std::byte const> record) { take(at, record); });
-            follower_->release_read();
-            if (due())
-                send();
-            read();
-        }));
-    }
-
-    void take(position at, std::span<std::byte const> record)
-    {
+        }
         // Positions that a recovery has given up are in no part.
         if (pending_.empty() || pending_.back().positions.last + 1 != at ||
-            pending_.back().bytes.size() >= options_.part_bytes) {
+            pending_.back().bytes.size() >= part_bytes_) {
             pending_.push_back({std::exchange(spare_, {}), {at, at - 1}});
-            pending_.back().bytes.resize(backup_format::header_bytes + backup_format::group_bytes);
+            pending_.back().bytes.resize(backup_format::front_bytes);
         }
         byte_writer(pending_.back().bytes).sized_bytes(record);
-        pending_.back().positions.last = read_ = at;
+        pending_.back().positions.last = at;
     }
 
-    /// Whether the pending records should be sent before the next tick.
-    bool due() const
+    /// A read has passed its records to on_record(), or has failed for now.
+    void on_read(error_code const& ec)
     {
-        return pending_.size() > 1 ||
-               (!pending_.empty() &&
-                (read_ >= wanted_ || pending_.front().bytes.size() >= options_.part_bytes));
-    }
-
-    /// One part after the other, and snapshots in between.
-    void send()
-    {
-        if (busy_ || phase_ != phase::open)
-            return;
-        auto* const log = wal();
-        if (log == nullptr)
-            return end(errc::closed);
-        if (!pending_.empty() && !outgoing_) {
-            if (pending_.front().positions.first <= last_)
-                return end(PERDURE_BROKEN_INVARIANT);
-            outgoing_ = std::make_shared<part>(std::move(pending_.front()));
-            outgoing_->group = {static_cast<std::uint32_t>(outgoing_->positions.count()),
-                                options_.unix_time_ms()};
-            pending_.pop_front();
-        }
-        busy_ = true;
-        struct result {
-            bool sent = false, more = false, whole = false;
-            std::uint64_t bytes = 0;
-            error_code damage{}, stored_damage{};
-        };
-        job(
-            [p = outgoing_, id = log->id(), max = options_.part_bytes, last = last_,
-             end = log->next_position() - 1](backup_mirror& m, any_files& files, error_code& ec) {
-                result r;
-                if (p) {
-                    if (!std::exchange(p->finished, true))
-                        backup_format::finish(p->bytes, id, p->positions.first, p->group);
-                    m.put(p->positions, p->bytes, ec);
-                    r.sent = !ec;
-                }
-                auto const reached = r.sent ? p->positions.last : last;
-                if (!ec)
-                    r.more = m.step(files, max, reached, end, ec);
-                if (ec) // The storage may be full. Back ends report that with different errors.
-                    m.make_room(files);
-                r.whole = m.whole(reached);
-                r.bytes = m.bytes();
-                r.damage = m.damage();
-                r.stored_damage = m.stored_damage();
-                return r;
-            },
-            [this](error_code ec, result r) {
-                BOOST_ASSERT(busy_);
-                BOOST_ASSERT(!r.sent || outgoing_);
-                busy_ = false;
-                cause_ = ec ? ec : r.damage;
-                if (!cause_)
-                    cause_ = r.stored_damage;
-                if (r.damage)
-                    state_->distrust_snapshots();
-                failures_ += cause_.failed();
-                whole_ = r.whole;
-                bytes_ = r.bytes;
-                if (r.sent) { // Else it is sent again, at the next tick.
-                    last_ = outgoing_->positions.last;
-                    hold_.move_to(last_ + 1);
-                    spare_ = std::move(outgoing_->bytes);
-                    spare_.clear();
-                    outgoing_.reset();
-                    std::erase_if(missing_, [&](note const& n) { return n.up_to <= last_; });
-                }
-                PERDURE_COSTLY_ASSERT(check_invariants() == 0);
-                answer();
-                read();
-                if (!ec && (r.more || due()))
-                    send();
-            });
-    }
-
-    void answer()
-    {
-        while (whole_ && !reaching_.empty() && reaching_.begin()->first <= last_) {
-            auto const who = reaching_.extract(reaching_.begin());
-            who.mapped()->complete_all({});
+        BOOST_ASSERT(reading_);
+        reading_ = false;
+        if (!ec) {
+            wants_round_ = wants_round_ || (!busy_ && is_due());
+        } else if (life_.is(phase::opening)) {
+            stop(ec);
+        } else {
+            read_failed_ = true;
+            cause_ = ec;
+            ++failures_;
         }
     }
 
-    void tick()
+    void on_round(error_code const& ec, backup_round::result const& r)
     {
-        auto const before = world_.now();
-        this->set(timer_, options_.every, [this, before] {
-            auto* const log = wal();
-            if (log == nullptr)
-                return end(errc::closed);
-            auto const end = log->next_position() - 1;
-            if (end > (missing_.empty() ? last_ : missing_.back().up_to))
-                missing_.push_back({end, before});
-            wanted_ = (std::max)(wanted_, end);
-            read();
-            send();
-            tick();
-        });
+        BOOST_ASSERT(busy_);
+        BOOST_ASSERT(!r.sent || outgoing_);
+        busy_ = false;
+        cause_ = ec ? ec : r.unsent ? r.unsent : r.unreadable;
+        failures_ += cause_.failed();
+        whole_ = r.whole;
+        bytes_ = r.bytes;
+        if (r.sent) {
+            last_ = outgoing_->positions.last;
+            spare_ = std::move(outgoing_->bytes);
+            spare_.clear();
+            outgoing_.reset();
+            std::erase_if(missing_, [&](note const& n) { return n.up_to <= last_; });
+        }
+        // After an error, the next tick tries again.
+        wants_round_ = !ec && (wants_round_ || r.more || is_due());
+    }
+
+    /// The backup cannot continue. An opening first releases the storage.
+    void stop(error_code const& why) noexcept
+    {
+        life_.fail(why);
+        cause_ = life_.failure();
+    }
+    void abandon() noexcept { life_.closed(); }
+
+    /// @param end  the log's last record
+    effects step(time_point now, position end)
+    {
+        effects e;
+        bool const opening = life_.is(phase::opening);
+        if (opening ? busy_ : !life_.is(phase::open))
+            return e;
+        if (opening && (life_.failure() || read_ >= last_)) {
+            busy_ = true;
+            e.verdict = life_.failure();
+            return e;
+        }
+        if (!opening) {
+            tick(now, end);
+            e.wake_at = after(ticked_, every_);
+            e.round = next_round(end);
+        }
+        // Large batches, instead of a read for each group, because the log writes on the same thread.
+        e.read = !reading_ && !read_failed_ && pending_.size() < 2 && read_ < wanted_;
+        reading_ = reading_ || e.read;
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        return e;
     }
 
     /// The number of the first invariant that does not hold, or 0.
     int check_invariants() const
     {
-        if (last_ > read_)
+        if (life_.is(phase::open) && last_ > read_)
             return 1;
         return !pending_.empty() && pending_.back().positions.last != read_ ? 2 : 0;
     }
 
-    World apart_;
-    std::shared_ptr<state_engine> state_;
-    std::shared_ptr<backup_mirror> mirror_; ///< For jobs.
-    backup_options options_;
-    alarm<World> timer_;
-    waiting<> opening_;
-    std::multimap<position, waiting<>> reaching_;
-    std::optional<basic_log_follower<World>> follower_;
-    basic_log_hold<World> hold_;
+private:
+    using phase = life_cycle::phase;
 
-    std::deque<part> pending_;       ///< Parts that were read and not sent yet.
-    std::shared_ptr<part> outgoing_; ///< The part being sent.
-    std::vector<std::byte>
-        spare_; ///< Memory of one that was sent: new memory costs the loop milliseconds.
-    std::deque<note> missing_;       ///< How long records have been missing from the backup.
-    position last_ = 0;              ///< The last position that the storage has, or does not need.
-    position read_ = 0, wanted_ = 0; ///< The last position that was read, and the last to read.
-    std::uint64_t bytes_ = 0;
-    std::uint64_t failures_ = 0;
+    /// The records up to `up_to` have been missing from the backup since that time at most.
+    struct note {
+        position up_to;
+        time_point since;
+    };
+
+    position first_sample() const noexcept { return found_.next - found_.samples.size(); }
+
+    /// Whether the pending records should be sent before the next tick.
+    bool is_due() const
+    {
+        return pending_.size() > 1 ||
+               (!pending_.empty() &&
+                (read_ >= wanted_ || pending_.front().bytes.size() >= part_bytes_));
+    }
+
+    void tick(time_point now, position end)
+    {
+        if (now < after(ticked_, every_))
+            return;
+        if (end > (missing_.empty() ? last_ : missing_.back().up_to))
+            missing_.push_back({end, ticked_});
+        ticked_ = now;
+        want(end);
+    }
+
+    std::optional<backup_round> next_round(position end)
+    {
+        if (busy_ || !std::exchange(wants_round_, false))
+            return std::nullopt;
+        if (!pending_.empty() && !outgoing_) {
+            if (pending_.front().positions.first <= last_) {
+                stop(PERDURE_BROKEN_INVARIANT);
+                return std::nullopt;
+            }
+            outgoing_ = std::make_shared<outgoing_part>(std::move(pending_.front()));
+            pending_.pop_front();
+        }
+        busy_ = true;
+        return backup_round{outgoing_, last_, end};
+    }
+
+    std::chrono::nanoseconds every_;
+    std::size_t part_bytes_;
+    life_cycle life_;
+    backup_end found_; ///< During the opening.
+
+    std::deque<outgoing_part> pending_;
+    std::shared_ptr<outgoing_part> outgoing_; ///< It is sent until the storage has it.
+    /// The memory of a part that was sent, because new memory costs the loop milliseconds.
+    std::vector<std::byte> spare_;
+    std::deque<note> missing_;
+    time_point ticked_{};
+    position last_ = 0;   ///< The last position that the storage has, or does not need.
+    position read_ = 0;   ///< The last position that was read.
+    position wanted_ = 0; ///< The last position to read.
+    std::uint64_t bytes_ = 0, failures_ = 0;
     error_code cause_{};
-    phase phase_ = phase::initial;
-    bool reading_ = false, busy_ = false, whole_ = false;
+    bool reading_ = false, read_failed_ = false;
+    bool busy_ = false, wants_round_ = false;
+    bool whole_ = false;
 };
-
-template <class World>
-std::shared_ptr<backup_engine>
-make_backup_engine(World const& world, std::shared_ptr<state_engine> const& state,
-                   std::unique_ptr<backup_storage>& storage, backup_options& options)
-{
-    return std::make_shared<backup_core<World>>(world, state, std::move(storage),
-                                                checked(std::move(options)));
-}
 
 } // namespace perdure::detail
 

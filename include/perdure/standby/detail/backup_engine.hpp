@@ -20,7 +20,7 @@
 
 namespace perdure::detail {
 
-/// Any snapshot_backend; two objects may be under way, and all of it blocks.
+/// Any snapshot_backend. A file and one other object may be sent concurrently. All functions block.
 class backup_storage {
 public:
     virtual ~backup_storage() = default;
@@ -55,7 +55,7 @@ public:
             upload.append(std::span(&bytes, 1), ec);
         if (!ec)
             upload.commit(ec);
-        if (ec == boost::system::errc::file_exists) // An attempt before had taken effect.
+        if (ec == boost::system::errc::file_exists) // An earlier attempt has taken effect.
             ec = {};
     }
     void begin_file(std::string const& name, error_code& ec) override
@@ -94,7 +94,7 @@ public:
     virtual void open(waiting<>) = 0;
     virtual void reach(position, waiting<>) = 0;
     virtual backup_status status() const = 0;
-    /// Of the state.
+    /// The state's directory.
     virtual std::string const& directory() const noexcept = 0;
     virtual void abandon() = 0;
 };

@@ -5,417 +5,486 @@
 #define PERDURE_STANDBY_DETAIL_BACKUP_MIRROR_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/snapshot/reader.hpp>
+#include <perdure/standby/detail/backup_contents.hpp>
+#include <perdure/standby/detail/backup_core.hpp>
 #include <perdure/standby/detail/backup_engine.hpp>
+#include <perdure/standby/detail/backup_manifest.hpp>
+#include <perdure/standby/detail/backup_owner.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
+#include <perdure/wal/packing.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <boost/system/errc.hpp>
 
 #include <algorithm>
-#include <array>
-#include <iterator>
+#include <cstddef>
+#include <cstdint>
 #include <map>
 #include <memory>
-#include <ranges>
+#include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/* What a backup has, and how it becomes what the state's directory has: all snapshots that are there, and the log from the oldest of
- * them on. Used by one job after the other.
+/* Does a backup's blocking I/O on the storage and the state's directory, one job at a time.
  *
  * Invariants:
- *   1. one file is sent at a time, and the storage does not have it yet;
- *   2. a part goes only after a snapshot or a merged part has taken its place.
+ *   1. the storage has a manifest before the records and snapshots that it describes;
+ *   2. one file is sent at a time.
  */
 class backup_mirror {
 public:
-    explicit backup_mirror(std::unique_ptr<backup_storage> storage) : storage_(std::move(storage))
-    {
-    }
-
-    /// What is there when a backup goes on.
-    struct found {
-        position next = 0;         ///< Behind the last record; 0: there is none.
-        std::uint64_t unix_ms = 0; ///< When that was sent.
+    /// The state whose backup this is.
+    struct source {
+        state_directory directory{""};
+        std::shared_ptr<log_encryption const> keys{}; ///< The log's keys. Null if it has none.
+        bool encrypts = false;
     };
 
-    /// @param state  the directory of the state, which is open
-    /// @param fresh  drawn at random, not 0. @par Errors wrong_log: it is not of this directory's history.
-    found open(any_files& files, std::string const& state, std::uint64_t fresh, error_code& ec)
+    backup_mirror(std::unique_ptr<backup_storage> storage, std::size_t part_bytes)
+        : storage_(std::move(storage)), part_bytes_(part_bytes)
     {
-        state_ = state;
-        directory_ = state + "/snapshots";
+    }
+
+    /** Locks and reads the storage, and changes nothing.
+     *
+     *  @param next  the log's next position
+     *  @par Errors  wrong_log: the storage has another directory's backup, or another history.
+     */
+    backup_end inspect(any_files& files, source from, manifest const& state, position next,
+                       error_code& ec)
+    {
+        source_ = std::move(from);
         auto const objects = storage_->open(ec);
         if (!ec)
-            own(files, objects, fresh, ec);
+            owner_ = backup_owner(files, source_.directory, objects, ec);
+        if (!ec)
+            read_manifest(objects, ec);
+        if (!ec)
+            read_contents(objects, ec);
         if (ec)
             return {};
-        parts_ = backup_format::parts_in(objects, redundant_);
-        for (auto const& o : objects)
-            if (o.name.ends_with(".snap") || o.name.ends_with(".pack"))
-                files_[o.name] = o.put_aside ? 0 : position_of(o.name, ec);
-        if (ec || parts_.empty())
+        // A released version has added records without marks to a stale manifest's history.
+        bool const is_current = stored_ && !stored_->is_stale(objects);
+        if (!is_current)
+            manifest_.gap = 0;
+        auto const last = contents_.last();
+        auto const ours = state.mark_at(last);
+        auto const theirs = is_current ? stored_->state.mark_at(last) : 0;
+        if ((stored_ && stored_->state.log != state.log) || last >= next ||
+            (ours != theirs && ours != 0 && theirs != 0)) {
+            ec = explained(errc::wrong_log,
+                           "the backup has records that the directory has lost or replaced");
             return {};
-        auto const& [first, newest] = *parts_.rbegin();
-        std::array<std::byte, backup_format::header_bytes + backup_format::group_bytes> front{};
-        storage_->read(backup_format::name_of({first, newest.last}), front, ec);
-        byte_reader r(front);
-        r.skip(backup_format::header_bytes + 4);
-        return {newest.last + 1, r.u64()};
-    }
-
-    void put(position_range r, std::span<std::byte const> bytes, error_code& ec)
-    {
-        BOOST_ASSERT(r.first != 0 && r.first <= r.last);
-        storage_->put(backup_format::name_of(r), bytes, ec);
-        if (ec)
-            return;
-        parts_[r.first] = {r.last, bytes.size()};
-        bytes_ += bytes.size();
-    }
-
-    /** Sends a part of a snapshot that is missing, or removes what is not needed any more. False if there was nothing to do.
-     *
-     *  Small steps, so that records need not wait for a large snapshot. A snapshot may hold effects of records up to the log's `end` as of
-     *  when it is first seen here, so those come first.
-     */
-    bool step(any_files& files, std::size_t bytes_max, position last, position end, error_code& ec)
-    {
-        ec = {};
-        if (!sending_.empty())
-            return send(bytes_max, ec), true;
-        if (!redundant_.empty())
-            return forget({}, ec);
-        auto const here = standby_disk::snapshots_in(files, directory_);
-        bool waits = false;
-        damage_ = {};
-        for (auto const& f : here) { // The oldest first: a pack comes before what needs it.
-            auto const name = standby_disk::name_of(f);
-            if (files_.contains(name))
-                continue;
-            if (auto const known = damaged_.find(name); known != damaged_.end()) {
-                damage_ = known->second;
-                continue;
-            }
-            auto const [seen, is_new] = seen_.emplace(name, 0);
-            if (!is_new && seen->second == 0) // `end` is of after it was seen.
-                seen->second = end;
-            if (is_new || last < seen->second) {
-                waits = true;
-                continue;
-            }
-            file_ = files.open(directory_ + '/' + name, open_mode::read, ec);
-            if (ec == boost::system::errc::no_such_file_or_directory) {
-                ec = {}; // A newer one took its place meanwhile.
-                waits = true;
-                continue;
-            }
-            if (!ec)
-                verify(files, f, here, ec);
-            if (ec == condition::corruption)
-                damaged_[name] = std::exchange(ec, {});
-            if (damaged_.contains(name))
-                return true;
-            if (!ec)
-                storage_->begin_file(name, ec);
-            if (!ec) {
-                BOOST_ASSERT(sending_.empty());
-                sending_ = name;
-                sent_ = 0;
-                size_ = f.size;
-                send(bytes_max, ec);
-            }
-            return true;
         }
-        // What is there is needed until what takes its place is there too.
-        if (waits)
-            return last >= end;
-        return forget(here, ec) || merge(bytes_max, ec);
+        return read_end(state.log, ours == 0 || ours != theirs, ec);
     }
 
-    /// Removes all that it safely can, without waiting for the snapshots that are still to be sent.
-    void make_room(any_files& files)
+    /// Ends an opening that has passed all checks. Records will follow from `first` on.
+    void claim(any_files& files, position first, std::uint64_t random, error_code& ec)
     {
-        auto const here = standby_disk::snapshots_in(files, directory_);
-        error_code ec;
-        while (!ec && forget(here, ec)) {
-        }
+        owner_.claim(files, source_.directory, *storage_, random, ec);
+        manifest_.owner = owner_.name();
+        manifest_.encrypted = source_.encrypts;
+        if (auto const last = contents_.last(); last != 0 && first > last + 1 && manifest_.gap == 0)
+            manifest_.gap = last + 1;
     }
 
-    /// Whether a state can be restored that has all records up to `last`.
-    bool whole(position last) const
+    /// Unlocks the storage.
+    void release() { storage_.reset(); }
+
+    /// @param random  salts what the round encrypts
+    backup_round::result run(any_files& files, backup_round const& round, manifest const& state,
+                             std::uint64_t random, error_code& ec)
     {
-        position from = last + 1;
-        for (auto const& [first, part] : parts_ | std::views::reverse) {
-            if (part.last + 1 != from || damaged_parts_.contains(first))
-                break;
-            from = first;
+        backup_round::result r;
+        salt_ = random;
+        describe(files, state, round.last, ec);
+        if (!ec)
+            store_manifest(ec);
+        if (!ec && round.part) {
+            store_part(*round.part, ec);
+            r.sent = !ec;
         }
-        return from == 1 || std::ranges::any_of(files_, [&](auto const& f) {
-                   return f.second != 0 && f.second >= from;
-               });
-    }
-    std::uint64_t bytes() const { return bytes_; }
-    /// Why a file of the directory is not sent. Older snapshots and records stay in the storage while that one is there.
-    error_code damage() const { return damage_; }
-    /// Why a part in the storage cannot be read. It stays there until snapshots have taken its place.
-    error_code stored_damage() const
-    {
-        return damaged_parts_.empty() ? error_code() : damaged_parts_.begin()->second;
+        auto const last = r.sent ? round.part->positions.last : round.last;
+        if (!ec)
+            r.more = step(files, last, round.end, ec);
+        if (ec) // The storage may be full. Back ends report that with different errors.
+            make_room(files);
+        PERDURE_COSTLY_ASSERT(contents_.check_invariants() == 0);
+        r.whole = contents_.is_whole(last);
+        r.bytes = bytes_;
+        r.unsent = contents_.unsent();
+        r.unreadable = contents_.unreadable();
+        return r;
     }
 
 private:
-    static constexpr std::size_t known_bytes = 4096;
+    using local_files = std::vector<standby_disk::snapshot_file>;
+    using stored_part = backup_contents::parts_type::value_type;
 
-    /** A storage belongs to the history of one directory: both have a number that is drawn anew at each opening. So a directory that was restored, copied or
-     *  cut, or another machine's, finds a number that it does not know.
-     */
-    void own(any_files& files, std::vector<stored_object> const& objects, std::uint64_t fresh,
-             error_code& ec)
+    // -- opening
+
+    /// Reads the first bytes of an object, and calls `check(bytes)`, which may set `ec`. A second
+    /// read must confirm damage, because one odd answer is no proof.
+    template <class Check>
+    void read_object(std::string const& name, std::uint64_t size, Check check, error_code& ec)
     {
-        std::vector<std::byte> known(known_bytes);
-        auto file = files.open(state_ + "/backups", open_mode::read, ec);
-        known.resize(ec ? 0 : file.read_at(0, known, ec));
-        if (ec == boost::system::errc::no_such_file_or_directory)
-            ec = {};
-        std::string numbers(as_text(known));
-        std::vector<std::string> before;
-        bool empty = true;
-        for (auto const& o : objects) {
-            if (!o.name.starts_with("owner-"))
-                empty = false;
-            else if (numbers.find(o.name + '\n') != numbers.npos)
-                before.push_back(o.name);
+        for (int attempt = 0; attempt == 0 || (attempt == 1 && ec == condition::corruption);
+             ++attempt) {
+            std::vector<std::byte> bytes(static_cast<std::size_t>(size));
+            bytes.resize(storage_->read(name, bytes, ec));
+            if (!ec)
+                check(bytes);
         }
-        if (!ec && before.empty() && !empty)
-            ec = errc::wrong_log;
+    }
+
+    /// A damaged manifest counts as missing, and is replaced.
+    void read_manifest(std::vector<stored_object> const& objects, error_code& ec)
+    {
+        auto const* const newest = backup_manifest::newest_in(objects);
+        if (!newest)
+            return;
+        number_ = backup_manifest::number_of(newest->name);
+        if (newest->put_aside)
+            return;
+        read_object(
+            newest->name, (std::min)(newest->size, backup_manifest::bytes_max),
+            [&](auto const& bytes) { manifest_ = backup_manifest::decode(bytes, ec); }, ec);
+        if (!ec)
+            stored_ = manifest_;
+        else if (ec == condition::corruption)
+            ec = {};
+    }
+
+    void read_contents(std::vector<stored_object> const& objects, error_code& ec)
+    {
+        std::map<std::string, backup_contents::file> all;
+        for (auto const& o : objects) {
+            if (o.name.ends_with(".snap") || o.name.ends_with(".pack"))
+                all[o.name] = {o.size, 0, o.put_aside};
+            if (ec || o.put_aside || !o.name.ends_with(".snap"))
+                continue;
+            auto const decode = [&](auto const& front) {
+                std::size_t size = 0;
+                auto const header = snapshot_format::decode_header(front, size, ec);
+                if (!ec)
+                    all[o.name].at = manifest_.snapshots[o.name] = header.position;
+            };
+            read_object(o.name, snapshot_format::header_size_max, decode, ec);
+            if (ec == condition::corruption || ec == errc::unsupported_version)
+                ec = {};
+        }
+        contents_ = backup_contents(objects, std::move(all));
+        for (auto const& o : objects)
+            if (auto const number = backup_manifest::number_of(o.name); number == 0 || o.put_aside)
+                continue;
+            else if (stored_ && number != number_)
+                contents_.replaced(o.name);
+            else
+                manifests_.push_back(o.name);
+    }
+
+    /// With `samples`, the result has the checksums of the newest part's records.
+    backup_end read_end(wal_format::log_id const& log, bool samples, error_code& ec)
+    {
+        if (contents_.parts().empty())
+            return {};
+        auto const& [first, part] = *contents_.parts().rbegin();
+        backup_end end{part.last + 1};
+        auto const look = [&](std::vector<std::byte>& bytes) {
+            byte_reader front(bytes);
+            front.skip(backup_format::header_bytes + 4);
+            end.unix_ms = front.u64();
+            if (!samples)
+                return;
+            auto const each = [&](position, std::uint64_t, std::span<std::byte const> record) {
+                end.samples.push_back(crc32c(record));
+            };
+            backup_format::decrypt(bytes, source_.keys.get(), ec);
+            if (!ec && backup_format::read(bytes, each, ec) != log && !ec)
+                ec = errc::wrong_log;
+        };
+        read_object(backup_format::name_of({first, part.last}),
+                    samples ? part.size : backup_format::front_bytes, look, ec);
+        if (ec == condition::corruption || ec == errc::wrong_key) // The next snapshot replaces it.
+            ec = {};
+        if (end.samples.size() != part.last + 1 - first)
+            end.samples.clear();
+        return end;
+    }
+
+    // -- the manifest
+
+    /// A primary begins its epoch on an open state, so each round looks at the file.
+    void describe(any_files& files, manifest const& state, position last, error_code& ec)
+    {
+        manifest_.state = state;
+        auto epochs = standby_disk::read_epochs(files, source_.directory.root(), ec);
+        if (!ec)
+            manifest_.epochs = std::move(epochs);
+        else if (ec == condition::corruption) // The stored ones are better than none.
+            ec = {};
+        if (manifest_.gap != 0 && contents_.is_whole(last))
+            manifest_.gap = 0;
+    }
+
+    void store_manifest(error_code& ec)
+    {
+        if (stored_ == manifest_)
+            return;
+        std::erase_if(manifest_.snapshots, [&](auto const& s) {
+            return s.first != sending_ && !contents_.files().contains(s.first);
+        });
+        // A failed attempt may have taken effect, so other bytes need another name.
+        stored_.reset();
+        if (auto bytes = manifest_.encode(); bytes != attempt_) {
+            attempt_ = std::move(bytes);
+            manifests_.push_back(backup_manifest::name_of(++number_));
+        }
+        storage_->put(manifests_.back(), attempt_, ec);
         if (ec)
             return;
-        auto const now = "owner-" + std::to_string(fresh);
-        // Each of both has the new number before the other one forgets the old one.
-        if (numbers.size() > known_bytes / 2) // Of storages that were given up.
-            numbers.erase(0, numbers.find('\n') + 1);
-        numbers += now + '\n';
-        remember(files, numbers, ec);
+        stored_ = manifest_;
+        bytes_ += attempt_.size();
+        for (auto& name : std::exchange(manifests_, {manifests_.back()}))
+            if (name != manifests_.back())
+                contents_.replaced(std::move(name));
+    }
+
+    // -- parts
+
+    void store_part(outgoing_part& p, error_code& ec)
+    {
+        auto const count = static_cast<std::uint32_t>(p.positions.count());
+        if (!std::exchange(p.is_finished, true))
+            backup_format::finish(p.bytes, manifest_.state.log, p.positions.first,
+                                  {count, p.unix_ms});
+        if (source_.encrypts && !backup_format::is_encrypted(p.bytes))
+            backup_format::encrypt(p.bytes, *source_.keys, salt_, ec);
         if (!ec)
-            storage_->put(now, as_bytes(now), ec);
-        for (auto const& o : objects)
-            if (!ec && o.name.starts_with("owner-"))
-                storage_->remove(o.name, ec);
-        for (auto const& name : before)
-            if (auto const at = numbers.find(name + '\n'); at != numbers.npos)
-                numbers.erase(at, name.size() + 1);
-        if (!ec && !before.empty())
-            remember(files, numbers, ec);
-    }
-    void remember(any_files& files, std::string const& numbers, error_code& ec)
-    {
-        auto const bytes = as_bytes(numbers);
-        write_small_file(files, state_, "backups", bytes, ec);
+            storage_->put(backup_format::name_of(p.positions), p.bytes, ec);
+        if (ec)
+            return;
+        contents_.part_stored(p.positions, p.bytes.size());
+        bytes_ += p.bytes.size();
     }
 
-    /// Of a snapshot; 0: of a pack.
-    position position_of(std::string const& name, error_code& ec)
+    /// Reads, verifies and decrypts a part. Sets `encrypted` if it was.
+    std::vector<std::byte> read_part(stored_part const& part, bool& encrypted, error_code& ec)
     {
-        if (ec || !name.ends_with(".snap"))
-            return 0;
-        std::vector<std::byte> front(snapshot_format::header_size_max);
-        front.resize(storage_->read(name, front, ec));
-        std::size_t size = 0;
-        error_code unreadable;
-        return snapshot_format::decode_header(front, size, unreadable).position;
+        auto const name = backup_format::name_of({part.first, part.second.last});
+        std::vector<std::byte> bytes(static_cast<std::size_t>(part.second.size));
+        if (storage_->read(name, bytes, ec) != bytes.size() && !ec)
+            ec = errc::truncated;
+        encrypted = encrypted || backup_format::is_encrypted(bytes);
+        if (!ec)
+            backup_format::decrypt(bytes, source_.keys.get(), ec);
+        if (!ec)
+            backup_format::read(
+                bytes, [](auto&&...) {}, ec);
+        contents_.part_read(part.first, ec);
+        return bytes;
     }
 
-    /** Reads the chunks that are in `file_`, because the storage gives up older snapshots and records for them.
+    void merge_parts(backup_contents::parts_type const& parts, error_code& ec)
+    {
+        bool encrypted = source_.encrypts;
+        std::vector<std::vector<std::byte>> all;
+        for (auto const& part : parts)
+            if (!ec)
+                all.push_back(read_part(part, encrypted, ec));
+        auto bytes = ec ? std::vector<std::byte>() : backup_format::merged(all, ec);
+        if (!ec && encrypted)
+            backup_format::encrypt(bytes, *source_.keys, ~salt_, ec);
+        if (ec)
+            return;
+        position_range const range{parts.begin()->first, parts.rbegin()->second.last};
+        storage_->put(backup_format::name_of(range), bytes, ec);
+        contents_.merged(range, bytes.size(), ec);
+    }
+
+    // -- other work
+
+    static std::vector<std::string> names_of(local_files const& here)
+    {
+        std::vector<std::string> names;
+        for (auto const& f : here)
+            names.push_back(standby_disk::name_of(f));
+        return names;
+    }
+
+    /// Sends a piece of a file, or takes the next action. False if there was nothing to do.
+    bool step(any_files& files, position last, position end, error_code& ec)
+    {
+        using enum backup_contents::action::kind;
+        if (!sending_.empty()) {
+            send_piece(ec);
+            return true;
+        }
+        auto const here = standby_disk::snapshots_in(files, source_.directory.snapshots());
+        auto const next = contents_.next(names_of(here), last, end, part_bytes_);
+        bool encrypted = false;
+        if (next.what == send || next.what == compare)
+            take_file(files, here, next.name, next.what == send, ec);
+        else if (next.what == remove)
+            remove_object(next.name, ec);
+        else if (next.what == merge)
+            merge_parts(next.parts, ec);
+        else if (next.what == probe)
+            read_part(*next.parts.begin(), encrypted, ec);
+        return next.what != none;
+    }
+
+    void remove_object(std::string const& name, error_code& ec)
+    {
+        storage_->remove(name, ec);
+        contents_.removed(name, ec);
+    }
+
+    void make_room(any_files& files)
+    {
+        auto const here = standby_disk::snapshots_in(files, source_.directory.snapshots());
+        error_code ec;
+        for (auto const& name : contents_.removable(names_of(here)))
+            if (!ec)
+                remove_object(name, ec);
+    }
+
+    // -- snapshots
+
+    /// Begins to send a file of the directory, or compares it with the stored one.
+    void take_file(any_files& files, local_files const& here, std::string const& name, bool sends,
+                   error_code& ec)
+    {
+        auto const& f = *std::ranges::find(here, name, standby_disk::name_of);
+        file_ = files.open(source_.directory.snapshots() + '/' + name, open_mode::read, ec);
+        if (ec == boost::system::errc::no_such_file_or_directory) {
+            ec = {}; // A newer one has taken its place.
+            return;
+        }
+        local_ = {f.size, ec || f.pack ? 0 : standby_disk::header_of(file_, ec).position};
+        if (!ec && !sends)
+            compare_file(f, name);
+        if (!ec && sends)
+            begin_file(files, here, f, ec);
+        if (sending_.empty())
+            file_ = {};
+    }
+
+    /// A directory that went back gives the same names to other snapshots.
+    void compare_file(standby_disk::snapshot_file const& f, std::string const& name)
+    {
+        auto stored = contents_.files().at(name);
+        stored.is_ours = stored.size == local_.size &&
+                         (stored.at == local_.at || stored.at == 0 || local_.at == 0);
+        contents_.file_stored(name, stored);
+        if (stored.is_ours)
+            return;
+        contents_.file_refused(name, errc::wrong_log);
+        contents_.file_refused(standby_disk::name_of({f.id, true}), errc::wrong_log);
+    }
+
+    void begin_file(any_files& files, local_files const& here, standby_disk::snapshot_file const& f,
+                    error_code& ec)
+    {
+        auto const name = standby_disk::name_of(f);
+        verify(files, f, here, ec);
+        if (ec == condition::corruption || ec == errc::wrong_log)
+            return contents_.file_refused(name, std::exchange(ec, {}));
+        if (ec)
+            return;
+        BOOST_ASSERT(sending_.empty());
+        sending_ = name;
+        sent_ = 0;
+        if (!f.pack)
+            manifest_.snapshots[name] = local_.at;
+        store_manifest(ec);
+        if (!ec)
+            storage_->begin_file(name, ec);
+        if (ec)
+            sending_.clear();
+        else
+            send_piece(ec);
+    }
+
+    /** Reads the chunks in `file_`, because the storage gives up older snapshots and records for them.
      *
-     *  Chunks in other files are not read: the storage may have a sound copy of a pack that has rotted here since.
+     *  Chunks in other files are not read. The storage may have a sound copy of a pack that has
+     *  rotted here since.
      */
-    void verify(any_files& files, standby_disk::snapshot_file const& f,
-                std::vector<standby_disk::snapshot_file> const& here, error_code& ec)
+    void verify(any_files& files, standby_disk::snapshot_file const& f, local_files const& here,
+                error_code& ec)
     {
         std::set<std::uint64_t> offsets; // Several snapshots name the same chunks of a pack.
         auto const file_of = [&](snapshot_chunk const& c) -> any_files::file* {
             if (c.pack == (f.pack ? f.id : 0))
                 return offsets.insert(c.offset).second ? &file_ : nullptr;
-            auto const pack = damaged_.find(standby_disk::name_of({c.pack, true}));
-            if (!f.pack && pack != damaged_.end())
-                ec = pack->second;
+            if (!f.pack)
+                ec = contents_.refusal_of(standby_disk::name_of({c.pack, true}));
             return nullptr;
         };
         for (auto const& s : here) {
             if (ec || s.pack || (!f.pack && s.id != f.id))
                 continue;
             error_code unreadable;
-            auto snapshot = files.open(directory_ + '/' + standby_disk::name_of(s), open_mode::read,
-                                       unreadable);
+            auto snapshot =
+                files.open(source_.directory.snapshots() + '/' + standby_disk::name_of(s),
+                           open_mode::read, unreadable);
             auto const frame =
                 unreadable ? snapshot_frame() : read_frame(snapshot, s.size, unreadable);
-            if (!f.pack) // A pack is not to blame for that.
+            if (!f.pack) // A pack is not to blame for a snapshot.
                 ec = unreadable;
             standby_disk::verify_chunks(frame, file_of, ec);
         }
     }
 
-    void send(std::size_t bytes_max, error_code& ec)
+    /// After an error, the file is sent again from its beginning.
+    void send_piece(error_code& ec)
     {
-        BOOST_ASSERT(sent_ <= size_);
-        PERDURE_COSTLY_ASSERT(!files_.contains(sending_));
-        std::vector<std::byte> part(
-            static_cast<std::size_t>((std::min<std::uint64_t>)(bytes_max, size_ - sent_)));
-        if (file_.read_at(sent_, part, ec) != part.size() && !ec)
+        BOOST_ASSERT(sent_ <= local_.size);
+        std::vector<std::byte> piece(
+            static_cast<std::size_t>((std::min<std::uint64_t>)(part_bytes_, local_.size - sent_)));
+        if (file_.read_at(sent_, piece, ec) != piece.size() && !ec)
             ec = errc::truncated;
-        if (!ec && !part.empty())
-            storage_->append_to_file(part, ec);
-        sent_ += part.size();
-        bytes_ += part.size();
-        if (!ec && sent_ == size_) {
-            storage_->end_file(ec);
-            if (!ec)
-                seen_.erase(sending_);
-            if (!ec)
-                files_[sending_] =
-                    sending_.ends_with(".snap") ? standby_disk::header_of(file_, ec).position : 0;
-            sending_.clear();
-        }
-        if (ec)
-            sending_.clear(); // From its beginning, next time.
-    }
-
-    /** Takes one step to remove what the directory no longer has. False if there was nothing to do.
-     *
-     *  The newest snapshot in the storage always stays, with its packs and the records after it.
-     */
-    bool forget(std::vector<standby_disk::snapshot_file> const& here, error_code& ec)
-    {
-        if (!redundant_.empty()) {
-            storage_->remove(redundant_.back(), ec);
-            if (!ec)
-                redundant_.pop_back();
-            return true;
-        }
-        std::set<std::string> wanted;
-        for (auto const& f : here)
-            wanted.insert(standby_disk::name_of(f));
-        std::string newest;
-        position oldest = wal_format::position_limit;
-        for (auto const& [name, at] : files_)
-            if (at != 0) {
-                newest = name;
-                oldest = (std::min)(oldest, at);
-            }
-        if (newest.empty() || wanted.empty() ||
-            std::ranges::any_of(damaged_, [&](auto const& d) { return wanted.contains(d.first); }))
-            return false;
-        // Packs go last. Only the directory shows which of them a snapshot needs.
-        for (bool const pack : {false, true})
-            for (auto const& [name, at] : files_)
-                if (name.ends_with(".pack") == pack && !wanted.contains(name) &&
-                    (pack ? wanted.contains(newest) : name != newest)) {
-                    storage_->remove(name, ec);
-                    if (!ec)
-                        files_.erase(files_.find(name));
-                    return true;
-                }
-        if (parts_.empty() || parts_.begin()->second.last >= oldest)
-            return false;
-        PERDURE_COSTLY_ASSERT(files_.contains(newest));
-        drop(parts_.begin());
-        return true;
-    }
-
-    using log_parts = std::map<position, backup_format::log_part>;
-
-    log_parts::iterator drop(log_parts::iterator at)
-    {
-        BOOST_ASSERT(at != parts_.end());
-        redundant_.push_back(backup_format::name_of({at->first, at->second.last}));
-        damaged_parts_.erase(at->first);
-        return parts_.erase(at);
-    }
-
-    /// Reads and verifies a part. If that fails twice in a row because of the part itself, it counts as damaged.
-    std::vector<std::byte> read(log_parts::const_iterator at, error_code& ec)
-    {
-        auto const name = backup_format::name_of({at->first, at->second.last});
-        std::vector<std::byte> bytes(static_cast<std::size_t>(at->second.size));
-        if (storage_->read(name, bytes, ec) != bytes.size() && !ec)
-            ec = errc::truncated;
+        if (!ec && !piece.empty())
+            storage_->append_to_file(piece, ec);
+        sent_ += piece.size();
+        bytes_ += piece.size();
+        if (!ec && sent_ != local_.size)
+            return;
         if (!ec)
-            backup_format::read(
-                bytes, [](auto&&...) {}, ec);
-        bool const bad = ec == condition::corruption || ec == errc::unsupported_version ||
-                         ec == boost::system::errc::no_such_file_or_directory;
-        if (bad && std::exchange(suspect_, name) == name)
-            damaged_parts_[at->first] = ec;
-        else if (!ec && suspect_ == name)
-            suspect_.clear();
-        return bytes;
-    }
-
-    /// Makes one of several small parts, where a state that changes little leaves many.
-    bool merge(std::size_t bytes_max, error_code& ec)
-    {
-        constexpr std::size_t together = 16;
-        if (ec || parts_.size() < 2 * together)
-            return false;
-        // The smallest that follow one another: so each record is sent a few times at most.
-        auto best = parts_.end();
-        std::uint64_t least = bytes_max + 1;
-        for (auto from = parts_.begin(); from != std::prev(parts_.end(), together); ++from) {
-            std::uint64_t size = 0;
-            auto at = from;
-            for (std::size_t i = 0; i != together; ++i, ++at) {
-                bool const gap = i != 0 && std::prev(at)->second.last + 1 != at->first;
-                size += gap || damaged_parts_.contains(at->first) ? least : at->second.size;
-            }
-            if (size < least) {
-                least = size;
-                best = from;
-            }
-        }
-        if (best == parts_.end())
-            return false;
-        std::vector<std::vector<std::byte>> all;
-        position_range range{best->first, 0};
-        auto const end = std::next(best, together);
-        for (auto at = best; at != end && !ec; ++at) {
-            BOOST_ASSERT(at == best || at->first == range.last + 1);
-            all.push_back(read(at, ec));
-            range.last = at->second.last;
-        }
-        auto const bytes = ec ? std::vector<std::byte>() : backup_format::merged(all, ec);
-        if (!ec) {
-            storage_->put(backup_format::name_of(range), bytes, ec);
-            if (ec) // It may be there all the same, and would lie across other parts.
-                redundant_.push_back(backup_format::name_of(range));
-        }
-        if (ec)
-            return true;
-        for (auto at = best; at != end;)
-            at = drop(at);
-        parts_[range.first] = {range.last, bytes.size()};
-        return true;
+            storage_->end_file(ec);
+        if (!ec)
+            contents_.file_stored(sending_, local_);
+        sending_.clear();
+        file_ = {};
     }
 
     std::unique_ptr<backup_storage> storage_;
-    std::string state_, directory_;                ///< Of the state, and of its snapshots.
-    log_parts parts_;                              ///< By their first positions.
-    std::vector<std::string> redundant_;           ///< Parts that are not needed any more.
-    std::map<position, error_code> damaged_parts_; ///< Those of `parts_` that are never merged.
-    std::string suspect_;                          ///< The part that was last found bad.
-    std::map<std::string, position>
-        files_; ///< Of snapshots, which are of that position, and packs: 0.
-    std::map<std::string, position> seen_; ///< Those that are not there: what has to be before.
-    std::string sending_;                  ///< One of them, which is being sent; empty: none.
-    std::map<std::string, error_code> damaged_; ///< Others of them, which are never sent.
-    error_code damage_;
+    std::size_t part_bytes_;
+    source source_;
+    backup_owner owner_;
+    backup_contents contents_;
+    std::uint64_t salt_ = 0, bytes_ = 0;
+
+    backup_manifest manifest_;              ///< As the storage should have it.
+    std::optional<backup_manifest> stored_; ///< As the storage has it, if that is known.
+    std::vector<std::string> manifests_;    ///< Those that may be in the storage, the oldest first.
+    std::vector<std::byte> attempt_;        ///< The bytes that were last sent as a manifest.
+    std::uint64_t number_ = 0;              ///< The number of the newest manifest.
+
+    std::string sending_; ///< The name of the file that is being sent. Empty: none.
     any_files::file file_;
-    std::uint64_t sent_ = 0, size_ = 0, bytes_ = 0;
+    backup_contents::file local_; ///< The size and position of `file_`.
+    std::uint64_t sent_ = 0;
 };
 
 } // namespace perdure::detail

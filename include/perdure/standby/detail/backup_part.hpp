@@ -9,13 +9,16 @@
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/wal/format.hpp>
+#include <perdure/wal/packing.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -29,8 +32,11 @@ namespace perdure::backup_format {
 
 inline constexpr std::string_view magic = "PERDBAK\n";
 inline constexpr std::uint16_t major_version = 1;
+inline constexpr std::uint16_t encrypted_version = 2; ///< The major version of an encrypted part.
 inline constexpr std::size_t header_bytes = 40;
 inline constexpr std::size_t group_bytes = 12;
+/// The header of a part and of its first group. These bytes are never encrypted.
+inline constexpr std::size_t front_bytes = header_bytes + group_bytes;
 
 /// A batch of records, and when it was sent.
 struct group {
@@ -38,7 +44,7 @@ struct group {
     std::uint64_t unix_ms = 0;
 };
 
-/// As objects are named, so that their order is that of the records.
+/// The name of a part. Names have the same order as records.
 inline std::string name_of(position_range r)
 {
     std::string name = "log";
@@ -49,7 +55,7 @@ inline std::string name_of(position_range r)
     return name;
 }
 
-/// Nothing if no part is named so.
+/// Returns nothing if this is not the name of a part.
 inline std::optional<position_range> range_of(std::string const& name)
 {
     position_range r{0, 0};
@@ -88,7 +94,8 @@ struct log_part {
 
 /** The parts of a log among these objects, by their first positions.
  *
- *  @param redundant  gets the names of those that another one has whole, as a crash between merging and removing leaves them
+ *  @param redundant  gets the names of parts that lie within another one. A crash during a merge
+ *                    leaves such parts.
  */
 inline std::map<position, log_part> parts_in(std::vector<stored_object> const& objects,
                                              std::vector<std::string>& redundant)
@@ -123,19 +130,104 @@ inline void finish(std::vector<std::byte>& bytes, wal_format::log_id log, positi
     finish(bytes, front);
 }
 
-/// Whether the checksum fits if the major version is ours, whatever that field holds.
-inline bool fits_checksum(std::span<std::byte const> bytes)
+/// Whether the checksum fits if the magic and this major version take the place of the first bytes.
+inline bool fits_checksum(std::span<std::byte const> bytes, std::uint16_t major = major_version)
 {
     if (bytes.size() < header_bytes + 4)
         return false;
-    auto const known = magic.size() + sizeof major_version;
-    auto const front = header_of(0, {}, 0);
+    auto const known = magic.size() + sizeof major;
+    auto front = header_of(0, {}, 0);
+    store_little(front.data() + magic.size(), major);
     return byte_reader(bytes.last(4)).u32() ==
            crc32c(bytes.subspan(known, bytes.size() - known - 4),
                   crc32c(std::span(front).first(known)));
 }
 
-/** Calls f(position, unix_ms, std::span<std::byte const>) for each record, and gives the log's id.
+/// Whether the header says that the part is encrypted. It then names a cipher after the version.
+inline bool is_encrypted(std::span<std::byte const> bytes)
+{
+    byte_reader r(bytes);
+    return as_text(r.bytes(magic.size())) == magic && r.u16() == encrypted_version && r.u16() != 0;
+}
+
+/// Each part has its own key, as a segment of the log has. So its nonce may be zero.
+inline std::unique_ptr<segment_cipher> cipher_of(std::span<std::byte const> part,
+                                                 log_encryption const& keys, std::uint32_t key_id,
+                                                 std::uint64_t salt)
+{
+    byte_reader r(part);
+    r.skip(16);
+    wal_format::segment_header h;
+    h.log = {r.u64(), r.u64()};
+    h.sequence = ~r.u64(); // No segment has such a number.
+    h.salt = salt;
+    h.encryption = keys.kind();
+    h.key_id = key_id;
+    return keys.cipher_for(h);
+}
+
+/// Encrypts a finished part. @param salt  drawn at random. @par Errors  wrong_key: it is unchanged.
+inline void encrypt(std::vector<std::byte>& part, log_encryption const& keys, std::uint64_t salt,
+                    error_code& ec)
+{
+    auto const key_id = keys.key_id();
+    auto const cipher = cipher_of(part, keys, key_id, salt);
+    std::vector<std::byte> out(part.begin(), part.end() - 4);
+    store_little(out.data() + magic.size(), encrypted_version);
+    store_little(out.data() + magic.size() + 2, static_cast<std::uint16_t>(keys.kind()));
+    std::array<std::byte, wal_format::nonce_bytes> const nonce{};
+    std::array<std::byte, wal_format::tag_bytes> tag{};
+    ec = {};
+    if (!cipher || !cipher->seal(nonce, std::span(out).first(front_bytes),
+                                 std::span(out).subspan(front_bytes), tag)) {
+        ec = errc::wrong_key;
+        return;
+    }
+    byte_writer w(out);
+    w.u32(key_id);
+    w.u64(salt);
+    w.bytes(tag);
+    w.u32(crc32c(out));
+    part = std::move(out);
+}
+
+/** Turns an encrypted part into a plain one. Other bytes stay as they are.
+ *
+ *  @param keys  may be null
+ *  @par Errors  checksum_mismatch, malformed, wrong_key.
+ */
+inline void decrypt(std::vector<std::byte>& part, log_encryption const* keys, error_code& ec)
+{
+    constexpr std::size_t trailer_bytes = 4 + 8 + wal_format::tag_bytes + 4;
+    ec = {};
+    if (!is_encrypted(part))
+        return;
+    if (!fits_checksum(part, encrypted_version))
+        ec = errc::checksum_mismatch;
+    else if (part.size() < front_bytes + trailer_bytes)
+        ec = errc::malformed;
+    else if (!keys || load_little<std::uint16_t>(part.data() + magic.size() + 2) !=
+                          static_cast<std::uint16_t>(keys->kind()))
+        ec = errc::wrong_key;
+    if (ec)
+        return;
+    std::span const all(part);
+    byte_reader trailer(all.last(trailer_bytes));
+    auto const key_id = trailer.u32();
+    auto const cipher = cipher_of(part, *keys, key_id, trailer.u64());
+    auto const tag = trailer.bytes(wal_format::tag_bytes).first<wal_format::tag_bytes>();
+    std::array<std::byte, wal_format::nonce_bytes> const nonce{};
+    auto const text = all.subspan(front_bytes, all.size() - front_bytes - trailer_bytes);
+    if (!cipher || !cipher->open(nonce, all.first(front_bytes), text, tag)) {
+        ec = errc::wrong_key;
+        return;
+    }
+    part.resize(part.size() - trailer_bytes);
+    finish(part, std::span<std::byte const>(header_of(0, {}, 0)).first(magic.size() + 4));
+}
+
+/** Calls f(position, unix_ms, std::span<std::byte const>) for each record of a plain part, and
+ *  returns the log's id.
  *
  *  @par Errors  bad_magic, unsupported_version, checksum_mismatch, malformed: f was not called.
  */
@@ -146,7 +238,9 @@ wal_format::log_id read(std::span<std::byte const> bytes, F&& f, error_code& ec)
     ec = {};
     if (as_text(r.bytes(magic.size())) != magic)
         ec = errc::bad_magic;
-    else if (auto const major = r.u16(); major > major_version && !fits_checksum(bytes))
+    else if (auto const major = r.u16();
+             major > major_version && !fits_checksum(bytes) &&
+             (major == encrypted_version || !fits_checksum(bytes, encrypted_version)))
         ec = errc::unsupported_version; // If it fits, only the version field is damaged.
     else if (major != major_version || !fits_checksum(bytes))
         ec = errc::checksum_mismatch;
@@ -174,7 +268,7 @@ wal_format::log_id read(std::span<std::byte const> bytes, F&& f, error_code& ec)
     return log;
 }
 
-/// One part of several that follow one another. @par Errors as read().
+/// Joins plain parts that follow one another. @par Errors as read().
 inline std::vector<std::byte> merged(std::vector<std::vector<std::byte>> const& parts,
                                      error_code& ec)
 {

@@ -5,11 +5,15 @@
 #define PERDURE_STANDBY_DETAIL_RESTORER_HPP
 
 #include <perdure/bytes/hash128.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/snapshot/backend.hpp>
+#include <perdure/standby/detail/backup_draft.hpp>
+#include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/standby/restore_options.hpp>
 #include <perdure/wal/closed_log.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <boost/system/errc.hpp>
 
@@ -28,25 +32,20 @@
 
 namespace perdure::detail {
 
-/// Fills a directory from the objects of a backup. Damage in one object does not make it copy the others again.
+/// Fills a draft from the objects of a backup. Damage in one object does not make it copy the others again.
 template <class Backend, class Files>
 class restorer {
 public:
-    restorer(Backend& from, Files& files, std::string draft, restore_point to)
-        : from_(from), files_(files), draft_(std::move(draft)), to_(to)
+    restorer(Backend& from, Files& files, backup_draft<Files>& draft, restore_point to)
+        : from_(from), files_(files), draft_(draft), to_(std::move(to))
     {
     }
 
-    /// Call it once.
+    /// Call it once, with a draft that was checked.
     restored_backup run(std::vector<stored_object> const& objects, std::uint64_t salt,
                         error_code& ec)
     {
-        for (auto const& directory : {draft_, snapshots_, draft_ + "/log"}) {
-            if (!ec)
-                files_.create_directories(directory, ec);
-            if (!ec)
-                standby_disk::empty_directory(files_, directory, ec);
-        }
+        read_manifest(objects, ec);
         std::vector<std::string> redundant;
         parts_ = backup_format::parts_in(objects, redundant);
         std::ranges::sort(redundant);
@@ -56,16 +55,19 @@ public:
             else if (std::ranges::binary_search(redundant, o.name))
                 covered_.push_back(o);
         }
+        drop_unconfirmed(objects);
         find_records(ec);
+        if (!ec)
+            draft_.begin(ec);
         copy_snapshots(objects, ec);
         for (bool written = false; !ec && !written;) {
             find_beginning(ec);
-            written = !ec && copy_log(salt, ec);
+            written = !ec && copy_log(salt++, ec);
         }
         for (auto const& [at, name] : whole_)
             done_.snapshots.push_back(at);
-        if (!ec)
-            files_.sync_directory(snapshots_, ec);
+        if (!ec && manifest_)
+            write_identity(ec);
         return std::move(done_);
     }
 
@@ -122,6 +124,82 @@ private:
         return false;
     }
 
+    bool is_timed() const noexcept { return to_.unix_ms != restore_point().unix_ms; }
+
+    /// The backup has had this record, so a restore that wants it must reach it.
+    void need(position at) { needed_ = (std::max)(needed_, (std::min)(at, to_.last)); }
+
+    /// Notes the log that an object belongs to. All objects must agree.
+    void identify(wal_format::log_id const& log, error_code& ec)
+    {
+        if (log_ != wal_format::log_id() && log_ != log)
+            ec = errc::wrong_log;
+        log_ = log;
+    }
+
+    /// Released versions write no manifest, so a restore can do without a damaged one.
+    void read_manifest(std::vector<stored_object> const& objects, error_code& ec)
+    {
+        auto const* const o = backup_manifest::newest_in(objects);
+        if (!o || o->put_aside)
+            return;
+        bytes_.resize(static_cast<std::size_t>((std::min)(o->size, backup_manifest::bytes_max)));
+        auto object = find(o->name, ec);
+        if (!ec)
+            read_exactly(object, 0, bytes_, ec);
+        auto m = ec ? backup_manifest() : backup_manifest::decode(bytes_, ec);
+        if (!sound(o->name, ec))
+            return;
+        if (m.encrypted && !to_.packing.encryption)
+            ec = explained(errc::wrong_key,
+                           "the backup is encrypted, so restore_point::packing needs its keys");
+        if (m.is_stale(objects)) {
+            m.state.history.clear();
+            m.gap = 0;
+        }
+        log_ = m.state.log;
+        manifest_ = std::move(m);
+    }
+
+    void write_identity(error_code& ec)
+    {
+        manifest_->state.second_directory.clear(); // The restored log lies in one directory.
+        state_directory(draft_.root()).write_manifest(files_, manifest_->state, true, ec);
+        if (!ec && !manifest_->epochs.empty())
+            standby_disk::write_epochs(files_, draft_.root(), manifest_->epochs, ec);
+    }
+
+    /// Returns 0 if the manifest does not list the snapshot.
+    position listed_position(std::string const& name) const
+    {
+        return manifest_ && manifest_->snapshots.contains(name) ? manifest_->snapshots.at(name) : 0;
+    }
+
+    /// Drops the records after a gap if the snapshot that leads to them has not arrived.
+    void drop_unconfirmed(std::vector<stored_object> const& objects)
+    {
+        if (!manifest_ || manifest_->gap == 0)
+            return;
+        position newest = 0;
+        for (auto const& o : objects)
+            newest = (std::max)(newest, listed_position(o.name));
+        while (!parts_.empty()) {
+            auto const run = last_run();
+            if (run->first <= (std::max)(manifest_->gap, newest))
+                return;
+            parts_.erase(run, parts_.end());
+        }
+    }
+
+    /// The first of the newest parts that have no gap between them.
+    log_parts::iterator last_run()
+    {
+        auto oldest = std::prev(parts_.end());
+        while (oldest != parts_.begin() && std::prev(oldest)->second.last + 1 == oldest->first)
+            --oldest;
+        return oldest;
+    }
+
     /// Calls `f` for each record, or returns false. A damaged part gives way to those that it was merged from, if they are still there.
     template <class F>
     bool read_part(log_parts::iterator part, F const& f, error_code& ec)
@@ -132,11 +210,15 @@ private:
         auto object = find(name, ec);
         if (!ec)
             read_exactly(object, 0, bytes_, ec);
+        if (!ec)
+            backup_format::decrypt(bytes_, to_.packing.encryption.get(), ec);
+        if (ec == errc::wrong_key) // An old part may have a key that was retired since.
+            failed_ = name;
         auto const log = ec ? wal_format::log_id() : backup_format::read(bytes_, f, ec);
-        if (sound(name, ec)) {
-            log_ = log;
+        if (!ec)
+            identify(log, ec);
+        if (sound(name, ec))
             return true;
-        }
         if (ec)
             return false;
         parts_.erase(part);
@@ -161,46 +243,47 @@ private:
                 needed_ = 0; // The damage is after the wanted time.
             }
         };
+        if (!parts_.empty() && !is_timed())
+            need(parts_.rbegin()->second.last);
         parts_.erase(parts_.upper_bound(to_.last), parts_.end());
         while (!ec && !parts_.empty() && done_.records.empty()) {
             auto const newest = std::prev(parts_.end());
-            auto const last = (std::min)(newest->second.last, to_.last);
+            auto const last = newest->second.last;
             if (!read_part(newest, each, ec))
-                needed_ = (std::max)(needed_, last);
+                need(last);
             else if (done_.records.empty())
                 parts_.erase(newest);
         }
-        if (done_.records.empty())
-            return;
-        auto oldest = std::prev(parts_.end());
-        while (oldest != parts_.begin() && std::prev(oldest)->second.last + 1 == oldest->first)
-            --oldest;
-        done_.records.first = oldest->first;
+        if (!done_.records.empty())
+            done_.records.first = last_run()->first;
     }
 
     /// Copies the snapshots from which the records continue, the newest first.
     void copy_snapshots(std::vector<stored_object> const& objects, error_code& ec)
     {
-        bool const timed = to_.unix_ms != ~std::uint64_t{0};
-        bool const limited = timed || to_.last != wal_format::position_limit;
-        position latest = to_.last + 1;
-        if (limited && !done_.records.empty())
-            latest = done_.records.last + 1;
-        else if (timed)
-            latest = 0; // Nobody knows when they were taken.
+        bool const limited = is_timed() || to_.last != wal_format::position_limit;
+        position latest = (std::min)(to_.last, wal_format::position_limit) + 1;
+        if (is_timed()) // Only the records tell when a snapshot was taken.
+            latest = done_.records.empty() ? 0 : done_.records.last + 1;
+        bool is_newest = true;
         for (auto const& o : objects | std::views::reverse) {
-            if (ec || o.put_aside || !o.name.ends_with(".snap"))
+            if (ec || !o.name.ends_with(".snap"))
                 continue;
-            auto const header = read_header(o, ec);
-            auto const at = header.position;
+            auto const header = o.put_aside ? snapshot_header() : read_header(o, ec);
+            auto const at = ec || o.put_aside ? listed_position(o.name) : header.position;
+            // If the newest snapshot's position is unknown, it may lie after all records.
+            if (!is_timed() && (at != 0 || (is_newest && ec)))
+                need(at != 0 ? at - 1 : to_.last);
+            if (o.put_aside)
+                continue;
+            is_newest = false;
             if (!ec && at >= done_.records.first && at <= latest && !whole_.contains(at)) {
                 if (header.log_id != hash128{}) // One that names no log fits any.
-                    log_ = {header.log_id.high, header.log_id.low};
-                needed_ = (std::max)(needed_, at - 1);
+                    identify({header.log_id.high, header.log_id.low}, ec);
                 // One that was taken in slices may hold effects of records after the last wanted one.
-                if (limited && !done_.records.empty() && !reserve_)
+                if (limited && !done_.records.empty() && at <= done_.records.last + 1 && !reserve_)
                     reserve_.emplace(at, o);
-                else
+                else if (!ec)
                     copy_snapshot(at, o, ec);
             }
             sound(o.name, ec);
@@ -311,7 +394,8 @@ private:
     bool copy_log(std::uint64_t salt, error_code& ec)
     {
         wal_options options;
-        options.directory = draft_ + "/log";
+        options.directory = draft_.log();
+        options.packing = to_.packing;
         options.record_bytes_max = wal_format::record_bytes_limit; // Whatever the log had.
         position gap = 0;
         write_log(
@@ -358,9 +442,11 @@ private:
 
     Backend& from_;
     Files& files_;
-    std::string draft_, snapshots_ = draft_ + "/snapshots";
+    backup_draft<Files>& draft_;
+    std::string snapshots_ = draft_.snapshots();
     restore_point to_;
     restored_backup done_;
+    std::optional<backup_manifest> manifest_;
     log_parts parts_;
     std::vector<stored_object> covered_; ///< Parts that another one has whole.
     std::vector<std::byte> bytes_;       ///< Of one part.

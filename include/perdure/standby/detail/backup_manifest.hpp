@@ -1,0 +1,135 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_STANDBY_DETAIL_BACKUP_MANIFEST_HPP
+#define PERDURE_STANDBY_DETAIL_BACKUP_MANIFEST_HPP
+
+#include <perdure/bytes/codec.hpp>
+#include <perdure/bytes/crc32c.hpp>
+#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/error.hpp>
+#include <perdure/snapshot/backend.hpp>
+#include <perdure/standby/epochs.hpp>
+#include <perdure/wal/position.hpp>
+
+#include <algorithm>
+#include <charconv>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace perdure::detail {
+
+/// The object that says whose records and snapshots a backup has: docs/formats/backup.md. It is
+/// stored before the objects that it describes.
+struct backup_manifest {
+    static constexpr std::string_view magic = "PERDBKM\n";
+    static constexpr std::uint16_t major_version = 1;
+    static constexpr std::string_view prefix = "manifest-";
+    /// A larger object is taken for damaged, and is not read.
+    static constexpr std::uint64_t bytes_max = 16U << 20;
+
+    manifest state{};
+    epoch_history epochs{};
+    /// The owner object at the time of writing. Released versions replace it at each opening.
+    std::string owner{};
+    bool encrypted = false;
+    /// The records after a gap from here on wait for a snapshot, and are not confirmed. 0: no gap.
+    position gap = 0;
+    /// The position of each snapshot, by its name. It is known even if a header is damaged.
+    std::map<std::string, position> snapshots{};
+
+    friend bool operator==(backup_manifest const&, backup_manifest const&) = default;
+
+    /// Whether a released version has continued the backup, and has not updated the manifest.
+    bool is_stale(std::vector<stored_object> const& objects) const
+    {
+        return std::ranges::find(objects, owner, &stored_object::name) == objects.end();
+    }
+
+    /// Objects cannot be replaced, so each manifest gets a higher number.
+    static std::string name_of(std::uint64_t number)
+    {
+        auto const digits = std::to_string(number);
+        return std::string(prefix) + std::string(20 - digits.size(), '0') + digits;
+    }
+    /// Returns 0 if this is not the name of a manifest.
+    static std::uint64_t number_of(std::string const& name)
+    {
+        std::uint64_t number = 0;
+        if (name.starts_with(prefix))
+            std::from_chars(name.data() + prefix.size(), name.data() + name.size(), number);
+        return name == name_of(number) ? number : 0;
+    }
+    /// The manifest that counts. Null if there is none.
+    static stored_object const* newest_in(std::vector<stored_object> const& objects)
+    {
+        stored_object const* newest = nullptr;
+        for (auto const& o : objects)
+            if (number_of(o.name) != 0 && (!newest || o.name > newest->name))
+                newest = &o;
+        return newest;
+    }
+
+    std::vector<std::byte> encode() const
+    {
+        std::vector<std::byte> bytes;
+        byte_writer out(bytes);
+        out.bytes(as_bytes(magic));
+        out.u16(major_version);
+        out.u16(0);
+        out.sized_bytes(manifest_format::encode(state));
+        epochs.encode(bytes);
+        out.sized_text(owner);
+        out.u8(encrypted ? 1 : 0);
+        out.u64(gap);
+        out.u32(static_cast<std::uint32_t>(snapshots.size()));
+        for (auto const& [name, at] : snapshots) {
+            out.sized_text(name);
+            out.u64(at);
+        }
+        out.u32(crc32c(bytes));
+        return bytes;
+    }
+
+    /// @par Errors  truncated, bad_magic, checksum_mismatch, unsupported_version, malformed.
+    static backup_manifest decode(std::span<std::byte const> bytes, error_code& ec)
+    {
+        ec = {};
+        if (bytes.size() < magic.size() + 8)
+            ec = errc::truncated;
+        else if (as_text(bytes.first(magic.size())) != magic)
+            ec = errc::bad_magic;
+        else if (byte_reader(bytes.last(4)).u32() != crc32c(bytes.first(bytes.size() - 4)))
+            ec = errc::checksum_mismatch;
+        else if (byte_reader(bytes.subspan(magic.size())).u16() != major_version)
+            ec = errc::unsupported_version;
+        if (ec)
+            return {};
+        // A newer minor version only appends fields.
+        byte_reader in(bytes.subspan(magic.size() + 4, bytes.size() - magic.size() - 8));
+        backup_manifest m;
+        m.state = manifest_format::decode(in.bytes(in.u32()), ec);
+        m.epochs = epoch_history::decode(in);
+        m.owner = in.sized_text(in.remaining());
+        m.encrypted = in.u8() != 0;
+        m.gap = in.u64();
+        for (auto count = in.u32(); count != 0 && in.ok(); --count) {
+            std::string const name(in.sized_text(in.remaining()));
+            m.snapshots[name] = in.u64();
+        }
+        if (!ec && !in.ok())
+            ec = errc::malformed;
+        if (ec)
+            return {};
+        return m;
+    }
+};
+
+} // namespace perdure::detail
+
+#endif

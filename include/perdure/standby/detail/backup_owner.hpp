@@ -1,0 +1,86 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_STANDBY_DETAIL_BACKUP_OWNER_HPP
+#define PERDURE_STANDBY_DETAIL_BACKUP_OWNER_HPP
+
+#include <perdure/bytes/codec.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/error.hpp>
+#include <perdure/standby/detail/backup_engine.hpp>
+#include <perdure/world/any_files.hpp>
+#include <perdure/world/detail/explained.hpp>
+#include <perdure/world/detail/small_file.hpp>
+
+#include <boost/system/errc.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Links a storage to one directory: the file `backups` lists the name of the storage's owner object.
+ *
+ * The manifest's marks compare histories. This link only keeps a restored directory or a promoted
+ * standby from taking a storage that its original may still use. Released versions require it too.
+ */
+class backup_owner {
+public:
+    backup_owner() = default;
+
+    /// Changes nothing. @par Errors  wrong_log: the storage has another directory's backup.
+    backup_owner(any_files& files, state_directory const& directory,
+                 std::vector<stored_object> const& objects, error_code& ec)
+    {
+        known_ = as_text(read_small_file(files, directory.path(file_name), ec));
+        if (ec == boost::system::errc::no_such_file_or_directory)
+            ec = {};
+        bool is_empty = true;
+        for (auto const& o : objects) {
+            if (!o.name.starts_with("owner-"))
+                is_empty = false;
+            else if (name_.empty() && known_.find(o.name + '\n') != known_.npos)
+                name_ = o.name;
+            else
+                others_.push_back(o.name);
+        }
+        if (!ec && name_.empty() && !is_empty)
+            ec = explained(errc::wrong_log, "the storage has the backup of another directory");
+    }
+
+    /// Valid after claim().
+    std::string const& name() const noexcept { return name_; }
+
+    /// Writes the link if the storage is new. @param random  not 0
+    void claim(any_files& files, state_directory const& directory, backup_storage& storage,
+               std::uint64_t random, error_code& ec)
+    {
+        ec = {};
+        if (name_.empty()) {
+            name_ = "owner-" + std::to_string(random);
+            if (known_.size() > known_bytes_max) // The oldest storages were given up.
+                known_.erase(0, known_.size() - known_bytes_max);
+            known_ += name_ + '\n';
+            write_small_file(files, directory.root(), file_name, as_bytes(known_), ec);
+            if (!ec)
+                storage.put(name_, as_bytes(name_), ec);
+        }
+        for (auto const& other : others_)
+            if (!ec)
+                storage.remove(other, ec);
+    }
+
+private:
+    static constexpr char const* file_name = "backups";
+    static constexpr std::size_t known_bytes_max = 4000; ///< Released versions read 4096 bytes.
+
+    std::string known_; ///< The text of the file.
+    std::string name_;
+    std::vector<std::string> others_;
+};
+
+} // namespace perdure::detail
+
+#endif
