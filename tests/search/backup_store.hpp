@@ -179,8 +179,10 @@ private:
                                         perdure::restore_point to, error_code& ec) const
     {
         auto backend = from.connect();
+        if (storage_.encrypts_copies)
+            to.packing = storage_.log.packing;
         auto const salt = static_cast<std::uint64_t>(cluster_.unix_time());
-        return perdure::restore_backup(backend, directory_, to, salt, ec,
+        return perdure::restore_backup(backend, directory_, std::move(to), salt, ec,
                                        simulation::disk_files(disk));
     }
 

@@ -5,15 +5,20 @@
 #include "support/hex.hpp"
 #include "support/seeds.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/simulation/random.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/snapshot/writer.hpp>
+#include <perdure/standby/detail/backup_contents.hpp>
+#include <perdure/standby/detail/backup_manifest.hpp>
 
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
+#include <filesystem>
+#include <functional>
 
 using namespace standby_machines;
 
@@ -45,7 +50,7 @@ struct restored {
     std::uint64_t calls = 0; ///< Of the storage.
 };
 
-restored restore(objects const& from, restore_point to = {}, backend_faults faults = {},
+restored restore(objects const& from, restore_point const& to = {}, backend_faults faults = {},
                  std::string const& name = "state")
 {
     restored r;
@@ -60,7 +65,10 @@ restored restore(objects const& from, restore_point to = {}, backend_faults faul
     if (r.error)
         return r;
     boost::asio::io_context io;
-    durable<journal, std::uint64_t> state(io, {.directory = directory});
+    durable_options options{.directory = directory};
+    options.log.packing = to.packing;
+    options.encrypts_copies = bool(to.packing.encryption);
+    durable<journal, std::uint64_t> state(io, options);
     state.async_open([&](error_code ec, durable_report const&) { r.error = ec; });
     io.run();
     r.values = state.state().values;
@@ -205,6 +213,149 @@ objects with_version(objects const& sound, std::string const& name, std::uint8_t
         store_little(bytes->data() + end, crc32c(std::span(*bytes).first(end)));
     return copy;
 }
+
+/// A state and its backup, which do only what the test says.
+class stepped {
+public:
+    using state_type = basic_durable<journal, std::uint64_t, simulation::world>;
+
+    stepped()
+    {
+        cluster_.add("a", [](simulation::world const&) {});
+        options.log.segment_bytes = 8192;
+    }
+
+    /// Starts an operation, and returns its result.
+    template <class Start>
+    error_code wait(Start start)
+    {
+        auto const result = std::make_shared<std::optional<error_code>>();
+        start([result](error_code ec, auto const&...) { *result = ec; });
+        for (int i = 0; i != 1000 && !*result; ++i)
+            cluster_.run_for(5ms);
+        return result->value_or(errc::timed_out);
+    }
+    error_code open(std::string const& directory = "state")
+    {
+        close();
+        options.directory = directory;
+        state.emplace(cluster_.world_of("a"), options);
+        return wait([&](auto done) { state->async_open(done); });
+    }
+    void close()
+    {
+        copy.reset();
+        if (state)
+            wait([&](auto done) { state->async_close(done); });
+        state.reset();
+    }
+    void execute(int count, std::uint64_t value)
+    {
+        for (int i = 0; i != count; ++i)
+            REQUIRE_FALSE(wait([&](auto done) { state->async_execute(value, done); }));
+    }
+    void snapshot()
+    {
+        REQUIRE_FALSE(wait([&](auto done) { state->async_snapshot(done); }));
+    }
+    /// Opens a new backup, and waits until it has all commands.
+    error_code back_up(backend_faults const& with = {})
+    {
+        copy.reset();
+        faults = std::make_shared<backend_faults>(with);
+        copy.emplace(cluster_.world_of("a"), *state, faulty_backend(memory_backend(stored), faults),
+                     backup_options{.every = 10ms, .unix_time_ms = [] { return 1U; }});
+        auto const ec = wait([&](auto done) { copy->async_open(done); });
+        return ec ? ec : reach();
+    }
+    error_code reach()
+    {
+        return wait([&](auto done) { copy->async_reach(state->applied(), done); });
+    }
+    void run_for(simulation::duration d) { cluster_.run_for(d); }
+    simulation::disk& disk() { return cluster_.disk("a"); }
+    /// Restores the backup as the directory `to`.
+    error_code restore_as(std::string const& to, restore_point const& point = {})
+    {
+        auto const unlocked = std::make_shared<memory_objects>(*stored);
+        unlocked->locked = false;
+        memory_backend backend(unlocked);
+        error_code ec;
+        report = restore_backup(backend, to, point, 7, ec, simulation::disk_files(disk()));
+        return ec;
+    }
+    /// Leaves the storage as a released version writes it.
+    void remove_manifests() const
+    {
+        for (auto const& name : names(stored, "manifest-"))
+            stored->objects.erase(name);
+    }
+    void copy_directory(std::string const& from, std::string const& to)
+    {
+        simulation::disk_files files(disk());
+        error_code ec;
+        files.create_directories(to, ec);
+        for (auto const& e : files.list(from, ec)) {
+            if (e.is_directory) {
+                copy_directory(from + '/' + e.name, to + '/' + e.name);
+                continue;
+            }
+            auto source = files.open(from + '/' + e.name, open_mode::read, ec);
+            std::vector<std::byte> bytes(static_cast<std::size_t>(e.size));
+            source.read_at(0, bytes, ec);
+            files.open(to + '/' + e.name, open_mode::create, ec).write_at(0, bytes, ec);
+            REQUIRE_FALSE(ec);
+        }
+    }
+
+private:
+    simulation::cluster cluster_{1};
+
+public:
+    durable_options options;
+    objects stored = std::make_shared<memory_objects>();
+    std::shared_ptr<backend_faults> faults;
+    restored_backup report;
+    std::optional<state_type> state;
+    std::optional<basic_backup<simulation::world>> copy;
+};
+
+/// Flips bits by a key, and vouches for the key.
+class toy_keys final : public log_encryption {
+public:
+    explicit toy_keys(std::uint8_t key) : key_(std::byte{key}) {}
+    wal_format::encryption_kind kind() const noexcept override
+    {
+        return wal_format::encryption_kind::aes_256_gcm;
+    }
+    std::uint32_t key_id() const noexcept override { return 1; }
+    std::unique_ptr<segment_cipher> cipher_for(wal_format::segment_header const&) const override
+    {
+        return std::make_unique<cipher>(key_);
+    }
+
+private:
+    struct cipher final : segment_cipher {
+        explicit cipher(std::byte k) : key(k) {}
+        bool seal(nonce, std::span<std::byte const>, std::span<std::byte> text,
+                  std::span<std::byte, tag_bytes> tag) noexcept override
+        {
+            for (auto& b : text)
+                b ^= key;
+            std::ranges::fill(tag, key);
+            return true;
+        }
+        bool open(nonce, std::span<std::byte const>, std::span<std::byte> text,
+                  std::span<std::byte const, tag_bytes> tag) noexcept override
+        {
+            for (auto& b : text)
+                b ^= key;
+            return tag[0] == key;
+        }
+        std::byte key;
+    };
+    std::byte key_;
+};
 
 } // namespace
 
@@ -653,4 +804,297 @@ TEST_CASE("backup: a damaged snapshot does not take the place of what is sound",
     auto const r = restore(stored);
     CHECK_FALSE(r.error);
     CHECK(r.values.size() == 1000);
+}
+
+TEST_CASE("backup: a directory that went back is refused, however long its log grows",
+          "[standby][sim]")
+{
+    bool const released = GENERATE(false, true);
+    stepped s;
+    REQUIRE_FALSE(s.open());
+    s.execute(5, 1);
+    REQUIRE_FALSE(s.back_up());
+    s.copy_directory("state", "image");
+    s.execute(5, 1);
+    REQUIRE_FALSE(s.reach());
+    REQUIRE_FALSE(s.open("image"));
+    if (released)
+        s.remove_manifests();
+    auto const before = names(s.stored, "");
+    for (int const more : {0, 5, 5}) {
+        s.execute(more, 2);
+        CHECK(s.back_up() == errc::wrong_log);
+        CHECK(names(s.stored, "") == before);
+        CHECK_FALSE(s.stored->locked);
+    }
+    REQUIRE_FALSE(s.open());
+    CHECK_FALSE(s.back_up());
+}
+
+TEST_CASE("backup: a directory that could not save its mark keeps its backup", "[standby][sim]")
+{
+    stepped s;
+    REQUIRE_FALSE(s.open());
+    s.execute(2, 1);
+    auto const manifest_before = [&] {
+        error_code ec;
+        simulation::disk_files files(s.disk());
+        return detail::read_small_file(files, "state/manifest", ec);
+    }();
+    REQUIRE_FALSE(s.open());
+    s.execute(2, 1);
+    REQUIRE_FALSE(s.back_up());
+    s.close();
+    error_code ec;
+    simulation::disk_files files(s.disk());
+    detail::write_small_file(files, "state", "manifest", manifest_before, ec);
+    REQUIRE_FALSE(s.open());
+    CHECK_FALSE(s.back_up());
+}
+
+TEST_CASE("backup: a released version's backup gains a manifest, whichever call is the last",
+          "[standby][sim]")
+{
+    bool const after_effect = GENERATE(false, true);
+    for (std::uint64_t call = 1, calls = 1; call <= calls; ++call) {
+        CAPTURE(after_effect, call);
+        stepped s;
+        REQUIRE_FALSE(s.open());
+        s.execute(3, 1);
+        s.snapshot();
+        s.execute(1, 1);
+        REQUIRE_FALSE(s.back_up());
+        s.run_for(100ms);
+        s.close();
+        s.remove_manifests();
+        error_code ec;
+        simulation::disk_files(s.disk()).remove("state/manifest", ec);
+        REQUIRE_FALSE(ec);
+
+        REQUIRE_FALSE(s.open());
+        s.execute(1, 2);
+        auto const failed =
+            s.back_up({.fail_at = call, .from_there_on = true, .after_effect = after_effect});
+        calls = failed ? call + 1 : call;
+        REQUIRE_FALSE(s.restore_as("between"));
+        CHECK(s.report.records.last >= (failed ? 4U : 5U));
+
+        REQUIRE_FALSE(s.open());
+        REQUIRE_FALSE(s.back_up());
+        s.run_for(100ms);
+        CHECK(names(s.stored, "manifest-").size() == 1);
+        REQUIRE_FALSE(s.restore_as("after"));
+        CHECK(s.disk().exists("after/manifest"));
+        REQUIRE_FALSE(s.open("after"));
+        CHECK(s.state->state().values == std::vector<std::uint64_t>{1, 1, 1, 1, 2});
+    }
+}
+
+TEST_CASE("backup: across a gap, a restore has all that was confirmed", "[standby][sim]")
+{
+    for (std::uint64_t call = 1, calls = 1; call <= calls; ++call) {
+        CAPTURE(call);
+        stepped s;
+        REQUIRE_FALSE(s.open());
+        s.execute(2, 1);
+        REQUIRE_FALSE(s.back_up());
+        for (int i = 0; i != 3; ++i) { // Each opening begins a segment, which a trim can take.
+            REQUIRE_FALSE(s.open());
+            s.execute(2, 1);
+            s.snapshot();
+        }
+        s.run_for(100ms);
+        auto const failed = s.back_up({.fail_at = call, .from_there_on = true});
+        calls = failed ? call + 1 : call;
+        REQUIRE_FALSE(s.restore_as("restored"));
+        CHECK(s.report.records.last == (failed && names(s.stored, ".snap").empty() ? 2U : 8U));
+        if (failed)
+            continue;
+        REQUIRE(s.report.records.first > 3);
+        CHECK(s.restore_as("within", {.last = 3}) == errc::no_snapshot);
+        for (auto const& name : names(s.stored, ".snap"))
+            s.stored->objects.at(name).bytes->at(30) ^= std::byte{1};
+        CHECK(s.restore_as("rotten") == condition::corruption);
+        s.remove_manifests();
+        CHECK(s.restore_as("rotten") == condition::corruption);
+    }
+}
+
+TEST_CASE("backup: a restore carries the epochs, and does without a damaged manifest",
+          "[standby][sim]")
+{
+    stepped s;
+    REQUIRE_FALSE(s.open());
+    s.execute(1, 1);
+    REQUIRE_FALSE(s.back_up());
+    epoch_history epochs;
+    epochs.begin({.number = 7, .primary = 2, .life = 3, .first = 2});
+    simulation::disk_files files(s.disk());
+    error_code ec;
+    detail::standby_disk::write_epochs(files, "state", epochs, ec);
+    s.execute(1, 1);
+    REQUIRE_FALSE(s.reach());
+    REQUIRE_FALSE(s.restore_as("restored"));
+    CHECK(detail::standby_disk::read_epochs(files, "restored", ec) == epochs);
+
+    auto const name = names(s.stored, "manifest-").back();
+    auto const r = restore(with_damage(s.stored, {name}));
+    CHECK(r.values.size() == 2);
+    CHECK(r.report.damaged == std::vector{name});
+    CHECK(restore(with_version(s.stored, name, 2, true)).error == errc::unsupported_version);
+}
+
+TEST_CASE("backup: an interrupted restore into a volume opens whole, or not at all",
+          "[standby][sim]")
+{
+    stepped s;
+    REQUIRE_FALSE(s.open());
+    s.execute(2, 1);
+    s.snapshot();
+    s.execute(1, 1);
+    REQUIRE_FALSE(s.back_up());
+    s.run_for(100ms);
+    s.close();
+    auto const restore_on = [&](simulation::disk_files const& files) {
+        memory_backend backend(s.stored);
+        error_code ec;
+        restore_backup(backend, "volume/", {}, 7, ec, files);
+        return ec;
+    };
+    error_code ec;
+    simulation::disk volume;
+    simulation::disk_files(volume).create_directories("volume/lost+found", ec);
+    auto const from = std::make_shared<memory_objects>(*s.stored);
+    simulation::crash_search search(
+        volume,
+        [&](simulation::disk& left) -> std::string {
+            stepped other;
+            other.disk() = left;
+            if (!left.exists("volume/snapshots")) {
+                // Until the guard stands, the volume is as empty as before.
+                if (left.exists("volume/log/wal-lock") && !other.open("volume"))
+                    return "an unfinished restore opens";
+                other.close();
+                if (restore_on(simulation::disk_files(other.disk())))
+                    return "a second restore fails";
+            }
+            return other.open("volume") || other.state->state().values.size() != 3
+                       ? "the state is not whole"
+                       : "";
+        },
+        {.tries_per_cut = 4, .drawn_per_cut = 2});
+    memory_backend backend(from);
+    restore_backup(backend, "volume", {}, 7, ec, search.files());
+    CHECK_FALSE(ec);
+    search.cut();
+    INFO(search.report());
+    CHECK(search.report().ok());
+    CHECK(restore_on(simulation::disk_files(volume)) == boost::system::errc::file_exists);
+}
+
+TEST_CASE("backup: a failed restore leaves nothing behind", "[standby][sim]")
+{
+    machine m(1, 0);
+    m.run_for(200ms);
+    auto const damaged = with_damage(m.objects_, {names(m.objects_, "log-").front()});
+    damaged->locked = false;
+    memory_backend backend(damaged);
+    temporary_directory const place;
+    for (auto const* const name : {"", "/.", "/new/"}) {
+        error_code ec;
+        restore_backup(backend, place.path() + name, {}, 7, ec);
+        CHECK(ec == errc::checksum_mismatch);
+        CHECK(std::filesystem::is_empty(place.path()));
+    }
+}
+
+TEST_CASE("backup: encrypted records need their key, even after a merge", "[standby][sim]")
+{
+    constexpr std::uint64_t secret = 0x5a5a5a5a5a5a5a5a;
+    stepped s;
+    s.options.log.packing.encryption = std::make_shared<toy_keys>(std::uint8_t{9});
+    auto const is_plain = [&](std::string const& name) {
+        return as_text(*s.stored->objects.at(name).bytes).find("ZZZZ") != std::string_view::npos;
+    };
+    REQUIRE_FALSE(s.open());
+    s.execute(1, secret);
+    REQUIRE_FALSE(s.back_up());
+    REQUIRE(is_plain(names(s.stored, "log-").at(0)));
+
+    s.options.encrypts_copies = true;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up());
+    for (int i = 0; i != 40; ++i) {
+        s.execute(1, secret);
+        REQUIRE_FALSE(s.reach());
+    }
+    s.run_for(1s);
+    auto const parts = names(s.stored, "log-");
+    CHECK(parts.size() < 32);
+    CHECK(std::ranges::none_of(parts, is_plain));
+
+    restore_point to;
+    CHECK(s.restore_as("restored", to) == errc::wrong_key);
+    to.packing.encryption = std::make_shared<toy_keys>(std::uint8_t{8});
+    CHECK(s.restore_as("restored", to) == errc::wrong_key);
+    to.packing = s.options.log.packing;
+    CHECK(restore(s.stored, to).values == std::vector(41, secret));
+    CHECK(restore(with_damage(s.stored, {parts.back()}), to).error == errc::checksum_mismatch);
+    REQUIRE_FALSE(s.restore_as("restored", to));
+    s.options.log.packing = {};
+    s.options.encrypts_copies = false;
+    CHECK(s.open("restored") == errc::wrong_key);
+}
+
+TEST_CASE("backup: an object that keeps failing blocks no other work", "[standby]")
+{
+    using kind = detail::backup_contents::action::kind;
+    auto const failure = GENERATE(make_error_code(boost::system::errc::io_error),
+                                  make_error_code(boost::system::errc::no_such_file_or_directory));
+    detail::backup_contents contents;
+    for (position at = 1; at <= 100; ++at)
+        contents.part_stored({at, at}, 60);
+    auto const stuck = backup_format::name_of({20, 20});
+    int removals = 0;
+    auto const work = [&](error_code const& fault) {
+        for (int i = 0; i != 400; ++i) {
+            auto const next = contents.next({}, 100, 100, 1000);
+            if (next.what == kind::remove) {
+                contents.removed(next.name, next.name == stuck ? fault : error_code());
+                removals += next.name == stuck && !fault ? 1 : 0;
+            }
+            for (auto const& [first, part] : next.parts)
+                contents.part_read(first, first == 16 ? fault : error_code());
+            if (next.what == kind::merge && !(fault && next.parts.contains(16)))
+                contents.merged({next.parts.begin()->first, next.parts.rbegin()->second.last}, 900,
+                                {});
+            REQUIRE(contents.check_invariants() == 0);
+        }
+    };
+    work(failure);
+    CHECK(contents.parts().size() < 50);
+    CHECK(contents.unreadable() == failure);
+    CHECK(contents.is_whole(100) == (failure == boost::system::errc::io_error));
+    work({});
+    CHECK_FALSE(contents.unreadable());
+    CHECK(contents.is_whole(100));
+    CHECK(removals == 1);
+}
+
+TEST_CASE("backup: the bytes of a manifest are those of the format's page", "[standby]")
+{
+    detail::backup_manifest m{.owner = "owner-5", .gap = 3, .snapshots = {{"a.snap", 9}}};
+    m.state.log = {1, 2};
+    auto const bytes = m.encode();
+    auto const state = detail::manifest_format::encode(m.state);
+    CHECK(hex(std::span(bytes).first(12)) == "50455244424b4d0a01000000");
+    CHECK(hex(std::span(bytes).first(bytes.size() - 4).subspan(16 + state.size())) ==
+          "00000000070000006f776e65722d35000300000000000000"
+          "0100000006000000612e736e61700900000000000000");
+    error_code ec;
+    CHECK(detail::backup_manifest::decode(bytes, ec) == m);
+    for (std::size_t size = 0; size != bytes.size(); ++size) {
+        detail::backup_manifest::decode(std::span(bytes).first(size), ec);
+        CHECK(ec == condition::corruption);
+    }
 }

@@ -78,8 +78,12 @@ public:
         auto const last = contents_.last();
         auto const ours = state.mark_at(last);
         auto const theirs = is_current ? stored_->state.mark_at(last) : 0;
-        if ((stored_ && stored_->state.log != state.log) || last >= next ||
-            (ours != theirs && ours != 0 && theirs != 0)) {
+        // A mark that only the directory has proves a fork. If the directory lacks a mark, its disk
+        // may have been too full to save it, so the records decide.
+        bool const forked =
+            ours != 0 && theirs != 0 &&
+            std::ranges::count(stored_->state.history, ours, &history_mark::id) == 0;
+        if (forked || last >= next || (stored_ && stored_->state.log != state.log)) {
             ec = explained(errc::wrong_log,
                            "the backup has records that the directory has lost or replaced");
             return {};
@@ -364,7 +368,7 @@ private:
     void take_file(any_files& files, local_files const& here, std::string const& name, bool sends,
                    error_code& ec)
     {
-        auto const& f = *std::ranges::find(here, name, standby_disk::name_of);
+        auto const f = *std::ranges::find(here, name, standby_disk::name_of);
         file_ = files.open(source_.directory.snapshots() + '/' + name, open_mode::read, ec);
         if (ec == boost::system::errc::no_such_file_or_directory) {
             ec = {}; // A newer one has taken its place.
