@@ -236,6 +236,50 @@ void copies()
     expect("verify backup", 2);
 }
 
+/// Copies carry a state's identity, go into volumes, and find the second directory.
+void states()
+{
+    make_state("named", 40);
+    std::ofstream(root / "named/epochs") << "of a primary";
+    fs::create_directories(root / "volume/lost+found");
+    auto r = expect("backup named/. volume/", 0);
+    auto const original = contents(root / "named");
+    auto copy = contents(root / "volume");
+    check(copy["manifest"] == original.at("manifest") && copy["epochs"] == "of a primary",
+          "a copy has the manifest and the epochs", r);
+    check(value_in("volume") == 40 && fs::exists(root / "volume/lost+found"), "a volume is filled", r);
+    expect("restore named volume", 3);
+    fs::create_directories(root / "interrupted/log/wal-lock");
+    check(expect("verify interrupted", 3).says("unfinished"), "an unfinished copy is called so", {});
+    expect("restore named interrupted", 0);
+    fs::create_directory(root / "empty");
+    expect("restore clean empty --position 7", 0);
+    expect("cut . --position 5 --apply", 0, "cd empty &&");
+    check(fs::exists(root / "empty.copy1"), "the copy of '.' lies beside it", {});
+    flip(root / "interrupted/manifest", 20);
+    expect("verify interrupted", 2);
+    fs::remove(root / "interrupted/manifest");
+    expect("verify interrupted", 0);
+
+    {
+        boost::asio::io_context io;
+        perdure::durable_options o{.directory = (root / "named").string()};
+        o.log.second_directory = (root / "disk2").string();
+        perdure::durable<counter, int> state(io, o);
+        auto const note = [](perdure::error_code ec, auto const&) { failures += ec.failed(); };
+        state.async_open([&](perdure::error_code, auto const&) { state.async_execute(2, note); });
+        io.run();
+    }
+    for (auto const& [name, bytes] : contents(root / "named/log"))
+        if (name.ends_with(".seg") && !original.contains("log/" + name))
+            fs::rename(root / "named/log" / name, root / "disk2" / name);
+    r = expect("backup named joined", 0);
+    fs::rename(root / "disk2", root / "moved");
+    check(value_in("joined") == 42, "a copy has the records of the second directory", r);
+    check(expect("verify named", 3).says("disk2"), "a missing second directory is named", {});
+    expect("verify named --second-directory moved", 0);
+}
+
 /// Marks numbers. Saved in slices, while commands go on.
 struct marks {
     static constexpr bool replay_is_idempotent = true;
@@ -558,8 +602,11 @@ void group(bool has_snapshot)
     check(r.says("1, 2, 3") && r.says("behind entry") && contents(root / "member1") == before,
           "it says first what may be missing", r);
     if (has_snapshot) {
-        fs::copy(root / "member1", root / "bare", fs::copy_options::recursive);
+        expect("backup member1 bare", 0);
+        fs::remove(root / "bare/manifest");
+        expect("verify bare", 0);
         fs::remove_all(root / "bare/snapshots");
+        expect("verify bare", 2);
         auto const bare = contents(root / "bare");
         r = expect("alone bare --apply", 3);
         check(r.says("no snapshot") && contents(root / "bare") == bare,
@@ -599,6 +646,7 @@ int main(int argc, char** argv)
     options();
     times();
     copies();
+    states();
     mistake_in_snapshot();
     backups_in_s3();
     stores();

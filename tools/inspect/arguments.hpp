@@ -33,7 +33,7 @@ looking, also while the log is in use:
   stat DIR               the files, what each holds and what it costs
   dump DIR               the records: --from N, --to N, --hex
   tail DIR               the last records: --last N (10), --hex, --follow, --seconds N to end by itself
-  backup DIR OUT         a verified copy of a log and its snapshots in the new directory OUT
+  backup DIR OUT         a verified copy of a log and its snapshots in OUT, a new or empty directory
   compare FILE FILE      what perdure::rehearse wrote in two programs: the first command that came to something else
 writing a new directory:
   restore BACKUP OUT     a verified copy up to --position N or --time WHEN, which is 2026-12-22T15:04:05Z,
@@ -48,6 +48,7 @@ changing a log that nobody has open; without --apply they say what they would do
 
   --json                 one JSON object a line
   --mode M               strict, tail (as a program would open it), point_in_time, salvage
+  --second-directory D   the log's second directory, if no manifest names it or if it has moved
 
 Exit codes: 0 clean, 1 a torn tail that opening drops, or files that differ, 2 corruption, 3 the system reported an error, something is in
 use, or this tool cannot read it (encrypted, or of a newer version), 64 wrong usage.
@@ -73,6 +74,8 @@ inline constexpr std::string_view a_time =
 inline constexpr option options[] = {
     {"--json", all_commands},
     {"--mode", all_commands, "strict, tail, point_in_time or salvage"},
+    {"--second-directory", " verify stat dump tail backup restore convert repair cut alone ",
+     "the log's second directory"},
     {"--from", " dump ", a_record},
     {"--to", " dump ", a_record},
     {"--hex", " dump tail "},
@@ -99,6 +102,7 @@ struct arguments {
     bool json = false, hex = false, follow = false, apply = false;
     std::map<std::string_view, std::uint64_t> numbers;
     std::optional<std::string> from; // Another copy.
+    std::optional<std::string> second_directory;
     std::optional<asked_time> time;
     std::optional<perdure::recovery_mode> mode;
     std::optional<perdure::wal_format::checksum_kind> checksum;
@@ -145,6 +149,8 @@ struct arguments {
             time = read_asked_time(value);
         else if (o.name == "--from" && command == "repair")
             from = value;
+        else if (o.name == "--second-directory")
+            second_directory = value;
         else {
             auto const* const end = value.data() + value.size();
             auto const [after, failure] = std::from_chars(value.data(), end, numbers[o.name]);

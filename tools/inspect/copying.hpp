@@ -6,74 +6,12 @@
 
 #include "arguments.hpp"
 #include "log_writer.hpp"
-#include "snapshots.hpp"
+#include "places.hpp"
 
-#include <boost/system/errc.hpp>
-
-#include <filesystem>
 #include <optional>
 #include <string>
 
 namespace inspect {
-
-/// Where things are: `directory` may be a log, a snapshot store, or hold both as durable<> keeps them.
-struct places {
-    std::optional<std::string> log;
-    std::optional<std::string> snapshots;
-};
-
-inline places find_places(std::string const& directory, error_code& ec)
-{
-    files fs;
-    places p;
-    bool log = false, snapshots = false;
-    for (auto const& entry : fs.list(directory, ec)) {
-        log = log || perdure::wal_format::segment_sequence(entry.name) ||
-              entry.name == perdure::wal_format::lock_name;
-        snapshots = snapshots || is_snapshot(entry);
-        if (entry.is_directory && entry.name == "log")
-            p.log = directory + "/log";
-        if (entry.is_directory && entry.name == "snapshots")
-            p.snapshots = directory + "/snapshots";
-    }
-    if (log)
-        p.log = directory;
-    if (snapshots)
-        p.snapshots = directory;
-    return p;
-}
-
-/// A new directory that gets its name when everything in it is complete and durable.
-class new_directory {
-public:
-    new_directory(std::string path, error_code& ec) : path_(std::move(path))
-    {
-        if (std::filesystem::exists(path_))
-            ec = boost::system::errc::make_error_code(boost::system::errc::file_exists);
-        else
-            std::filesystem::remove_all(temporary()), files_.create_directories(temporary(), ec);
-    }
-    std::string temporary() const { return path_ + ".unfinished"; }
-    std::string make(std::string const& name, error_code& ec)
-    {
-        auto const path = name.empty() ? temporary() : temporary() + '/' + name;
-        files_.create_directories(path, ec);
-        return path;
-    }
-    void publish(error_code& ec)
-    {
-        files_.sync_directory(temporary(), ec);
-        if (!ec)
-            files_.rename(temporary(), path_, perdure::rename_mode::no_replace, ec);
-        auto const parent = std::filesystem::path(path_).parent_path().string();
-        if (!ec)
-            files_.sync_directory(parent.empty() ? "." : parent, ec);
-    }
-
-private:
-    files files_;
-    std::string path_;
-};
 
 // -- logs ------------------------------------------------------------------------------------------
 
@@ -89,6 +27,7 @@ struct copied_log {
     perdure::recovered_log source;
     std::uint64_t records = 0;
     perdure::position_range positions;
+    std::optional<log_extent> entries; ///< In the copy, if it is a group member's log.
     std::uint64_t last_written_ms = 0;
     error_code error;
 };
@@ -150,7 +89,7 @@ inline void remove_log(std::string const& directory, error_code& ec)
 /** Writes a log anew into a directory, positions kept; a log that is there is replaced. The source may be in use:
  *  what is appended meanwhile is not copied, and if a trim takes a file away, the copy begins again.
  */
-inline copied_log copy_log(std::string const& from, std::string const& to, copy_range const& range,
+inline copied_log copy_log(places const& from, std::string const& to, copy_range const& range,
                            perdure::recovery_mode mode)
 {
     using namespace perdure;
@@ -159,7 +98,7 @@ inline copied_log copy_log(std::string const& from, std::string const& to, copy_
         remove_log(to, c.error);
         if (c.error)
             return c;
-        log_directory source(from);
+        auto source = from.open_log();
         // Judged first, so that the copy has the log's identity and begins where the log does.
         c.source = judge_log(source, mode);
         c.error = c.source.error;
@@ -191,6 +130,8 @@ inline copied_log copy_log(std::string const& from, std::string const& to, copy_
                 out.finish(c.error);
             c.records = out.records();
             c.positions = {first, last};
+            if (log_directory copy(to, {}); !c.error)
+                c.entries = entries_of(from, c.source.log, copy, mode);
         }
         if (!is_gone(c.error) || attempt == attempts_max)
             return c;

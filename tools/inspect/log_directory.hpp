@@ -4,6 +4,7 @@
 #ifndef PERDURE_TOOLS_INSPECT_LOG_DIRECTORY_HPP
 #define PERDURE_TOOLS_INSPECT_LOG_DIRECTORY_HPP
 
+#include <perdure/wal/detail/log_directories.hpp>
 #include <perdure/wal/log_reader.hpp>
 #include <perdure/wal/lz4.hpp>
 #include <perdure/wal/recovery.hpp>
@@ -39,7 +40,8 @@ inline bool is_gone(error_code const& ec)
  */
 class log_directory {
 public:
-    explicit log_directory(std::string path) : path_(std::move(path)) {}
+    /// @param second  the log's second directory, or empty
+    log_directory(std::string path, std::string second) : in_(std::move(path), std::move(second)) {}
 
     /// Again: no effect.
     void load(error_code& ec)
@@ -67,11 +69,9 @@ public:
         return ec || now.segments != segments_ || now.written != written_;
     }
 
-    std::string const& path() const { return path_; }
-    std::string path_of(std::uint64_t sequence) const
-    {
-        return path_ + '/' + perdure::wal_format::segment_name(sequence);
-    }
+    std::string const& path() const { return in_.first; }
+    /// The same log, not loaded yet.
+    log_directory anew() const { return {in_.first, in_.second}; }
 
     // A segment source.
     std::vector<perdure::stored_segment> const& segments() const { return segments_; }
@@ -79,7 +79,7 @@ public:
                      error_code& ec)
     {
         if (!file_.is_open() || open_ != sequence) {
-            file_ = files_.open(path_of(sequence), perdure::open_mode::read, ec);
+            file_ = in_.open(files_, sequence, perdure::open_mode::read, ec);
             if (ec)
                 return 0;
             open_ = sequence;
@@ -123,16 +123,20 @@ private:
     }
     std::vector<perdure::stored_segment> list(error_code& ec)
     {
+        ec = {};
         std::vector<perdure::stored_segment> all;
-        for (auto const& entry : files_.list(path_, ec))
-            if (auto const n = perdure::wal_format::segment_sequence(entry.name);
-                n && *n != 0 && !entry.is_directory)
-                all.push_back({*n, entry.size});
+        for (auto const& directory : {in_.first, in_.second})
+            if (!ec && !directory.empty())
+                for (auto const& entry : files_.list(directory, ec))
+                    if (auto const n = perdure::wal_format::segment_sequence(entry.name);
+                        n && *n != 0 && !entry.is_directory)
+                        all.push_back({*n, entry.size});
+        std::ranges::stable_sort(all, {}, &perdure::stored_segment::sequence);
         return all;
     }
     std::uint64_t written_of(perdure::stored_segment const& s, error_code& ec)
     {
-        auto file = files_.open(path_of(s.sequence), perdure::open_mode::read, ec);
+        auto file = in_.open(files_, s.sequence, perdure::open_mode::read, ec);
         std::vector<std::byte> buffer(64 * 1024);
         for (std::uint64_t end = s.size; !ec && end != 0;) {
             auto const wanted = std::min<std::uint64_t>(buffer.size(), end);
@@ -146,7 +150,7 @@ private:
     }
 
     files files_;
-    std::string path_;
+    perdure::detail::log_directories in_;
     bool loaded_ = false, settled_ = false;
     std::vector<perdure::stored_segment> segments_;
     std::map<std::uint64_t, std::uint64_t> written_;
@@ -238,7 +242,7 @@ inline perdure::recovered_log judge_log(log_directory& source, perdure::recovery
             [](perdure::position_range) {});
         if (!is_gone(log.error) || attempt == attempts_max)
             return log;
-        source = log_directory(source.path());
+        source = source.anew();
     }
 }
 

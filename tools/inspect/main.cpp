@@ -48,8 +48,8 @@ public:
             return compare();
         bool const from_s3 = args_.paths[0].starts_with("s3://");
         for (auto& path : args_.paths)
-            while (path.size() > 1 && path.ends_with('/') && !(from_s3 && &path == &args_.paths[0]))
-                path.pop_back();
+            if (!from_s3 || &path != &args_.paths[0])
+                path = named_path(path);
         error_code ec;
         if (from_s3) {
             if (c != "restore")
@@ -64,9 +64,8 @@ public:
                 std::cerr << "perdure-inspect: " << name << " is damaged and was left out\n";
             return ec ? failed(args_.paths[0], ec) : damaged.empty() ? clean : corruption;
         }
-        at_ = find_places(args_.paths[0], ec);
-        if (ec)
-            return failed(args_.paths[0], ec);
+        if (!find(args_.paths[0], args_.second_directory, at_))
+            return input_output;
         if (!at_.log && !at_.snapshots) {
             std::cerr << "perdure-inspect: there is neither a log nor a snapshot in "
                       << args_.paths[0] << '\n';
@@ -98,6 +97,24 @@ public:
     }
 
 private:
+    // Finds the parts of a directory, or says why this tool cannot read all of them.
+    bool find(std::string const& directory, std::optional<std::string> const& second, places& found)
+    {
+        error_code ec;
+        found = find_places(directory, ec);
+        found.second = second.value_or(found.second);
+        if (ec)
+            failed(directory, ec);
+        else if (is_unfinished(directory))
+            std::cerr << "perdure-inspect: " << directory << " is an unfinished copy; make it again\n";
+        else if (!found.second.empty() && (files().list(found.second, ec), ec))
+            std::cerr << "perdure-inspect: the second directory of " << directory << ", " << found.second << ": "
+                      << ec.message() << "; mount it, or name it with --second-directory\n";
+        else
+            return true;
+        return false;
+    }
+
     // Two files of perdure::rehearse: each line has a position, and what the command or the state came to.
     int compare()
     {
@@ -234,17 +251,45 @@ private:
     }
 
     // A log must reach back to a snapshot that it belongs to.
-    int check_together(position_range log, std::vector<found_snapshot> const& all)
+    int check_together(snapshot_range log, perdure::wal_format::log_id const& id,
+                       std::vector<found_snapshot> const& all)
     {
-        if (stands_within(log, all) || (all.empty() && log.first <= 1))
+        for (auto const& s : all)
+            if (auto const of = s.info.log_id; !s.error && of != perdure::hash128() &&
+                                               (of.high != id.high || of.low != id.low)) {
+                std::cerr << "perdure-inspect: " << s.name << " belongs to another log\n";
+                return corruption;
+            }
+        if (stands_within(log, all) || (all.empty() && perdure::detail::reaches_end(1, log)))
             return clean;
         std::cerr << "perdure-inspect: no intact snapshot stands within the log, which begins at "
                   << log.first << '\n';
         return corruption;
     }
 
+    int print_manifest(perdure::wal_format::log_id const& log)
+    {
+        if (!at_.state || at_.log == args_.paths[0] || !exists(at_.state->path(state_directory::manifest_name)))
+            return clean;
+        auto const& m = at_.identity;
+        if (!m) {
+            out_.item("manifest", {{"state", "damaged; the next opening writes a new one"}});
+            return corruption;
+        }
+        // A log without segments has no id.
+        bool const lost = at_.log && log == perdure::wal_format::log_id();
+        out_.item("manifest", {{"state", m->log == log ? "intact" : lost ? "its log is missing" : "of another log"},
+                               {"of", m->of == manifest::kind::member ? "a group member" : "a durable state"},
+                               {"type", m->type},
+                               {"second", m->second_directory},
+                               {"marks", m->history.size()}});
+        return lost ? corruption : clean;
+    }
+
     int verify()
     {
+        std::optional<log_extent> entries;
+        snapshot_range extent;
         int result = clean;
         perdure::recovered_log log;
         std::vector<found_snapshot> all;
@@ -254,13 +299,16 @@ private:
         for (int attempt = 1;; ++attempt) {
             auto const before = position_range{log.front, log.last};
             if (at_.log) {
-                log_directory source(*at_.log);
+                auto source = at_.open_log();
                 log = judge_log(source, mode());
+                if (!log.error && (at_.snapshots || at_.log != args_.paths[0]))
+                    entries = entries_of(at_, log.log, source, mode());
             }
             if (at_.snapshots)
                 all = check_snapshots(*at_.snapshots, ec);
             auto const now = position_range{log.front, log.last};
-            if (!at_.log || !at_.snapshots || ec || log.error || stands_within(now, all) ||
+            extent = extent_of(now, entries);
+            if (!at_.log || !at_.snapshots || ec || log.error || stands_within(extent, all) ||
                 (attempt != 1 && now == before) || attempt == attempts_max)
                 break;
         }
@@ -268,19 +316,19 @@ private:
             print("log", log);
             result = code_of(log);
         }
-        if (at_.snapshots) {
+        if (at_.snapshots)
             result = worse(result, print_snapshots(*at_.snapshots, all, ec));
-            if (at_.log && result <= torn_tail)
-                result = worse(result, check_together({log.front, log.last}, all));
-        }
-        return result;
+        // A durable state may keep its snapshots elsewhere, but a member does not.
+        if (at_.log && (at_.snapshots || entries) && result <= torn_tail)
+            result = worse(result, check_together(extent, log.log, all));
+        return at_.log && !log.error ? worse(result, print_manifest(log.log)) : result;
     }
 
     int stat()
     {
         int result = clean;
         if (at_.log) {
-            log_directory source(*at_.log);
+            auto source = at_.open_log();
             auto const log = judge_log(source, mode());
             std::uint64_t bytes = 0;
             for (auto const& s : source.segments()) {
@@ -332,7 +380,7 @@ private:
 
     int dump()
     {
-        log_directory source(*at_.log);
+        auto source = at_.open_log();
         auto const from = args_.number("--from", 0), to = args_.number("--to", position(-1));
         auto const log = read_log(
             source, mode(),
@@ -357,7 +405,7 @@ private:
         position next = 0;
         for (;;) {
             std::deque<std::tuple<position, std::string, std::uint64_t>> kept;
-            log_directory source(*at_.log);
+            auto source = at_.open_log();
             auto const log = read_log(
                 source, mode(),
                 [&](position p, std::span<std::byte const> b, std::uint64_t ms) {
@@ -385,22 +433,32 @@ private:
     int copy(copy_range const& range, bool with_snapshots)
     {
         error_code ec;
-        new_directory target(args_.paths[1], ec);
-        if (ec)
+        bool const is_state = at_.log != args_.paths[0] && at_.snapshots != args_.paths[0];
+        files fs;
+        draft target(fs, args_.paths[1],
+                     is_state ? draft_layout::state : at_.log ? draft_layout::log : draft_layout::snapshots);
+        target.check(ec);
+        if (!ec && target.root() != args_.paths[1])
+            std::filesystem::remove_all(target.root());
+        if (!ec)
+            target.begin(ec);
+        if (ec) {
+            target.discard();
             return failed(args_.paths[1], ec);
-        bool const both = at_.log != args_.paths[0] && at_.snapshots != args_.paths[0];
-        std::string to_log;
+        }
         std::optional<snapshot_copy> snapshots;
-        if (at_.log)
-            to_log = target.make(both ? "log" : "", ec);
-        if (!ec && with_snapshots && at_.snapshots)
-            snapshots.emplace(*at_.snapshots, target.make(both ? "snapshots" : "", ec));
-        if (ec)
-            return failed(target.temporary(), ec);
+        if (with_snapshots && at_.snapshots)
+            snapshots.emplace(*at_.snapshots, target.snapshots());
         copied_log c;
-        if (int const broken = copy_parts(range, to_log, c, snapshots); broken != clean) {
-            std::filesystem::remove_all(target.temporary());
+        if (int const broken = copy_parts(range, at_.log ? target.log() : "", c, snapshots); broken != clean) {
+            target.discard();
             return broken;
+        }
+        if (is_state)
+            copy_identity(*at_.state, state_directory(target.root()), c.source.log, ec);
+        if (ec) {
+            target.discard();
+            return failed(args_.paths[0], ec);
         }
         int result = clean;
         if (at_.log) {
@@ -414,29 +472,41 @@ private:
         }
         int verified = clean;
         if (snapshots) {
-            snapshots->finish(range.last + 1, c.positions, ec);
-            if (ec)
+            auto const extent = extent_of(c.positions, c.entries);
+            snapshots->finish(c.entries && range.last != copy_range().last ? c.entries->next : range.last + 1,
+                              extent, ec);
+            if (ec) {
+                target.discard();
                 return failed(snapshots->where(), ec);
+            }
             out_.item("snapshots", {{"copied", snapshots->copied().size()},
                                     {"left_out", snapshots->left_out()}});
             for (auto const& s : snapshots->damaged())
                 result = worse(result, failed(*at_.snapshots + '/' + s.name, s.error));
             if (at_.log)
-                verified = check_together(c.positions, snapshots->copied());
+                verified = check_together(extent, c.source.log, snapshots->copied());
         }
         // The copy is judged as it stands on disk, before it gets its name.
         arguments check;
         check.command = "verify";
         check.json = args_.json;
-        check.paths = {target.temporary()};
+        check.paths = {target.root()};
+        inspector judge(check);
+        if (at_.log)
+            judge.at_.log = target.log();
+        if (snapshots)
+            judge.at_.snapshots = target.snapshots();
+        judge.at_.identity = at_.identity;
         if (verified == clean)
-            verified = inspector(check).run();
+            verified = judge.verify();
         if (verified != clean) {
             std::cerr << "perdure-inspect: the copy cannot be trusted and stays in "
-                      << target.temporary() << '\n';
+                      << target.root() << '\n';
             return worse(verified, result);
         }
         target.publish(ec);
+        if (state_directory const made(args_.paths[1]); !ec && is_state && !(at_.log && at_.snapshots))
+            std::filesystem::remove(at_.log ? made.snapshots() : made.log()); // The source lacks it too.
         return ec ? failed(args_.paths[1], ec) : result;
     }
     // Snapshots first: the log then reaches back to them, unless it was trimmed meanwhile. In that case there are newer
@@ -452,7 +522,7 @@ private:
                 return failed(snapshots->where(), ec);
             if (to_log.empty())
                 return clean;
-            c = copy_log(*at_.log, to_log, range, mode());
+            c = copy_log(at_, to_log, range, mode());
             if (c.error) {
                 print("log", c.source);
                 return failed(*at_.log, c.error);
@@ -464,13 +534,14 @@ private:
                           << ", and so has nothing up to " << range.last << '\n';
                 return wrong_usage;
             }
-            if (!snapshots || snapshots->within(c.positions))
+            auto const extent = extent_of(c.positions, c.entries);
+            if (!snapshots || snapshots->within(extent))
                 return clean;
-            auto const seen = snapshots->add(std::min(range.last, c.positions.last) + 1, ec);
+            auto const seen = snapshots->add(extent.next, ec);
             if (ec)
                 return failed(snapshots->where(), ec);
             // Without a newer one it was not a trim, and check_together judges.
-            if (seen == 0 || snapshots->within(c.positions))
+            if (seen == 0 || snapshots->within(extent))
                 return clean;
             if (attempt == attempts_max) {
                 std::cerr << "perdure-inspect: " << *at_.log
@@ -488,7 +559,7 @@ private:
             throw bad_usage{"--time is for logs, and there is none in " + args_.paths[0]};
         error_code ec;
         for (int attempt = 1; args_.time; ++attempt) {
-            log_directory source(*at_.log);
+            auto source = at_.open_log();
             auto const last = last_written_by(*args_.time, source, mode(), ec);
             if (!ec)
                 range.last = std::min(range.last, last);
@@ -519,12 +590,12 @@ private:
         error_code ec;
         for (int n = 1; to.empty() || std::filesystem::exists(to); ++n)
             to = *at_.log + ".copy" + std::to_string(n);
-        auto const all = fs.list(*at_.log, ec);
-        if (!ec)
-            fs.create_directories(to, ec);
-        for (auto const& entry : all)
-            if (!ec && !entry.is_directory)
-                copy_file(*at_.log + '/' + entry.name, to + '/' + entry.name, ec);
+        fs.create_directories(to, ec);
+        for (auto const& from : {*at_.log, at_.second})
+            if (!ec && !from.empty())
+                for (auto const& entry : fs.list(from, ec))
+                    if (!ec && !entry.is_directory && !exists(to + '/' + entry.name))
+                        copy_file(from + '/' + entry.name, to + '/' + entry.name, ec);
         if (!ec)
             fs.sync_directory(to, ec);
         if (ec)
@@ -532,7 +603,7 @@ private:
         return !ec;
     }
 
-    // The state gets another history than the one that its backups have: see docs/formats/backup.md.
+    // Released versions do not see from the manifest that the history has changed: docs/formats/backup.md.
     void forget_backups()
     {
         auto const file = std::filesystem::path(*at_.log).parent_path() / "backups";
@@ -551,6 +622,7 @@ private:
         boost::asio::io_context io;
         perdure::wal_options o;
         o.directory = *at_.log;
+        o.second_directory = at_.second;
         o.mode = mode;
         o.verify_everything = true;
         o.owner = "perdure-inspect";
@@ -591,17 +663,21 @@ private:
     int mend()
     {
         error_code ec;
-        auto const other = find_places(*args_.from, ec);
-        if (ec || !other.log)
-            return failed(*args_.from, ec ? ec : perdure::errc::segment_missing);
+        places other;
+        if (!find(named_path(*args_.from), std::nullopt, other))
+            return input_output;
+        if (!other.log)
+            return failed(*args_.from, perdure::errc::segment_missing);
         perdure::wal_options o;
         o.packing = packing();
         o.read_only = !args_.apply;
         o.directory = *at_.log;
+        o.second_directory = at_.second;
         std::random_device random;
         perdure::closed_log_copy<files> mine(files(), o, random());
         o.read_only = true;
         o.directory = *other.log;
+        o.second_directory = other.second;
         perdure::closed_log_copy<files> theirs(files(), o, random());
         auto const before = mine.open(ec);
         if (ec)
@@ -673,7 +749,7 @@ private:
         if (args_.from)
             return mend();
         auto const mode = args_.mode.value_or(recovery_mode::salvage);
-        log_directory source(*at_.log);
+        auto source = at_.open_log();
         auto const before = judge_log(source, recovery_mode::tail);
         print("log", before);
         if (code_of(before) == clean) {
@@ -704,7 +780,7 @@ private:
         if (!args_.numbers.contains("--position"))
             throw bad_usage{"cut needs --position N, the last record to keep"};
         auto const last = last_wanted();
-        log_directory source(*at_.log);
+        auto source = at_.open_log();
         std::uint64_t dropped = 0;
         auto const before = read_log(
             source, mode(),
@@ -750,7 +826,7 @@ private:
                         m.restore(std::move(point));
                     break;
                 }
-        log_directory source(*at_.log);
+        auto source = at_.open_log();
         auto const log = read_log(
             source, recovery_mode::salvage,
             [&](position, std::span<std::byte const> record, std::uint64_t) {

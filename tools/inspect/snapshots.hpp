@@ -5,6 +5,8 @@
 #define PERDURE_TOOLS_INSPECT_SNAPSHOTS_HPP
 
 #include "log_directory.hpp"
+#include <perdure/durable/detail/recoverable.hpp>
+#include <perdure/replicated/log_point.hpp>
 #include <perdure/snapshot/lz4.hpp>
 #include <perdure/snapshot/reader.hpp>
 #include <perdure/snapshot/slices.hpp>
@@ -140,11 +142,26 @@ inline std::vector<found_snapshot> check_snapshots(std::string const& directory,
     }
 }
 
+/// The positions from which a log continues a snapshot.
+struct snapshot_range : perdure::detail::log_extent {
+    bool counts_entries = false; ///< The log is a group member's.
+};
+
+/// A member's snapshot begins with its point in the group's log. Returns 0 if it has none.
+inline position entry_after(found_snapshot const& s)
+{
+    error_code ec;
+    perdure::byte_reader in(s.front);
+    auto const point = perdure::decode_log_point(in.bytes(in.u32()), ec);
+    return ec ? 0 : point.index + 1;
+}
+
 /// Whether one of them is intact and stands where the log begins, ends or is.
-inline bool stands_within(perdure::position_range log, std::vector<found_snapshot> const& all)
+inline bool stands_within(snapshot_range log, std::vector<found_snapshot> const& all)
 {
     return std::any_of(all.begin(), all.end(), [&](found_snapshot const& s) {
-        return !s.error && s.info.position >= log.first && s.info.position <= log.last + 1;
+        return !s.error &&
+               perdure::detail::reaches_end(log.counts_entries ? entry_after(s) : s.info.position, log);
     });
 }
 
@@ -198,14 +215,14 @@ public:
         }
     }
     /// Whether a copy of the log fits one of them.
-    bool within(perdure::position_range log) const { return stands_within(log, copied_); }
+    bool within(snapshot_range log) const { return stands_within(log, copied_); }
 
     /** Drops what is behind `limit`, and packs that are not needed; the rest is durable then.
      *
      *  The newest that was taken in slices may hold effects of records behind its position, and so behind the limit. It is
      *  dropped too if the copy of the log leads there from an older one, or from its beginning.
      */
-    void finish(perdure::position limit, perdure::position_range log, error_code& ec)
+    void finish(perdure::position limit, snapshot_range log, error_code& ec)
     {
         where_ = to_;
         auto const newest = std::ranges::max_element(

@@ -1,0 +1,147 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TOOLS_INSPECT_PLACES_HPP
+#define PERDURE_TOOLS_INSPECT_PLACES_HPP
+
+#include "log_directory.hpp"
+#include "snapshots.hpp"
+#include <perdure/durable/detail/recoverable.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/replicated/log.hpp>
+#include <perdure/standby/detail/backup_draft.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace inspect {
+
+using perdure::detail::draft_layout;
+using perdure::detail::log_extent;
+using perdure::detail::manifest;
+using perdure::detail::state_directory;
+using draft = perdure::detail::backup_draft<files>;
+
+/// Returns a path whose last part is the directory's own name, so that a suffix can follow it.
+inline std::string named_path(std::string path)
+{
+    while (path.size() > 1 && path.ends_with('/'))
+        path.pop_back();
+    auto const name = std::filesystem::path(path).filename();
+    if (name != "." && name != "..")
+        return path;
+    auto const whole = std::filesystem::weakly_canonical(path);
+    return (whole.has_filename() ? whole : whole.parent_path()).string();
+}
+
+/// The parts of a directory that holds a log, a snapshot store, or a state.
+struct places {
+    std::optional<std::string> log;
+    std::optional<std::string> snapshots;
+    std::string second; ///< The log's second directory. Empty if it has none.
+    /// The state whose directory this is, or whose log.
+    std::optional<state_directory> state;
+    std::optional<manifest> identity;
+
+    log_directory open_log() const { return log_directory(*log, second); }
+};
+
+/// Whether a crash has interrupted a copy into this directory.
+inline bool is_unfinished(std::string const& directory)
+{
+    files fs;
+    for (auto const layout : {draft_layout::state, draft_layout::log, draft_layout::snapshots})
+        if (draft(fs, directory, layout).is_unfinished())
+            return true;
+    return false;
+}
+
+inline places find_places(std::string const& directory, error_code& ec)
+{
+    files fs;
+    places p;
+    state_directory const state(directory);
+    bool log = false, snapshots = false;
+    for (auto const& entry : fs.list(directory, ec)) {
+        log = log || perdure::wal_format::segment_sequence(entry.name) ||
+              entry.name == perdure::wal_format::lock_name;
+        snapshots = snapshots || is_snapshot(entry);
+        if (entry.is_directory && state.path(entry.name) == state.log())
+            p.log = state.log();
+        if (entry.is_directory && state.path(entry.name) == state.snapshots())
+            p.snapshots = state.snapshots();
+    }
+    if (log)
+        p.log = directory;
+    if (snapshots)
+        p.snapshots = directory;
+    if (std::filesystem::path const path(directory); log && path.filename() == "log")
+        p.state.emplace(path.has_parent_path() ? path.parent_path().string() : ".");
+    else if (!log && !snapshots)
+        p.state = state;
+    // The directory above a log may be anything, so its errors do not count.
+    if (error_code above; !ec && p.state)
+        p.identity = p.state->read_identity(fs, log ? above : ec).manifest;
+    if (p.identity)
+        p.second = p.identity->second_directory;
+    return p;
+}
+
+/** The entries that a group member's log has. Returns nothing for another log.
+ *
+ *  A member's snapshots count entries, and not records. The records themselves show a member whose
+ *  directory has no manifest.
+ */
+inline std::optional<log_extent> entries_of(places const& at, perdure::wal_format::log_id const& id,
+                                            log_directory& source, perdure::recovery_mode mode)
+{
+    if (at.identity && at.identity->log == id && at.identity->of != manifest::kind::member)
+        return std::nullopt;
+    perdure::replicated_log entries;
+    error_code foreign;
+    auto const log = read_log(
+        source, mode,
+        [&](position, std::span<std::byte const> record, std::uint64_t) {
+            if (!foreign)
+                entries.replay(record, foreign);
+        },
+        [&](perdure::position_range) { entries.replay_gap(); });
+    if (log.error || foreign || entries.disk() == 0)
+        return std::nullopt;
+    return log_extent{entries.base() + 1, entries.length() + 1};
+}
+
+/// The positions that a snapshot may have if the log is to continue from it.
+inline snapshot_range extent_of(perdure::position_range records, std::optional<log_extent> entries)
+{
+    // A member may get a snapshot from the leader that lies after its own entries.
+    return entries ? snapshot_range{{entries->first, perdure::wal_format::position_limit}, true}
+                   : snapshot_range{{records.first, records.last + 1}, false};
+}
+
+/** Copies a state's manifest, its list of commands and its epochs.
+ *
+ *  Call it after the log was copied, so that the manifest has the marks of all records.
+ */
+inline void copy_identity(state_directory const& from, state_directory const& to,
+                          perdure::wal_format::log_id const& log, error_code& ec)
+{
+    files fs;
+    auto found = from.read_identity(fs, ec);
+    for (auto const name : {state_directory::commands_name, std::string_view("epochs")})
+        if (!ec && exists(from.path(name)))
+            copy_file(from.path(name), to.path(name), ec);
+    if (ec || !found.manifest || found.manifest->log != log)
+        return;
+    found.manifest->second_directory.clear(); // The copy has all segments in one directory.
+    to.write_manifest(fs, *found.manifest, !found.has_commands_file, ec);
+}
+
+} // namespace inspect
+
+#endif
