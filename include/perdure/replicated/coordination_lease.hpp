@@ -27,6 +27,7 @@ namespace detail {
 /// Renews leases.
 struct lease_keeper {
     virtual ~lease_keeper() = default;
+    /// Counts the time that the machine sleeps.
     virtual time_point now() const = 0;
     virtual void end(std::uint64_t lease) = 0;
 };

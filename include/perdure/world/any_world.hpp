@@ -85,6 +85,7 @@ struct timer_inside {
 struct world_inside {
     virtual ~world_inside() = default;
     virtual time_point now() const = 0;
+    virtual time_point now_with_suspend() const = 0;
     virtual std::uint64_t entropy() const = 0;
     virtual std::string process_name() const = 0;
     virtual any_files blocking_files() const = 0;
@@ -186,6 +187,9 @@ public:
 
     executor_type get_executor() const noexcept { return executor_; }
     time_point now() const { return inside_->now(); } ///< See has_time.
+    /// The clock for leases and other promises, because it counts the time that the machine sleeps.
+    /// Compare it only with itself. It is now() if the wrapped World lacks has_suspend_clock.
+    time_point now_with_suspend() const { return inside_->now_with_suspend(); }
     /// See has_entropy.
     std::uint64_t entropy() const { return inside_->entropy(); }
     /// The name for display; empty if the World has none.

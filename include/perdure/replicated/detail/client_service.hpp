@@ -86,7 +86,7 @@ private:
 
     void welcome(member_id client, state_engine const& state)
     {
-        client_message::welcome w{.leader = replica_->leader(world_.now()),
+        client_message::welcome w{.leader = replica_->leader(world_.now_with_suspend()),
                                   .forms = forms_in(state.types())};
         for (auto const& m : replica_->members().members)
             w.members.push_back({m.id, m.address});
@@ -164,7 +164,7 @@ private:
         else if (ec &&
                  ec.category() != category()) // Its number means something else on another machine.
             ec = is_query ? errc::query_threw : errc::apply_threw;
-        client_message::answer a{r.number, replica_->leader(world_.now()), ec};
+        client_message::answer a{r.number, replica_->leader(world_.now_with_suspend()), ec};
         if (!ec)
             a.result = result;
         auto const unsent = peers_->send(client, 0, client_message::encode(a));

@@ -73,7 +73,7 @@ public:
     replicated_engine const& group() const noexcept override { return group_; }
     bool has_ended() const noexcept { return stopped_by_.failed(); }
     asio::any_io_executor executor() const override { return executor_; }
-    time_point now() const override { return world_.now(); }
+    time_point now() const override { return world_.now_with_suspend(); }
 
     void get(std::string key, waiting<coordinated_value> who) override
     {
@@ -355,11 +355,11 @@ private:
 
     void sleep()
     {
-        auto const next = (std::min)(renewals_.next(), looks_.next());
+        auto const next = timer_time(world_, (std::min)(renewals_.next(), looks_.next()));
         if (stopped_by_ || next >= timer_at_)
             return;
         timer_at_ = next;
-        this->set(timer_, next - now(), [this] {
+        this->set(timer_, next - world_.now(), [this] {
             timer_at_ = (time_point::max)();
             beat();
         });

@@ -12,6 +12,7 @@
 #include <perdure/replicated/detail/etcd_text.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/alarm.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/attached.hpp>
 #include <perdure/world/detail/run_on.hpp>
@@ -73,7 +74,7 @@ public:
     }
 
     asio::any_io_executor executor() const override { return world_.get_executor(); }
-    time_point now() const override { return world_.now(); }
+    time_point now() const override { return world_.now_with_suspend(); }
 
     void get(std::string key, waiting<coordinated_value> who) override
     {
@@ -185,7 +186,7 @@ private:
 
     asio::awaitable<etcd_answer> ask(std::string_view path, json::object const& request)
     {
-        return ask(path, request, now() + etcd_.patience());
+        return ask(path, request, world_.now() + etcd_.patience());
     }
     /** Sends a linearizable request, whose revision cannot be lower than any seen before.
      *
@@ -452,7 +453,7 @@ private:
             auto l = h->lease.lock();
             if (!l)
                 co_return;
-            h->beat.expires_at((std::min)(l->asked + l->ttl / 3, l->until));
+            h->beat.expires_at(timer_time(world_, (std::min)(l->asked + l->ttl / 3, l->until)));
             l.reset();
             error_code given_back;
             co_await h->beat.async_wait(asio::redirect_error(asio::use_awaitable, given_back));
@@ -460,7 +461,7 @@ private:
             if (!l)
                 co_return;
             auto const asked = l->asked = now();
-            auto const until = l->until;
+            auto const until = timer_time(world_, l->until);
             l.reset();
             auto const ec = co_await renew(*h, until);
             l = h->lease.lock();

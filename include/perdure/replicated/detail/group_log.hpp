@@ -131,13 +131,13 @@ public:
                            "a member's address, which must be host:port, such as 10.0.0.2:7001");
         if (ec)
             return as_waiting(who, executor_)->complete_all(ec);
-        wishes_.add(std::move(wish), who, after(world_.now(), options_.patience));
+        wishes_.add(std::move(wish), who, after(world_.now_with_suspend(), options_.patience));
         wake();
     }
 
     replicated_status status() const override
     {
-        auto s = status_of(*replica_, options_.consensus, world_.now(),
+        auto s = status_of(*replica_, options_.consensus, world_.now_with_suspend(),
                            phase_ == phase::stopped ? "stopped: " + stopped_by_.message()
                            : phase_ != phase::open  ? "not open"
                                                     : beginning_.why_it_waits());
@@ -212,7 +212,7 @@ public:
         auto const patience =
             leaving_ ? (std::min)(options_.patience, 2 * options_.consensus.election_timeout)
                      : options_.patience;
-        requests_.add_command(ticket, after(world_.now(), patience));
+        requests_.add_command(ticket, after(world_.now_with_suspend(), patience));
         if (forms_.guesses())
             if (auto const r = decode_durable_record(record);
                 r && !(r->key.text.empty() && r->state.empty()))
@@ -223,7 +223,7 @@ public:
     std::uint64_t ask() override
     {
         auto const ticket = replica_->read();
-        requests_.add_question(ticket, after(world_.now(), options_.patience));
+        requests_.add_question(ticket, after(world_.now_with_suspend(), options_.patience));
         wake();
         return ticket;
     }
@@ -253,7 +253,7 @@ public:
     void close(done_function done) override
     {
         closing_ = std::move(done);
-        closing_since_ = world_.now();
+        closing_since_ = world_.now_with_suspend();
         wake();
     }
     void stop() override
@@ -356,7 +356,7 @@ private:
             forms_.begin_new();
         else if (is_surely_alone() && forms_.look(replica_->members().members))
             forms_file_->write();
-        auto const now = world_.now();
+        auto const now = world_.now_with_suspend();
         open_snapshots();
         writer_.note_state();
         beginning_.open(now, replay_.incomplete());
@@ -388,7 +388,7 @@ private:
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         if (phase_ != phase::open)
             return end_closing();
-        auto const now = world_.now();
+        auto const now = world_.now_with_suspend();
         give_up(now);
         if (phase_ != phase::open)
             return; // A question let go of us.
@@ -439,7 +439,7 @@ private:
     // One timer for everything. It may wake us early, which costs a turn and changes nothing.
     void sleep(time_point until)
     {
-        until = requests_.next_deadline(until);
+        until = timer_time(world_, requests_.next_deadline(until));
         if (!timer_.rings_by(until))
             timer_.set(until, [self = this->shared_from_this()] { self->turn(); });
     }
@@ -547,7 +547,7 @@ private:
         if (forms_.said() == before)
             return;
         requests_.give_up_commands(std::exchange(last_guess_, 0));
-        give_up(world_.now());
+        give_up(world_.now_with_suspend());
     }
 
     void message_received(member_id from, std::span<std::byte const> all) override
@@ -571,9 +571,9 @@ private:
                     return;
             }
             if (beginning_.begun())
-                replica_->receive(std::move(m), world_.now());
+                replica_->receive(std::move(m), world_.now_with_suspend());
             else if (m.group != 0)
-                beginning_.join(m, world_.now());
+                beginning_.join(m, world_.now_with_suspend());
             return;
         }
         case group_message::kind::snapshot_ask:
@@ -584,7 +584,7 @@ private:
             return;
         case group_message::kind::wish:
             if (auto const w = group_message::decode_wish(bytes);
-                w && !wishes_.grant(w->wish, world_.now()))
+                w && !wishes_.grant(w->wish, world_.now_with_suspend()))
                 peers_->send(from, 0, group_message::encode_refusal(w->number));
             return;
         case group_message::kind::refusal:
@@ -628,7 +628,7 @@ private:
     {
         if (!beginning_.begun())
             return;
-        replica_->reachable(who, yes, world_.now());
+        replica_->reachable(who, yes, world_.now_with_suspend());
         wake();
     }
     void peers_closed() override { close_log(); }

@@ -128,7 +128,7 @@ private:
     /// @param may_wait  for another snapshot, if none will do.
     void give(member_id to, group_message::snapshot_ask const& a, bool may_wait)
     {
-        hold_until_ = after(world_.now(), patience_);
+        hold_until_ = after(world_.now_with_suspend(), patience_);
         if (!held_ || !will_do(*held_, a))
             return open(to, a, may_wait);
         auto const offset = a.offset < held_->info().raw_size ? a.offset : 0;
@@ -163,7 +163,7 @@ private:
 
     void ask()
     {
-        take_until_ = after(world_.now(), patience_);
+        take_until_ = after(world_.now_with_suspend(), patience_);
         calls_.send(from_, group_message::encode(group_message::snapshot_ask{reaching_, taken_}));
     }
 

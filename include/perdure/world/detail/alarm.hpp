@@ -13,6 +13,17 @@
 
 namespace perdure::detail {
 
+/// Converts a time of now_with_suspend() to the clock of timers, which may stand still during a
+/// suspend. So a timer may ring late: a promise must read the clock, and never rely on a timer.
+template <class World>
+time_point timer_time(World const& world, time_point with_suspend)
+{
+    if (with_suspend == (time_point::max)())
+        return with_suspend;
+    auto const now = world.now_with_suspend();
+    return with_suspend <= now ? world.now() : after(world.now(), with_suspend - now);
+}
+
 /// A timer for one thing at a time. If it is set anew, cancelled or destroyed, the earlier call is dropped, even if it is already queued.
 template <class World>
 class alarm {

@@ -64,6 +64,13 @@ struct world_adapter final : world_inside {
         else
             return {};
     }
+    time_point now_with_suspend() const override
+    {
+        if constexpr (has_suspend_clock<World>)
+            return world.now_with_suspend();
+        else
+            return now();
+    }
     std::uint64_t entropy() const override
     {
         if constexpr (has_entropy<World>)
