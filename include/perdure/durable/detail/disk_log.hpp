@@ -43,6 +43,8 @@ public:
     virtual void logged(error_code, position first, std::size_t count) = 0;
     /// The log is gone.
     virtual void log_ended() = 0;
+    /// It has never passed a command on, and never will. So another copier may replace it.
+    virtual bool is_vacant() const noexcept { return false; }
 
 protected:
     ~log_copier() = default;
@@ -203,7 +205,7 @@ public:
 
     /// Commands count when the copier says so, from now on. None are under way.
     void attach(std::shared_ptr<log_copier> copier) { copier_ = std::move(copier); }
-    bool is_copied() const noexcept { return copier_ != nullptr; }
+    bool is_copied() const noexcept { return copier_ && !copier_->is_vacant(); }
     /// The first position that was not in the log when it was opened.
     position opened_at() const noexcept { return opened_at_; }
 

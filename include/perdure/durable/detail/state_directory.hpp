@@ -7,11 +7,17 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/snapshot_files.hpp>
 #include <perdure/error.hpp>
+#include <perdure/wal/closed_log.hpp>
+#include <perdure/wal/options.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/system/errc.hpp>
 
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,6 +32,14 @@ namespace perdure::detail {
  *     commands     a copy of the manifest's list of commands, which perdure 0.2 and 0.3 check
  *     log/         the log. Its lock is the lock of the whole directory
  *     snapshots/
+ *     epochs       the primaries of the log, if it has standbys
+ *     backups      the backups that have this history
+ *     copy/        a state that will replace this one. See finish_switch() for `ready` and `moving`
+ *     aside/       records and snapshots that were cut off
+ *
+ * Invariants:
+ *   1. the log and the snapshots are changed only under the lock, so the state is closed meanwhile;
+ *   2. records are deleted only after they are put aside, or after their replacement is on disk.
  */
 class state_directory {
 public:
@@ -33,12 +47,27 @@ public:
     static constexpr std::string_view manifest_name = "manifest";
     static constexpr std::string_view commands_name = "commands";
 
-    explicit state_directory(std::string root) : root_(std::move(root)) {}
+    /// @param second  wal_options::second_directory of the state's log
+    explicit state_directory(std::string root, std::string second = {})
+        : root_(std::move(root)), second_(std::move(second))
+    {
+    }
 
     std::string const& root() const noexcept { return root_; }
     std::string log() const { return root_ + "/log"; }
     std::string snapshots() const { return root_ + "/snapshots"; }
     std::string path(std::string_view name) const { return root_ + '/' + std::string(name); }
+
+    /// The place for a newer copy. It has no second directory, because the old log still uses that.
+    state_directory copy() const { return state_directory(root_ + "/copy"); }
+
+    /// The options with this directory's paths.
+    wal_options log_options(wal_options o) const
+    {
+        o.directory = log();
+        o.second_directory = second_;
+        return o;
+    }
 
     /// The stored identity of a directory.
     struct identity {
@@ -90,7 +119,397 @@ public:
                              ec);
     }
 
+    /// Adds the alternatives of another copy's commands that the manifest lacks, because the log
+    /// will get such records. Only an opening may write the manifest otherwise.
+    template <class Files>
+    void add_commands(Files& files, std::vector<listed_command> const& others, error_code& ec) const
+    {
+        ec = {};
+        if (others.empty())
+            return;
+        auto found = read_identity(files, ec);
+        if (!ec && found.manifest && extend(found.manifest->commands, others))
+            write_manifest(files, *found.manifest, true, ec);
+    }
+
+    /// Whether there is a log to open.
+    template <class Files>
+    bool has_log(Files& files) const
+    {
+        error_code none;
+        return std::ranges::any_of(files.list(log(), none), [](directory_entry const& e) {
+            return e.name.ends_with(wal_format::segment_suffix);
+        });
+    }
+
+    /// The last record that a snapshot covers. 0 if there is none.
+    template <class Files>
+    position last_in_snapshots(Files& files, error_code& ec) const
+    {
+        position next = 1;
+        for (auto const& s : positioned_snapshots(files, ec))
+            next = (std::max)(next, s.next);
+        return next - 1;
+    }
+
+    // -- replacing the state with a copy
+
+    /// Empties copy(). The state may be open.
+    template <class Files>
+    void begin_copy(Files& files, error_code& ec) const
+    {
+        ec = {};
+        for (auto const& part : {copy().root(), copy().log(), copy().snapshots()}) {
+            if (!ec)
+                files.create_directories(part, ec);
+            if (!ec)
+                empty(files, part, ec);
+        }
+    }
+
+    /// Gives the copy its manifest. It keeps this directory's commands, unless `m` has more.
+    template <class Files>
+    void write_copy_manifest(Files& files, manifest m, error_code& ec) const
+    {
+        BOOST_ASSERT(m.history.empty());
+        extend(m.commands, read_identity(files, ec).commands);
+        m.second_directory = second_;
+        if (!ec)
+            copy().write_manifest(files, m, true, ec);
+    }
+
+    /// Replaces the state with copy(), which must be complete and closed.
+    /// @par Errors  locked, or the system's. Call finish_switch() before the directory is used again.
+    template <class Files>
+    void switch_to_copy(Files& files, error_code& ec) const
+    {
+        auto held = lock(files, ec);
+        if (!ec)
+            write_small_file(files, copy().root(), "ready", {}, ec);
+        if (!ec)
+            continue_switch(files, held, ec);
+    }
+
+    /** Finishes a switch that a crash or an error has interrupted, if there is one.
+     *
+     *  The file `copy/ready` commits a switch, and the old files are then deleted. Renaming it to
+     *  `copy/moving` records that they are gone, and the copy's files are then moved.
+     */
+    template <class Files>
+    void finish_switch(Files& files, error_code& ec) const
+    {
+        bool const is_pending = exists(files, copy().path("ready"), ec) ||
+                                (!ec && exists(files, copy().path("moving"), ec));
+        if (!is_pending)
+            return;
+        auto held = lock(files, ec);
+        if (!ec)
+            continue_switch(files, held, ec);
+    }
+
+    // -- cutting back
+
+    /// The result of cut_back().
+    struct cut_result {
+        position_range
+            kept{};          ///< The records that were put aside. A snapshot there has the others.
+        bool is_cut = false; ///< Otherwise no snapshot is old enough, and the state is unchanged.
+    };
+
+    /** Copies the end of the state's history to the directory `aside`, and then cuts it off.
+     *
+     *  @param is_fuzzy  a snapshot may hold effects of later records, up to the next snapshot
+     *  @param salt      drawn at random
+     */
+    template <class Files>
+    cut_result cut_back(Files& files, wal_options options, position_range end, bool is_fuzzy,
+                        state_directory const& aside, std::uint64_t salt, error_code& ec) const
+    {
+        // The log's functions take the lock themselves.
+        options = log_options(std::move(options));
+        cut_result out;
+        out.kept = copy_log_end(files, options, end.first, aside.log(), salt, ec);
+        if (ec)
+            return out;
+        log_files<Files> locked({log(), second_}, options.packing);
+        auto const front = open_to_cut(files, locked, options, salt + 5, ec).front;
+        if (!ec)
+            forget_backups(files, ec);
+        if (!ec && (out.kept.first > end.first || out.kept.last < end.last))
+            copy_newest_snapshot(files, aside, ec);
+        if (!ec)
+            copy_manifest(files, aside, ec);
+        bool const can_cut = !ec && remove_snapshots_after(files, end.first, front, is_fuzzy, ec);
+        locked.close_all();
+        if (can_cut && !ec)
+            cut_log(files, options, end.first - 1, "", salt + 10, ec);
+        out.is_cut = can_cut && !ec;
+        return out;
+    }
+
+    /// Removes the files of a directory that is not in use, except evidence of damage.
+    template <class Files>
+    static void empty(Files& files, std::string const& directory, error_code& ec)
+    {
+        // The lock goes first, because a lock without segments means that a log was lost.
+        remove_files(
+            files, directory, [](std::string const& name) { return name == wal_format::lock_name; },
+            ec);
+        if (!ec)
+            remove_files(
+                files, directory, [](std::string const&) { return true; }, ec);
+    }
+
 private:
+    struct positioned_snapshot {
+        snapshot_files::snapshot_file file;
+        position next; ///< The first record after it. 0: its header is damaged.
+    };
+
+    /// Adds the entries and alternatives that only `more` has. Returns whether there were any.
+    static bool extend(std::vector<listed_command>& commands,
+                       std::vector<listed_command> const& more)
+    {
+        bool has_changed = false;
+        for (auto const& other : more) {
+            auto const own = std::ranges::find(commands, other.key, &listed_command::key);
+            if (own == commands.end())
+                commands.push_back(other);
+            else if (own->names.size() < other.names.size())
+                *own = other;
+            else
+                continue;
+            has_changed = true;
+        }
+        return has_changed;
+    }
+
+    /// Returns whether the error only says that a file is missing, and then clears it.
+    static bool is_missing(error_code& ec)
+    {
+        if (ec != boost::system::errc::no_such_file_or_directory)
+            return false;
+        ec = {};
+        return true;
+    }
+
+    template <class Files>
+    static bool exists(Files& files, std::string const& path, error_code& ec)
+    {
+        files.open(path, open_mode::read, ec);
+        return !is_missing(ec) && !ec;
+    }
+
+    /// The directory is locked until the file is closed.
+    template <class Files>
+    typename Files::file lock(Files& files, error_code& ec) const
+    {
+        typename Files::file file;
+        files.create_directories(log(), ec);
+        if (!ec)
+            file =
+                files.open(log() + '/' + std::string(wal_format::lock_name), open_mode::create, ec);
+        if (!ec)
+            file.lock(ec);
+        return file;
+    }
+
+    /// Removes the files whose names are chosen, except evidence of damage.
+    template <class Files>
+    static void remove_files(Files& files, std::string const& directory,
+                             bool (*is_chosen)(std::string const&), error_code& ec)
+    {
+        auto const entries = files.list(directory, ec);
+        if (is_missing(ec))
+            return;
+        for (auto const& e : entries)
+            if (!ec && !e.is_directory && e.name.find(".broken") == std::string::npos &&
+                !e.name.ends_with(".corrupt") && is_chosen(e.name))
+                files.remove(directory + '/' + e.name, ec);
+        if (!ec)
+            files.sync_directory(directory, ec);
+    }
+
+    template <class Files>
+    static void move_files(Files& files, std::string const& from, std::string const& to,
+                           error_code& ec)
+    {
+        files.create_directories(to, ec);
+        if (ec)
+            return;
+        for (auto const& e : files.list(from, ec))
+            if (!ec && !e.is_directory && e.name != "LOCK" && e.name != wal_format::lock_name &&
+                e.name != "moving")
+                files.rename(from + '/' + e.name, to + '/' + e.name, rename_mode::replace, ec);
+        if (!ec)
+            files.sync_directory(to, ec);
+        if (!ec)
+            files.sync_directory(from, ec);
+    }
+
+    /// The state gets another history than the one that its backups have.
+    template <class Files>
+    void forget_backups(Files& files, error_code& ec) const
+    {
+        remove_files(
+            files, root_, [](std::string const& name) { return name == "backups"; }, ec);
+    }
+
+    template <class Files>
+    void continue_switch(Files& files, typename Files::file& held, error_code& ec) const
+    {
+        auto const from = copy();
+        // A killed process may have left a marker that a power cut would take back.
+        files.sync_directory(from.root(), ec);
+        if (!ec && exists(files, from.path("ready"), ec)) {
+            remove_state(files, held, ec);
+            if (!ec)
+                files.rename(from.path("ready"), from.path("moving"), rename_mode::replace, ec);
+            if (!ec)
+                files.sync_directory(from.root(), ec);
+        }
+        if (ec || !exists(files, from.path("moving"), ec))
+            return;
+        move_files(files, from.log(), log(), ec);
+        if (!ec)
+            move_files(files, from.snapshots(), snapshots(), ec);
+        if (!ec)
+            move_files(files, from.root(), root_, ec);
+        if (!ec)
+            files.remove(from.path("moving"), ec);
+        if (!ec)
+            files.sync_directory(from.root(), ec);
+    }
+
+    /// Keeps `epochs` and `commands`, so that their guards hold until the copy's replace them.
+    template <class Files>
+    void remove_state(Files& files, typename Files::file& held, error_code& ec) const
+    {
+        // The lock file must stay while it is held, but its notes are about the old log.
+        held.truncate(0, ec);
+        if (!ec)
+            held.sync(sync_mode::all, ec);
+        if (!ec)
+            remove_files(
+                files, root_,
+                [](std::string const& name) { return name == "backups" || name == manifest_name; },
+                ec);
+        if (!ec)
+            remove_files(
+                files, log(), [](std::string const& name) { return name != wal_format::lock_name; },
+                ec);
+        if (!ec && owns_second_directory(files, ec))
+            remove_files(
+                files, second_,
+                [](std::string const& name) {
+                    return name.starts_with(wal_format::segment_prefix);
+                },
+                ec);
+        if (!ec)
+            empty(files, snapshots(), ec);
+    }
+
+    /// Whether the second directory has only segments of the log that the copy replaces.
+    template <class Files>
+    bool owns_second_directory(Files& files, error_code& ec) const
+    {
+        if (second_.empty())
+            return false;
+        // A released version writes no manifest, and its copy shares the second directory.
+        auto const of_copy = copy().read_identity(files, ec).manifest;
+        if (ec || !of_copy)
+            return false;
+        std::vector<std::byte> page(wal_format::page_bytes);
+        for (auto const& e : files.list(second_, ec)) {
+            if (ec || e.name == wal_format::lock_name)
+                return false;
+            if (!wal_format::segment_sequence(e.name))
+                continue;
+            error_code unreadable;
+            bool damaged = false;
+            auto segment = files.open(second_ + '/' + e.name, open_mode::read, ec);
+            if (ec || segment.read_at(0, page, unreadable) != page.size())
+                continue;
+            auto const header = wal_format::decode_header(page, damaged, unreadable);
+            if (!unreadable && header.log != of_copy->log)
+                return false;
+        }
+        return !is_missing(ec) && !ec;
+    }
+
+    /// Oldest first.
+    template <class Files>
+    std::vector<positioned_snapshot> positioned_snapshots(Files& files, error_code& ec) const
+    {
+        ec = {};
+        std::vector<positioned_snapshot> all;
+        for (auto const& f : snapshot_files::snapshots_in(files, snapshots())) {
+            if (f.pack || ec)
+                continue;
+            auto file = files.open(snapshots() + '/' + name_of(f), open_mode::read, ec);
+            if (!ec)
+                all.push_back({f, snapshot_files::header_of(file, ec).position});
+        }
+        return all;
+    }
+
+    /// Removes the snapshots that may have effects of the record `first` or of later ones. Does
+    /// nothing and returns false if no state would remain. The log begins at `front`.
+    template <class Files>
+    bool remove_snapshots_after(Files& files, position first, position front, bool is_fuzzy,
+                                error_code& ec) const
+    {
+        std::vector<positioned_snapshot> earlier, later;
+        for (auto const& s : positioned_snapshots(files, ec))
+            (s.next == 0 || s.next > first ? later : earlier).push_back(s);
+        if (is_fuzzy && !earlier.empty()) {
+            later.push_back(earlier.back());
+            earlier.pop_back();
+        }
+        if (ec || front > (earlier.empty() ? 1 : earlier.back().next))
+            return false;
+        for (auto const& s : later)
+            if (!ec)
+                files.remove(snapshots() + '/' + name_of(s.file), ec);
+        if (!ec && !later.empty())
+            files.sync_directory(snapshots(), ec);
+        return true;
+    }
+
+    /// Copies all packs too, because it may need them.
+    template <class Files>
+    void copy_newest_snapshot(Files& files, state_directory const& to, error_code& ec) const
+    {
+        using snapshot_files::snapshot_file;
+        files.create_directories(to.snapshots(), ec);
+        auto const all = snapshot_files::snapshots_in(files, snapshots());
+        auto const newest =
+            std::ranges::find(all.rbegin(), all.rend(), false, &snapshot_file::pack);
+        for (auto const& f : all) {
+            if (ec || !(f.pack || &f == &*newest))
+                continue;
+            auto source = files.open(snapshots() + '/' + name_of(f), open_mode::read, ec);
+            if (!ec)
+                snapshot_files::copy_file(files, source, f.size, to.snapshots() + '/' + name_of(f),
+                                          ec);
+        }
+        if (!ec)
+            files.sync_directory(to.snapshots(), ec);
+    }
+
+    /// The manifest guards the meaning of the records that are put aside.
+    template <class Files>
+    void copy_manifest(Files& files, state_directory const& to, error_code& ec) const
+    {
+        auto found = read_identity(files, ec);
+        if (ec || !found.manifest)
+            return;
+        found.manifest->second_directory.clear();
+        files.create_directories(to.root(), ec);
+        if (!ec)
+            to.write_manifest(files, *found.manifest, true, ec);
+    }
+
     /// Returns nothing if there is no such file.
     template <class Files>
     std::optional<std::vector<std::byte>> read(Files& files, std::string_view name,
@@ -104,7 +523,7 @@ private:
         return std::nullopt;
     }
 
-    std::string root_;
+    std::string root_, second_;
 };
 
 } // namespace perdure::detail

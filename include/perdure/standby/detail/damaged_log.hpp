@@ -5,114 +5,82 @@
 #define PERDURE_STANDBY_DETAIL_DAMAGED_LOG_HPP
 
 #include <perdure/repair/repair.hpp>
-#include <perdure/standby/detail/message.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
-#include <perdure/world/any_world.hpp>
-#include <perdure/world/detail/driver.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <memory>
 #include <optional>
 #include <span>
-#include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/* A log that cannot be opened, because it has lost records. It gets them from the primary. */
-template <class World>
-class damaged_log final : public driver<damaged_log<World>, World> {
-    using base = driver<damaged_log, World>;
-    using base::file_job;
-
+/// A log that has lost records, and gets them from the primary. It holds the log's lock. Its
+/// functions block, so they run in file jobs.
+template <class Files>
+class damaged_log {
 public:
-    /// The data that file jobs work on, one job at a time.
-    struct on_disk {
-        on_disk(any_files const& files, wal_options const& options, std::uint64_t salt,
-                error_code& ec)
-            : log(files, options, salt), report(log.open(ec))
-        {
-        }
-        closed_log_copy<any_files> log;
-        recovery_report report;
-        std::optional<repair> missing{}; ///< The records to request from the primary.
-        std::uint64_t found = 0;
+    /// The result of one round of the repair.
+    struct round {
+        std::optional<std::vector<std::byte>> question; ///< Nothing: the repair has ended.
+        std::chrono::nanoseconds pause{};               ///< Before the question is sent.
+        bool is_whole = false;                          ///< No shared record is missing.
+        std::uint64_t found = 0;                        ///< The records from the primary so far.
     };
-    using ask_function = std::function<void(standby_format::repair_ask)>;
-    using mended_function = std::function<void(error_code, bool whole)>;
 
-    /// @param mended  is called at the end of mend(); `whole`: nothing is missing up to the position that both logs share
-    damaged_log(World const& world, std::shared_ptr<on_disk> log, ask_function ask,
-                mended_function mended)
-        : base(world),
-          disk_(std::move(log)),
-          id_(disk_->log.id()),
-          pause_(world),
-          ask_(std::move(ask)),
-          mended_(std::move(mended))
+    damaged_log(Files const& files, wal_options const& options, std::uint64_t salt, error_code& ec)
+        : log_(files, options, salt), report_(log_.open(ec))
     {
     }
 
-    wal_format::log_id id() const noexcept { return id_; }
-    position last() const noexcept { return disk_->report.recovered.last; }
-    /// How many records the primary has given.
-    std::uint64_t found() const noexcept { return disk_->found; }
+    wal_format::log_id id() const noexcept { return log_.id(); }
+    recovery_report const& report() const noexcept { return report_; }
 
-    /// Requests the lost records up to `common`. Later records are not repaired, but put aside as
-    /// they are.
-    void mend(position common)
+    /// Asks for the lost records up to `common`. Later ones are not repaired, because the primary
+    /// lacks them. @param has_diverged  there are such later records
+    round begin(position common, bool has_diverged, error_code& ec)
     {
-        common_ = common;
-        disk_->log.ask_up_to(common);
-        disk_->missing.emplace(disk_->log,
-                               repair_options{.answer_bytes = 1 << 20, .compare = false});
-        ask();
+        has_diverged_ = has_diverged;
+        log_.ask_up_to(common);
+        repair_.emplace(log_, repair_options{.answer_bytes = 1 << 20, .compare = false});
+        return next(ec);
     }
 
-    void take(std::span<std::byte const> answer)
+    round take(std::span<std::byte const> answer, error_code& ec)
     {
-        file_job(
-            [d = disk_, bytes = std::vector<std::byte>(answer.begin(), answer.end())](
-                any_files&, error_code& ec) {
-                error_code kept;
-                d->missing->take(
-                    bytes,
-                    [&](repair_item const& item) {
-                        if (!kept)
-                            d->found += d->log.keep(item, kept);
-                    },
-                    ec);
-                if (!ec)
-                    ec = kept;
+        error_code not_kept;
+        repair_->take(
+            answer,
+            [&](repair_item const& item) {
+                if (!not_kept)
+                    found_ += log_.keep(item, not_kept);
             },
-            [this](error_code ec) {
-                if (ec)
-                    return mended_(ec, false);
-                this->set(pause_, disk_->missing->pause(), [this] { ask(); });
-            });
+            ec);
+        if (!ec)
+            ec = not_kept;
+        return ec ? round{std::nullopt, {}, false, found_} : next(ec);
     }
 
 private:
-    void ask()
+    round next(error_code& ec)
     {
-        if (auto const question = disk_->missing->next())
-            return ask_({.bytes = *question});
-        // If not, the primary has trimmed some records, or the local ones may not be its own.
-        bool const whole = disk_->log.lost().empty() && !disk_->log.uncertain();
-        if (!whole && last() <= common_)
-            return mended_({}, whole); // A copy takes its place.
-        file_job([d = disk_](any_files&, error_code& ec) { d->log.finish(ec); },
-                 [this, whole](error_code ec) { mended_(ec, whole); });
+        round out{std::nullopt, repair_->pause(), false, found_};
+        out.question = repair_->next();
+        if (out.question)
+            return out;
+        // Otherwise the primary has trimmed some records, or the local ones may not be its own.
+        out.is_whole = log_.lost().empty() && !log_.uncertain();
+        if (out.is_whole || has_diverged_) // Otherwise a copy replaces the log.
+            log_.finish(ec);
+        return out;
     }
 
-    std::shared_ptr<on_disk> disk_;
-    wal_format::log_id id_; ///< A copy, because jobs may be using the log.
-    alarm<World> pause_;
-    ask_function ask_;
-    mended_function mended_;
-    position common_ = 0;
+    closed_log_copy<Files> log_;
+    recovery_report report_;
+    std::optional<repair> repair_;
+    std::uint64_t found_ = 0;
+    bool has_diverged_ = false;
 };
 
 } // namespace perdure::detail

@@ -5,8 +5,8 @@
 #define PERDURE_STANDBY_DETAIL_MAKE_STANDBY_ENGINES_HPP
 
 #include <perdure/durable/detail/make_durable_engine.hpp>
-#include <perdure/standby/detail/primary_core.hpp>
-#include <perdure/standby/detail/standby_core.hpp>
+#include <perdure/standby/detail/primary_runner.hpp>
+#include <perdure/standby/detail/standby_runner.hpp>
 
 #include <memory>
 #include <utility>
@@ -18,14 +18,14 @@ std::shared_ptr<primary_engine> make_primary_engine(World const& world,
                                                     std::shared_ptr<state_engine> const& state,
                                                     primary_options& options)
 {
-    return std::make_shared<primary_core<World>>(world, state, checked(std::move(options)));
+    return std::make_shared<primary_runner<World>>(world, state, checked(std::move(options)));
 }
 
 template <class World>
 std::shared_ptr<standby_engine> make_standby_engine(World const& world, standby_options& options,
                                                     durable_types const& types)
 {
-    return std::make_shared<standby_core<World>>(world, checked(std::move(options)), types);
+    return std::make_shared<standby_runner<World>>(world, checked(std::move(options)), types);
 }
 
 } // namespace perdure::detail

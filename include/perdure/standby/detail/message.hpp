@@ -67,6 +67,8 @@ struct welcome {
     position first = 1;  ///< The first that the primary's log still has.
     position last = 0;   ///< Of its log.
     epoch_history epochs{};
+    /// The primary's manifest, without history and paths. Empty from a primary of version 1.0.
+    std::vector<std::byte> manifest{};
     static void fields(auto& io, auto& m)
     {
         io(m.session, m.log.high, m.log.low, m.common, m.first, m.last);
@@ -168,6 +170,8 @@ std::vector<std::byte> encode(Message const& m)
     perdure::detail::put_fields(w, m);
     if constexpr (requires { m.epochs; })
         m.epochs.encode(out);
+    if constexpr (requires { m.manifest; })
+        w.bytes(m.manifest);
     if constexpr (requires { m.bytes; })
         w.bytes(m.bytes);
     return out;
@@ -189,6 +193,9 @@ Message decode(std::span<std::byte const> message, error_code& ec)
     m = perdure::detail::get_fields<Message>(r);
     if constexpr (requires { m.epochs; })
         m.epochs = epoch_history::decode(r);
+    if constexpr (requires { m.manifest; })
+        if (auto const rest = r.bytes(r.remaining()); !rest.empty())
+            m.manifest.assign(rest.begin(), rest.end());
     if constexpr (requires { m.bytes; })
         m.bytes = r.bytes(r.remaining());
     if (!r.ok())

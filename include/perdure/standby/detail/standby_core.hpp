@@ -5,287 +5,252 @@
 #define PERDURE_STANDBY_DETAIL_STANDBY_CORE_HPP
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/standby/detail/primary_link.hpp>
-#include <perdure/standby/detail/record_follower.hpp>
-#include <perdure/standby/detail/standby_callers.hpp>
-#include <perdure/standby/detail/standby_catch_up.hpp>
-#include <perdure/standby/detail/standby_disk.hpp>
-#include <perdure/standby/detail/standby_engine.hpp>
-#include <perdure/standby/detail/standby_epochs.hpp>
-#include <perdure/standby/detail/standby_state.hpp>
+#include <perdure/detail/life_cycle.hpp>
+#include <perdure/standby/detail/standby_effects.hpp>
+#include <perdure/standby/detail/standby_follower.hpp>
+#include <perdure/standby/report.hpp>
 #include <perdure/time.hpp>
-#include <perdure/world/detail/driver.hpp>
-#include <perdure/world/detail/explained.hpp>
 
-#include <boost/asio/error.hpp>
-
+#include <chrono>
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
-/* The life of a standby, from opening until it is promoted or closed. The work is done by its members:
+/* The life of a standby: it opens, follows a primary, and is promoted or closed.
  *
- *     look at the disk -> open `state`, if there is one -> hello over `link` -> welcome -> `catch_up` -> `epochs` -> `follower`
- *                               ^                                                              |
- *                               |______________________ the files have changed ________________|
+ * All times are of a clock that counts the time that the machine sleeps.
  *
  * Invariants:
- *   1. only a promotion that is under way completes;
- *   2. the newest epoch of a promoted standby is its own, and no record is on its way to its log.
+ *   1. the follower's invariants hold;
+ *   2. a promotion begins after the primary's last record is applied, and no other one follows;
+ *   3. a promotion completes once its epoch is on disk, and that deposes all known epochs;
+ *   4. a close and a failed opening complete once the state's files are released.
  */
-template <class World>
-class standby_core final : public standby_engine, public driver<standby_core<World>, World> {
-    using base = driver<standby_core, World>;
+class standby_core {
+    using phase = life_cycle::phase;
 
 public:
-    standby_core(World world, standby_options o, durable_types const& types)
-        : base(std::move(world)), options(std::move(o)), state(*this, types), timer_(this->world_)
+    /// See standby_options.
+    struct settings {
+        member_id self;
+        std::chrono::nanoseconds patience;
+        standby_follower::settings following;
+    };
+
+    explicit standby_core(settings s)
+        : self_(s.self), patience_(s.patience), follower_(std::move(s.following))
     {
     }
 
-    asio::any_io_executor const& executor() const noexcept override { return this->executor_; }
-    std::shared_ptr<state_engine> const& copy() const noexcept override { return state.engine(); }
+    // -- calls of the program. An error refuses the call.
 
-    void open(waiting<standby_report> who) override
+    [[nodiscard]] error_code open(std::string directory, std::uint64_t random, time_point now)
     {
-        if (phase_ != phase::initial)
-            return who->complete_all(has_ended() ? errc::closed : errc::already_open, {});
-        phase_ = phase::open;
-        callers.wait_for_opening(std::move(who));
-        patience_ends_ = after(world().now(), options.patience);
-        state.fix_directory();
-        file_job(
-            [directory = options.directory](any_files& files, error_code& ec) {
-                return standby_disk::look(files, directory, ec);
-            },
-            [this](error_code ec, standby_disk::found const& f) {
-                if (ec)
-                    return fail(ec, options.directory);
-                epochs.known = f.epochs;
-                link.open(ec);
-                if (ec)
-                    return fail(ec, "listening at " + options.network.listen);
-                tick();
-                if (f.state)
-                    open_state();
-                else if (options.primary.empty() && options.network.listen.empty())
-                    fail(asio::error::invalid_argument,
-                         "standby_options::primary is empty, and there is no copy yet; where the "
-                         "primary listens, such as 10.0.0.1:7001");
-                else
-                    greet();
-            });
+        if (auto const ec = stopped_by_ ? error_code(errc::closed) : life_.begin_opening())
+            return ec;
+        patience_ends_ = after(now, patience_);
+        follower(now).start(std::move(directory), random);
+        return {};
     }
 
-    void promote(std::uint64_t number, waiting<primary_epoch> who) override
+    /// @param number  0: one more than the highest that is known
+    [[nodiscard]] error_code promote(std::uint64_t number, std::uint32_t random)
     {
-        if (!follows() || !state.is_open())
-            return who->complete_all(follows() ? errc::overloaded : errc::closed, {});
-        phase_ = phase::promoting;
-        leave();
-        callers.wait_for_promotion(std::move(who));
-        epochs.begin_own(number);
+        if (!is_active() || role_ != role::standby)
+            return errc::closed;
+        if (!follower_.is_state_open())
+            return errc::overloaded;
+        role_ = role::draining;
+        own_epoch_ = {number, self_, random};
+        follower_.pause();
+        return {};
     }
 
-    void reach(position at, waiting<> who) override
+    [[nodiscard]] error_code close()
     {
-        if (phase_ == phase::initial || has_ended())
-            return who->complete_all(errc::closed);
-        callers.wait_for(at, std::move(who));
-        follower.answer_callers();
+        if (auto const ec = life_.begin_closing())
+            return ec;
+        stop(errc::closed);
+        return {};
     }
 
-    void close(waiting<> who) override
+    /// The owner is gone, and carries out no more effects.
+    void abandon(error_code why)
     {
-        if (phase_ == phase::initial || has_ended())
-            return who->complete_all(errc::closed);
-        end(errc::closed);
-        if (!state.is_open())
-            return who->complete_all({});
-        state.close([who](error_code ec) { who->complete_all(ec); });
+        stop(why);
+        life_.closed();
+        is_releasing_ = true;
     }
 
-    standby_status status() const override
+    // -- results of effects
+
+    /// The receiver of messages, and of most results.
+    standby_follower& follower(time_point now) noexcept
     {
-        standby_status s;
-        s.following = follows() && link.stage == standby_stage::following && !catch_up.copy() &&
-                      link.silence() < options.silence_max;
-        s.promoted = phase_ == phase::promoted;
-        s.epoch = epochs.known.newest();
-        s.last = s.promoted && state.engine()->log() ? state.last_logged() : state.last();
-        s.last_epoch = epochs.known.of(s.last);
-        if (auto const age = follower.age(); age && !s.promoted)
-            s.age = *age;
-        s.cause = cause;
-        s.detail = detail_;
-        s.aside = catch_up.aside();
-        return s;
+        follower_.advance(now);
+        return follower_;
     }
 
-    void abandon() override
+    void on_own_epoch_stored(error_code ec, epoch_history stored, time_point now)
     {
-        end(asio::error::operation_aborted);
-        state.engine()->abandon();
+        BOOST_ASSERT(role_ == role::storing_epoch);
+        role_ = role::standby;
+        if (!ec)
+            follower_.on_promoted(std::move(stored));
+        follower_.advance(now);
+        if (!stopped_by_)
+            end_promotion(ec);
     }
 
-    // -- for its members
-
-    using base::file_job, base::on_loop;
-    World const& world() const noexcept { return this->world_; }
-    /// It is open, and is not being promoted.
-    bool follows() const noexcept { return phase_ == phase::open; }
-    bool is_promoting() const noexcept { return phase_ == phase::promoting; }
-    bool has_ended() const noexcept { return phase_ == phase::closed; }
-
-    void open_state()
+    void on_released(error_code ec)
     {
-        link.stage = standby_stage::busy;
-        state.open([this](error_code ec, durable_report const& report) {
-            callers.report.state = report;
-            if (ec == condition::corruption && callers.report.mended == 0)
-                catch_up.examine(ec);
-            else if (ec)
-                not_opened(ec, report.detail);
-            else
-                greet();
-        });
-    }
-
-    void greet()
-    {
-        if (!follows())
-            return;
-        catch_up.drop_copy();
-        link.begin_session();
-        // A hello says where the log ends. Otherwise the last append that is under way greets again.
-        if (state.is_idle())
-            link.greet(catch_up.hello());
-    }
-
-    void opened(bool caught_up) { callers.opened(caught_up, state.last(), catch_up.aside()); }
-
-    /// What status() gives as the reason why it does not follow.
-    void note(error_code ec, std::string detail)
-    {
-        cause = ec;
-        detail_ = std::move(detail);
-    }
-
-    /// It stops following for good. Opening fails; a state that is open can still be read and promoted.
-    void fail(error_code ec, std::string detail)
-    {
-        leave();
-        note(ec, detail);
-        failed_ = true;
-        callers.report.detail = std::move(detail);
-        callers.report.last = state.last();
-        if (callers.is_opening()) // An error of the durable state explains itself.
-            end(ec.has_location() ? ec : explained(ec, detail_));
-    }
-
-    /// If the disk is full, tick() starts over with what is there, until there is space.
-    void not_written(error_code ec, std::string const& what)
-    {
-        if (ec != errc::no_space)
-            return fail(ec, what);
-        leave();
-        link.stage = standby_stage::greeting;
-        link.restart_silence();
-        note(ec, what + " waits for space");
-    }
-
-    /// The same while the state is closed. It must be opened again first: a copy would replace commands that are not put aside yet.
-    void not_opened(error_code ec, std::string const& what)
-    {
-        if (ec != errc::no_space || (callers.is_opening() && !catch_up.has_begun()))
-            return fail(ec, what);
-        opens_again_ = true;
-        note(ec, what + " waits for space");
-    }
-
-    void promoted(error_code ec)
-    {
-        BOOST_ASSERT(is_promoting());
-        auto const who = callers.take_promoter();
-        if (ec) { // It may be promoted again, or follow, unless its state takes no more.
-            phase_ = phase::open;
-            if (state.broken())
-                fail(state.broken(),
-                     "record " + std::to_string(state.last() + 1) + " of the primary");
-            else
-                greet();
-            tick();
-            return who->complete_all(ec, {});
+        BOOST_ASSERT(is_releasing_);
+        if (life_.is(phase::opening)) {
+            life_.not_opened();
+            effects_.emplace_back(standby_effect::complete_opening{stopped_by_});
         }
-        BOOST_ASSERT(epochs.known.newest().primary == options.self);
-        BOOST_ASSERT(state.is_idle());
-        phase_ = phase::promoted;
-        link.close();
-        timer_.cancel();
-        state.engine()->follow(false);
-        opened(false);
-        who->complete_all({}, epochs.known.newest());
+        life_.closed();
+        effects_.emplace_back(standby_effect::complete_closing{ec});
     }
 
-    standby_options options;
-    error_code cause; ///< See note().
-    standby_state<World> state;
-    standby_catch_up<World> catch_up{*this};
-    standby_epochs<World> epochs{*this};
-    primary_link<World> link{*this};
-    record_follower<World> follower{*this};
-    standby_callers callers;
+    /// Returns the effects, which must be carried out in their order.
+    std::vector<standby_effect::any> step(time_point now)
+    {
+        bool const is_tick = now >= deadline();
+        follower_.advance(now);
+        if (role_ == role::draining && !stopped_by_ && follower_.is_idle())
+            begin_own_epoch();
+        auto all = follower_.step();
+        if (auto const ec = follower_.failure(); ec && !stopped_by_) {
+            life_.fail(ec);
+            if (life_.is(phase::opening))
+                stop(ec);
+        }
+        if (follower_.has_caught_up())
+            end_opening(true);
+        else if (is_tick && now >= patience_ends_ && follower_.is_state_open())
+            end_opening(false);
+        if (stopped_by_ && !follower_.has_job() && role_ != role::storing_epoch &&
+            !std::exchange(is_releasing_, true))
+            effects_.emplace_back(standby_effect::release{});
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        for (auto& e : std::exchange(effects_, {}))
+            all.push_back(std::move(e));
+        return all;
+    }
+    /// The latest time for the next step.
+    time_point deadline() const noexcept { return follower_.deadline(); }
+
+    // -- status
+
+    /// Whether it was opened, and has not begun to close.
+    bool is_active() const noexcept { return !life_.is(phase::initial) && !stopped_by_; }
+    /// The error for callers that still wait when it closes.
+    error_code const& stopped_by() const noexcept { return stopped_by_; }
+    /// Whether the state is open, and has applied the primary's record at this position.
+    bool has_reached(position at) const noexcept
+    {
+        return is_active() && follower_.is_state_open() && at <= follower_.last();
+    }
+    epoch_history const& epochs() const noexcept { return follower_.epochs(); }
+
+    standby_report report() const
+    {
+        auto out = follower_.report();
+        out.caught_up = has_caught_up_;
+        out.last = follower_.last();
+        return out;
+    }
+
+    standby_status status(time_point now) const
+    {
+        auto out = follower_.status(now);
+        out.promoted = role_ == role::primary && !stopped_by_;
+        if (out.promoted)
+            out.age.reset();
+        if (stopped_by_) {
+            out.last = 0;
+            out.last_epoch = {};
+        }
+        return out;
+    }
+
+    /// The number of the first invariant that does not hold, or 0.
+    int check_invariants() const
+    {
+        if (follower_.check_invariants() != 0)
+            return 1;
+        if ((role_ == role::storing_epoch || role_ == role::primary) && !follower_.is_idle())
+            return 2;
+        if (role_ == role::primary && epochs().newest() != own_epoch_)
+            return 3;
+        return life_.is(phase::closed) && !is_releasing_ ? 4 : 0;
+    }
 
 private:
-    enum class phase : std::uint8_t { initial, open, promoting, promoted, closed };
+    enum class role : std::uint8_t { standby, draining, storing_epoch, primary };
 
-    /// Gives up what was under way with the primary.
-    void leave()
+    void end_opening(bool has_caught_up)
     {
-        link.end_session();
-        catch_up.drop_copy();
+        if (!life_.is(phase::opening) || stopped_by_)
+            return;
+        life_.opened();
+        has_caught_up_ = has_caught_up;
+        effects_.emplace_back(standby_effect::complete_opening{});
     }
 
-    void end(error_code why)
+    void begin_own_epoch()
     {
-        phase_ = phase::closed;
-        leave();
-        timer_.cancel();
-        link.close();
-        catch_up.drop_damaged_log();
-        callers.end(why);
+        auto all = epochs();
+        if (own_epoch_.number == 0)
+            own_epoch_.number = all.newest().number + 1;
+        own_epoch_.first = follower_.last() + 1;
+        if (follower_.broken_by())
+            return end_promotion(follower_.broken_by());
+        if (!own_epoch_.deposes(all.newest()))
+            return end_promotion(errc::stale_epoch);
+        all.begin(own_epoch_);
+        role_ = role::storing_epoch;
+        effects_.emplace_back(standby_effect::store_own_epoch{std::move(all)});
     }
 
-    /// Starts over when the primary was silent for too long.
-    void tick()
+    void end_promotion(error_code ec)
     {
-        this->set(timer_, options.silence_max / 5, [this] {
-            if (!follows())
-                return;
-            auto const silence = options.silence_max;
-            if (state.is_open() && world().now() >= patience_ends_)
-                opened(false);
-            if (std::exchange(opens_again_, false))
-                state.change_files([](any_files&, error_code&) {},
-                                   [this](error_code) { open_state(); });
-            if (link.stage == standby_stage::copying)
-                catch_up.copy()->ask_again(silence);
-            if (link.stage != standby_stage::busy && !failed_ &&
-                link.silence() >= (link.stage == standby_stage::greeting ? silence / 5 : silence))
-                greet();
-            tick();
-        });
+        role_ = ec ? role::standby : role::primary;
+        if (ec) {
+            follower_.resume();
+        } else {
+            effects_.emplace_back(standby_effect::disconnect{});
+            end_opening(false);
+        }
+        effects_.emplace_back(standby_effect::complete_promotion{ec});
     }
 
-    phase phase_ = phase::initial;
-    bool failed_ = false;      ///< It does not try again.
-    bool opens_again_ = false; ///< See not_opened().
-    std::string detail_;
-    alarm<World> timer_;
+    void stop(error_code why)
+    {
+        if (stopped_by_)
+            return;
+        stopped_by_ = why;
+        follower_.stop();
+        effects_.emplace_back(standby_effect::disconnect{});
+        if (role_ == role::draining || role_ == role::storing_epoch)
+            effects_.emplace_back(standby_effect::complete_promotion{why});
+    }
+
+    member_id self_;
+    std::chrono::nanoseconds patience_;
+    standby_follower follower_;
+    life_cycle life_;
+    role role_ = role::standby;
+    primary_epoch own_epoch_;
     time_point patience_ends_{};
+    bool has_caught_up_ = false;
+    error_code stopped_by_; ///< It is closing, or its opening has failed.
+    bool is_releasing_ = false;
+    std::vector<standby_effect::any> effects_;
 };
 
 } // namespace perdure::detail

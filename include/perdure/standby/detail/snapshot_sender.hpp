@@ -1,14 +1,16 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_SNAPSHOT_GIVER_HPP
-#define PERDURE_STANDBY_DETAIL_SNAPSHOT_GIVER_HPP
+#ifndef PERDURE_STANDBY_DETAIL_SNAPSHOT_SENDER_HPP
+#define PERDURE_STANDBY_DETAIL_SNAPSHOT_SENDER_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/disk_log.hpp>
+#include <perdure/durable/detail/snapshot_files.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/snapshot/reader.hpp>
 #include <perdure/standby/detail/message.hpp>
-#include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/log_hold.hpp>
 #include <perdure/world/detail/driver.hpp>
@@ -28,31 +30,30 @@ namespace perdure::detail {
 /* Reads the newest snapshot of a durable state for a standby, and keeps the log from there as long as it lives.
  *
  * It verifies the files first, because the standby replaces its own state with them. If they are damaged, it takes a new snapshot.
- * The files stay open, so that newer snapshots do not disturb it. It must not outlive the log.
+ * The files stay open, so that newer snapshots do not disturb it.
  *
  * Invariants:
  *   1. one search for a snapshot runs at a time, and the files that it finds never change.
  */
 template <class World>
-class snapshot_giver : public driver<snapshot_giver<World>, World> {
-    using base = driver<snapshot_giver, World>;
+class snapshot_sender : public driver<snapshot_sender<World>, World> {
+    using base = driver<snapshot_sender, World>;
     using base::executor_, base::file_job, base::on_loop;
 
 public:
-    using give_function = std::function<void(standby_format::copy_part)>;
+    using part_function = std::function<void(standby_format::copy_part)>;
 
-    snapshot_giver(World world, std::shared_ptr<state_engine> const& state, basic_wal<World>& log,
-                   std::string who)
-        : base(std::move(world)), state_(state), log_(log), who_(std::move(who))
+    snapshot_sender(World world, std::shared_ptr<state_engine> const& state, std::string hold_name)
+        : base(std::move(world)), state_(state), hold_name_(std::move(hold_name))
     {
     }
 
-    /// Calls `give` with the part, unless it cannot be read: then the standby asks anew.
-    void read(standby_format::copy_ask const& what, give_function give)
+    /// Calls `on_part` with the part, unless it cannot be read: then the standby asks anew.
+    void read(standby_format::copy_ask const& what, part_function on_part)
     {
         if (!files_) {
             asked_ = what;
-            if (!std::exchange(give_, std::move(give)))
+            if (!std::exchange(on_part_, std::move(on_part)))
                 prepare(true);
             return;
         }
@@ -67,28 +68,28 @@ public:
                 if (f.file.read_at(what.offset, *bytes, ec) != bytes->size() && !ec)
                     ec = errc::truncated;
             },
-            [this, bytes, what, give = std::move(give)](error_code ec) {
+            [this, bytes, what, on_part = std::move(on_part)](error_code ec) {
                 if (ec)
                     return;
                 auto const& of = (*files_)[what.file].of;
-                give({.session = what.session,
-                      .file = what.file,
-                      .files = static_cast<std::uint32_t>(files_->size()),
-                      .offset = what.offset,
-                      .size = of.size,
-                      .from = from_,
-                      .snapshot = of.id,
-                      .pack = of.pack,
-                      .bytes = *bytes});
+                on_part({.session = what.session,
+                         .file = what.file,
+                         .files = static_cast<std::uint32_t>(files_->size()),
+                         .offset = what.offset,
+                         .size = of.size,
+                         .from = from_,
+                         .snapshot = of.id,
+                         .pack = of.pack,
+                         .bytes = *bytes});
             });
     }
 
     /// It still looks for a snapshot. That may take longer than the standby waits before it asks again.
-    bool prepares() const noexcept { return give_ != nullptr; }
+    bool is_preparing() const noexcept { return on_part_ != nullptr; }
 
 private:
     struct open_file {
-        standby_disk::snapshot_file of;
+        snapshot_files::snapshot_file of;
         any_files::file file;
     };
     using open_files = std::vector<open_file>;
@@ -104,58 +105,61 @@ private:
             ec = errc::truncated;
             return nullptr;
         };
-        standby_disk::verify_chunks(read_frame(snapshot.file, snapshot.of.size, ec), file_of, ec);
+        snapshot_files::verify_chunks(read_frame(snapshot.file, snapshot.of.size, ec), file_of, ec);
     }
 
     void prepare(bool may_take, bool is_new = false)
     {
-        BOOST_ASSERT(prepares());
+        BOOST_ASSERT(is_preparing());
         struct result {
             open_files files;
             position from = 0;
         };
         auto const found = std::make_shared<result>();
         file_job(
-            [found, is_new, directory = state_->directory() + "/snapshots"](any_files& files,
-                                                                            error_code& ec) {
-                for (auto const& f : standby_disk::snapshots_in(files, directory)) {
-                    // Packs belong to whoever needs them; of the snapshots the newest.
+            [found, is_new, directory = state_directory(state_->directory()).snapshots()](
+                any_files& files, error_code& ec) {
+                for (auto const& f : snapshot_files::snapshots_in(files, directory)) {
+                    // The newest snapshot may need any pack.
                     if (!f.pack)
                         std::erase_if(found->files, [](auto const& o) { return !o.of.pack; });
                     found->files.push_back(
-                        {f, files.open(directory + '/' + standby_disk::name_of(f), open_mode::read,
-                                       ec)});
+                        {f, files.open(directory + '/' + snapshot_files::name_of(f),
+                                       open_mode::read, ec)});
                     if (ec)
                         return;
                 }
                 for (auto& f : found->files) {
                     if (f.of.pack)
                         continue;
-                    found->from = standby_disk::header_of(f.file, ec).position;
+                    found->from = snapshot_files::header_of(f.file, ec).position;
                     // One that was just taken has had no time to rot, but its packs may be old.
                     if (!ec && (!is_new || found->files.size() != 1))
                         verify(f, found->files, ec);
                 }
             },
             [this, found, may_take](error_code ec) {
+                auto* const log = state_->disk() ? state_->disk()->wal() : nullptr;
                 if (ec)
                     state_->distrust_snapshots();
+                else if (!log)
+                    ec = errc::closed;
                 else if (found->from != 0)
-                    hold_ = log_.hold(found->from, who_, ec);
+                    hold_ = log->hold(found->from, hold_name_, ec);
                 if (ec || found->from == 0) {
                     if (may_take)
                         return take();
-                    give_ = nullptr;
+                    on_part_ = nullptr;
                     return;
                 }
                 BOOST_ASSERT(!files_);
                 from_ = found->from;
                 files_ = std::make_shared<open_files>(std::move(found->files));
-                read(asked_, std::exchange(give_, nullptr));
+                read(asked_, std::exchange(on_part_, nullptr));
             });
     }
 
-    /// There is none yet, it is damaged, or it went while we looked.
+    /// Takes a snapshot, because the newest one is missing, damaged or already replaced.
     void take()
     {
         state_->snapshot(make_arriving<snapshot_info>(
@@ -164,10 +168,9 @@ private:
     }
 
     std::shared_ptr<state_engine> state_;
-    basic_wal<World>& log_;
-    std::string who_;
+    std::string hold_name_;
     standby_format::copy_ask asked_{};
-    give_function give_; ///< For `asked_`, while it prepares.
+    part_function on_part_; ///< For `asked_`, while it prepares.
     position from_ = 0;
     std::shared_ptr<open_files> files_; ///< Null until they were found.
     basic_log_hold<World> hold_;

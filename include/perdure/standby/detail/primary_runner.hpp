@@ -1,0 +1,354 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_STANDBY_DETAIL_PRIMARY_RUNNER_HPP
+#define PERDURE_STANDBY_DETAIL_PRIMARY_RUNNER_HPP
+
+#include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/disk_log.hpp>
+#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/replicated/peer_link.hpp>
+#include <perdure/standby/detail/guards.hpp>
+#include <perdure/standby/detail/primary_core.hpp>
+#include <perdure/standby/detail/primary_engine.hpp>
+#include <perdure/standby/detail/snapshot_sender.hpp>
+#include <perdure/standby/detail/standby_disk.hpp>
+#include <perdure/wal/answer_repair.hpp>
+#include <perdure/wal/log_follower.hpp>
+#include <perdure/world/detail/run_on.hpp>
+#include <perdure/world/detail/runner.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// Replaces a primary whose opening has failed. Commands are refused until another primary opens,
+/// because no standby would get them.
+class vacant_copier final : public log_copier {
+public:
+    error_code refusal() const override { return errc::closed; }
+    void proposed(std::vector<std::byte>) override { BOOST_ASSERT(false); }
+    void logged(error_code, position, std::size_t) override { BOOST_ASSERT(false); }
+    void log_ended() override {}
+    bool is_vacant() const noexcept override { return true; }
+};
+
+/// Connects a primary_core to the log of a durable state, and to the network.
+template <class World>
+class primary_runner final : public primary_engine,
+                             public log_copier,
+                             public runner<primary_runner<World>, World> {
+    using base = runner<primary_runner, World>;
+    using base::executor_, base::on_loop, base::world_;
+    using traffic = primary_effects::traffic;
+    friend base;
+
+public:
+    primary_runner(World world, std::shared_ptr<state_engine> state, primary_options options)
+        : base(std::move(world)),
+          state_(std::move(state)),
+          options_(std::move(options)),
+          core_(settings_of(options_))
+    {
+    }
+
+    /// Even an abandoned primary must fail the records that the log still reports.
+    bool has_ended() const noexcept { return !log_ && core_.life().is(life_cycle::phase::closed); }
+
+    // -- primary_engine
+
+    asio::any_io_executor const& executor() const noexcept override { return executor_; }
+    std::string const& directory() const noexcept override { return state_->directory(); }
+    std::string address() const override
+    {
+        return core_.is_open() ? link_->address() : std::string();
+    }
+    primary_status status() const override { return core_.status(world_.now(), has_lease()); }
+    void wait_for(standbys s) override { core_.wait_for(s); }
+
+    void open(opening who) override
+    {
+        if (auto const ec = core_.begin_opening())
+            return who->complete_all(ec, {});
+        opening_ = std::move(who);
+        attach_when_idle();
+    }
+
+    void abandon() override
+    {
+        close(asio::error::operation_aborted);
+        this->run(); // Not later, because the loop may be gone.
+        state_.reset();
+    }
+
+    // -- log_copier
+
+    error_code refusal() const override
+    {
+        // Most commands need not read the clock.
+        return core_.refusal(options_.refuse_after.count() != 0 ? world_.now() : time_point(),
+                             has_lease());
+    }
+
+    void proposed(std::vector<std::byte> record) override { core_.on_proposed(std::move(record)); }
+
+    void logged(error_code ec, position first, std::size_t count) override
+    {
+        core_.on_logged(ec, first, count);
+        this->run_later(); // Records that reach the disk together share a step.
+    }
+
+    void log_ended() override
+    {
+        log_ = nullptr;
+        close(errc::closed);
+    }
+
+private:
+    /// The files that are open for one standby.
+    struct source {
+        standby_session_id reader_of, snapshot_of;
+        std::optional<basic_log_follower<World>> reader;
+        std::shared_ptr<snapshot_sender<World>> snapshot;
+        std::uint64_t readers = 0; ///< Identifies the present reader.
+    };
+
+    static primary_core::settings settings_of(primary_options const& o)
+    {
+        std::vector<member_id> members;
+        members.reserve(o.standbys.size());
+        for (auto const& s : o.standbys)
+            members.push_back(s.id);
+        return {std::move(members), o.wait_for,      o.refuse_after, o.beat,
+                o.sent_bytes_max,   o.kept_bytes_max};
+    }
+
+    bool has_lease() const { return options_.lease.epoch() == 0 || options_.lease.held(); }
+    /// Null once the state has released its log.
+    basic_wal<World>* wal() const { return log_ ? log_->wal() : nullptr; }
+
+    /// A handler that passes its results to `f`, and then runs a step.
+    template <class F>
+    auto input(F f)
+    {
+        return [weak = this->weak_from_this(), f = std::move(f)](auto&&... results) {
+            if (auto const self = weak.lock(); self && self->core_.is_open()) {
+                f(std::forward<decltype(results)>(results)...);
+                self->run();
+            }
+        };
+    }
+
+    // -- opening and closing
+
+    /// The primary would miss the records of commands that are in flight.
+    void attach_when_idle()
+    {
+        state_->when_current(on_loop([this](error_code ec) {
+            if (ec)
+                close(ec);
+            else if (state_->under_way() != 0)
+                run_on(executor_, on_loop([this] { attach_when_idle(); }));
+            else
+                attach();
+        }));
+    }
+
+    void attach()
+    {
+        auto* const log = state_->disk();
+        if (!log || log->is_copied() || !log->wal())
+            return close(state_->log() ? errc::already_open : errc::closed);
+        log_ = log;
+        log->attach(this->shared_from_this());
+
+        // This comes first, so that the epochs stay unchanged if it fails.
+        error_code ec;
+        fit_messages(options_.network, state_->options().log);
+        link_.emplace(world_, options_.network);
+        link_->open(ec);
+        if (ec)
+            return close(ec);
+
+        primary_core::log_facts facts{wal()->id(),
+                                      wal()->next_position() - 1,
+                                      {},
+                                      manifest_format::encode(guards_of(state_->manifest()))};
+        primary_epoch const epoch{options_.lease.epoch(), options_.self,
+                                  static_cast<std::uint32_t>(world_.entropy())};
+        world_.file_job(
+            [directory = state_->directory(), epoch, opened = log->opened_at(),
+             next = facts.last + 1](any_files& files, error_code& failed) {
+                auto history = standby_disk::read_epochs(files, directory, failed);
+                if (!failed)
+                    failed = begin_incarnation(history, epoch, opened, next);
+                if (!failed)
+                    standby_disk::write_epochs(files, directory, history, failed);
+                return history;
+            },
+            on_loop([this, facts = std::move(facts)](error_code failed,
+                                                     epoch_history const& history) mutable {
+                if (failed)
+                    return close(failed, history.newest());
+                facts.epochs = history;
+                core_.on_opened(std::move(facts), world_.now());
+                std::exchange(opening_, nullptr)->complete_all({}, history.newest());
+                receive();
+                this->run_at(after(world_.now(), options_.beat));
+            }));
+    }
+
+    void close(error_code why, primary_epoch newest = {})
+    {
+        auto const self = this->shared_from_this(); // The log may be the last owner.
+        core_.close(why);
+        disconnect();
+        if (!opening_)
+            return;
+        if (auto* const log = std::exchange(log_, nullptr))
+            log->attach(new_shared<vacant_copier>());
+        std::exchange(opening_, nullptr)->complete_all(why, newest);
+    }
+
+    void disconnect()
+    {
+        this->cancel_alarm();
+        sources_.clear();
+        link_.reset();
+    }
+
+    // -- effects
+
+    bool step()
+    {
+        if (core_.life().is(life_cycle::phase::opening))
+            return false;
+        auto& todo = core_.step(world_.now(), has_lease());
+        for (auto const& c : todo.commits)
+            this->call_last([this, c] { log_->settle(c.ec, c.first, c.count); });
+        if (!core_.is_open()) {
+            disconnect();
+            return false;
+        }
+        for (auto const& m : todo.messages)
+            send(m);
+        this->run_at(todo.deadline);
+        for (auto const& r : todo.snapshot_reads)
+            read_snapshot(r);
+        for (auto& r : todo.repairs)
+            answer_repair(r);
+        bool has_failed = false;
+        for (auto const& r : todo.log_reads)
+            has_failed |= !read_log(r);
+        // After the reads, so that a new reader holds the log before its snapshot lets go.
+        for (auto& [id, s] : sources_) {
+            if (s.reader && !core_.needs_reader(s.reader_of))
+                s.reader.reset();
+            if (s.snapshot && !core_.needs_snapshot(s.snapshot_of))
+                s.snapshot.reset();
+        }
+        return has_failed;
+    }
+
+    void receive()
+    {
+        link_->async_receive(input([this](error_code ec, peer_message m) {
+            if (ec)
+                return;
+            if (wal())
+                core_.on_trimmed(wal()->first_position());
+            auto const now = world_.now();
+            do
+                core_.on_message(m.from, m.bytes, now);
+            while (link_->try_receive(m));
+            receive();
+        }));
+    }
+
+    void send(primary_effects::message const& m)
+    {
+        if (m.kind == traffic::heartbeat) {
+            link_->try_send(m.to.member, m.bytes);
+            return;
+        }
+        bool const is_bulk = m.kind == traffic::copy_part || m.kind == traffic::repair_answer;
+        link_->async_send(
+            m.to.member, m.bytes, std::uint8_t{is_bulk},
+            input([this, to = m.to, kind = m.kind](error_code) { core_.on_sent(to, kind); }));
+    }
+
+    bool read_log(primary_effects::log_read const& r)
+    {
+        auto& s = sources_[r.to.member];
+        if (r.needs_reader) {
+            if (!wal() || !wal()->is_open() || r.from < wal()->first_position()) {
+                core_.on_read_failed(r.to);
+                return false;
+            }
+            s.reader.emplace(*wal(), r.from, "standby " + std::to_string(r.to.member));
+            s.reader_of = r.to;
+            ++s.readers;
+        }
+        s.reader->async_next(input([this, &s, r, number = s.readers](error_code ec) {
+            if (!s.reader || s.readers != number)
+                return;
+            if (ec)
+                return core_.on_read_failed(r.to);
+            record_batch batch(r.from);
+            s.reader->visit(
+                [&](position at, std::span<std::byte const> record) { batch.add(at, record); });
+            s.reader->release_read();
+            core_.on_read(r.to, std::move(batch));
+        }));
+        return true;
+    }
+
+    void read_snapshot(primary_effects::snapshot_read const& r)
+    {
+        if (!core_.needs_snapshot(r.to))
+            return; // A hello came after the request.
+        auto& s = sources_[r.to.member];
+        bool const starts = r.part.file == 0 && r.part.offset == 0;
+        if (r.needs_snapshot || !s.snapshot || (starts && !s.snapshot->is_preparing()))
+            s.snapshot = std::make_shared<snapshot_sender<World>>(
+                world_.apart(), state_, "copy for standby " + std::to_string(r.to.member));
+        s.snapshot_of = r.to;
+        s.snapshot->read(r.part, input([this, to = r.to](standby_format::copy_part const& part) {
+                             core_.on_copy_part(to, part);
+                         }));
+    }
+
+    /// Records that cannot be read get no answer, so the standby asks again.
+    void answer_repair(primary_effects::repair_question& r)
+    {
+        if (wal())
+            async_answer_repair(
+                *wal(), std::move(r.bytes),
+                input([this, to = r.to](error_code ec, std::vector<std::byte> const& answer) {
+                    if (!ec)
+                        core_.on_repair_answer(to, answer);
+                }));
+    }
+
+    std::shared_ptr<state_engine> state_; ///< Until abandon(), because its log owns this object.
+    primary_options options_;
+    primary_core core_;
+    opening opening_;
+    disk_log<World>* log_ = nullptr; ///< Null unless this object is its copier.
+    std::optional<basic_peer_link<World>> link_;
+    std::map<member_id, source> sources_;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,542 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_STANDBY_DETAIL_STANDBY_RUNNER_HPP
+#define PERDURE_STANDBY_DETAIL_STANDBY_RUNNER_HPP
+
+#include <perdure/durable/detail/disk_log.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/replicated/peer_link.hpp>
+#include <perdure/standby/detail/damaged_log.hpp>
+#include <perdure/standby/detail/standby_core.hpp>
+#include <perdure/standby/detail/standby_disk.hpp>
+#include <perdure/standby/detail/standby_engine.hpp>
+#include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/closed_log.hpp>
+#include <perdure/world/detail/explained.hpp>
+#include <perdure/world/detail/runner.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+namespace perdure::detail {
+
+/// Carries out the effects of a standby_core with a durable state, its directory and the network.
+template <class World>
+class standby_runner final : public standby_engine, public runner<standby_runner<World>, World> {
+    using base = runner<standby_runner, World>;
+    using base::executor_, base::world_;
+    using repair_round = damaged_log<any_files>::round;
+    friend base;
+
+public:
+    standby_runner(World world, standby_options o, durable_types types)
+        : base(std::move(world)),
+          options_(std::move(o)),
+          types_(std::move(types)),
+          directory_(absolute_directory()),
+          core_({options_.self,
+                 options_.patience,
+                 {options_.silence_max,
+                  std::min<std::size_t>(1 << 20, options_.storage.log.waiting_bytes_max),
+                  {.type = options_.storage.log.type, .commands = listed_commands(types_)}}}),
+          repair_pause_(world_)
+    {
+        renew_state();
+    }
+
+    bool has_ended() const noexcept { return has_ended_; }
+
+    asio::any_io_executor const& executor() const noexcept override { return executor_; }
+    std::shared_ptr<state_engine> const& copy() const noexcept override { return state_; }
+
+    void open(waiting<standby_report> who) override
+    {
+        auto const directory = absolute_directory(); // The working directory may have changed.
+        if (auto const ec = core_.open(directory.root(), world_.entropy(), now()))
+            return who->complete_all(ec, {});
+        opening_ = std::move(who);
+        directory_ = directory;
+        if (state_->directory() != directory_.root())
+            renew_state();
+        this->run();
+    }
+
+    void promote(std::uint64_t number, waiting<primary_epoch> who) override
+    {
+        if (auto const ec = core_.promote(number, static_cast<std::uint32_t>(world_.entropy())))
+            return who->complete_all(ec, {});
+        promoting_ = std::move(who);
+        this->run();
+    }
+
+    void reach(position at, waiting<> who) override
+    {
+        if (!core_.is_active())
+            who->complete_all(errc::closed);
+        else if (core_.has_reached(at))
+            who->complete_all({});
+        else
+            reaching_.emplace(at, std::move(who));
+    }
+
+    void close(waiting<> who) override
+    {
+        if (auto const ec = core_.close())
+            return who->complete_all(ec);
+        closing_.push_back(std::move(who));
+        this->run();
+    }
+
+    standby_status status() const override
+    {
+        auto s = core_.status(now());
+        if (s.promoted && state_log()) { // The core does not see the state's own commands.
+            s.last = state_log()->next_position() - 1;
+            s.last_epoch = core_.epochs().of(s.last);
+        }
+        return s;
+    }
+
+    void abandon() override
+    {
+        error_code const why = asio::error::operation_aborted;
+        core_.abandon(why);
+        perform(standby_effect::disconnect{});
+        perform(standby_effect::drop_copy{});
+        repair_pause_.cancel();
+        damaged_.reset();
+        if (opening_)
+            perform(standby_effect::complete_opening{why});
+        if (promoting_)
+            perform(standby_effect::complete_promotion{why});
+        end(why, why);
+        state_->abandon();
+    }
+
+private:
+    time_point now() const { return world_.now_with_suspend(); }
+    standby_follower& follower() { return core_.follower(now()); }
+    basic_wal<World>* state_log() const { return state_->disk() ? state_->disk()->wal() : nullptr; }
+
+    state_directory absolute_directory() const
+    {
+        auto places = world_.blocking_files();
+        auto const& second = options_.storage.log.second_directory;
+        return state_directory(absolute_path(places, options_.directory),
+                               second.empty() ? second : absolute_path(places, second));
+    }
+
+    /// A handler that passes its results to `f`, and then runs a step.
+    template <class F>
+    auto input(F f)
+    {
+        return [weak = this->weak_from_this(), f = std::move(f)](auto&&... results) {
+            if (auto const self = weak.lock(); self && !self->has_ended()) {
+                f(std::forward<decltype(results)>(results)...);
+                self->run();
+            }
+        };
+    }
+
+    bool step()
+    {
+        auto const at = now();
+        if (link_ && at >= core_.deadline()) {
+            auto const peer = link_->status().front();
+            core_.follower(at).on_connection(peer.connected ? std::optional(at - peer.lasted)
+                                                            : std::nullopt);
+        }
+        for (auto& effect : core_.step(at))
+            std::visit([this](auto& e) { this->perform(std::move(e)); }, effect);
+        while (!reaching_.empty() && core_.has_reached(reaching_.begin()->first))
+            reaching_.extract(reaching_.begin()).mapped()->complete_all({});
+        if (auto const next = core_.deadline(); next == (time_point::max)())
+            this->cancel_alarm();
+        else
+            this->run_at(timer_time(world_, next));
+        return false;
+    }
+
+    // -- the link
+
+    void connect(bool has_log)
+    {
+        error_code ec;
+        link_.emplace(world_, options_.network);
+        link_->open(ec);
+        if (ec)
+            return follower().fail(ec, "listening at " + options_.network.listen);
+        if (!has_log && options_.primary.empty() && options_.network.listen.empty())
+            return follower().fail(asio::error::invalid_argument,
+                                   "standby_options::primary is empty, and there is no copy yet; "
+                                   "where the primary listens, such as 10.0.0.1:7001");
+        receive();
+    }
+
+    void receive()
+    {
+        link_->async_receive(input([this](error_code ec, peer_message m) {
+            if (ec || !link_)
+                return;
+            auto& to = follower();
+            do
+                to.on_message(std::make_shared<std::vector<std::byte> const>(std::move(m.bytes)));
+            while (link_->try_receive(m));
+            receive();
+        }));
+    }
+
+    void perform(standby_effect::send const& e)
+    {
+        if (link_ && e.hello_of == 0)
+            link_->try_send(options_.primary_id, e.message);
+        else if (link_)
+            link_->async_send(options_.primary_id, e.message,
+                              input([this, session = e.hello_of](error_code) {
+                                  follower().on_hello_sent(session);
+                              }));
+    }
+
+    void perform(standby_effect::disconnect)
+    {
+        this->cancel_alarm();
+        link_.reset();
+    }
+
+    // -- the state
+
+    /// An engine opens only once.
+    void renew_state()
+    {
+        auto storage = options_.storage;
+        storage.directory = directory_.root();
+        storage.log.second_directory = directory_.log_options({}).second_directory;
+        auto const old =
+            std::exchange(state_, make_durable_engine(world_, storage, types_, nullptr));
+        state_->follow(true);
+        is_state_used_ = false;
+        if (old)
+            old->abandon();
+    }
+
+    /// Calls `then(error_code)`. The state may call the program, so this waits for the step's end.
+    void close_state(std::function<void(error_code)> then)
+    {
+        damaged_.reset();
+        this->call_last([this, then = input(std::move(then))] {
+            if (std::exchange(is_state_open_, false))
+                state_->close(make_arriving<>(then, executor_));
+            else
+                then(error_code());
+        });
+    }
+
+    /// Closes the state, runs the file job, and passes its results to `then`.
+    template <class Job, class F>
+    void change_files(Job job, F then)
+    {
+        close_state([this, job = std::move(job), then = std::move(then)](error_code) {
+            if (is_state_used_)
+                renew_state(); // Even if closing has failed, the engine must release its files.
+            world_.file_job(job, input(then));
+        });
+    }
+
+    void perform(standby_effect::recover)
+    {
+        change_files(
+            [in = directory_](any_files& files, error_code& ec) {
+                epoch_history epochs;
+                files.create_directories(in.root(), ec);
+                if (!ec)
+                    in.finish_switch(files, ec);
+                if (!ec)
+                    epochs = standby_disk::read_epochs(files, in.root(), ec);
+                return std::pair(epochs, in.has_log(files));
+            },
+            [this](error_code ec, std::pair<epoch_history, bool> const& found) {
+                if (!ec && !link_ && core_.is_active())
+                    connect(found.second);
+                follower().on_recovered(ec, found.first, found.second);
+            });
+    }
+
+    void perform(standby_effect::open_state)
+    {
+        close_state([this](error_code) {
+            BOOST_ASSERT(!is_state_used_);
+            is_state_used_ = true;
+            std::shared_ptr(state_)->open(make_arriving<durable_report>(
+                input([this](error_code ec, durable_report const& report) {
+                    is_state_open_ = !ec;
+                    state_end end;
+                    if (auto const* const log = ec ? nullptr : state_log())
+                        end = {log->id(), log->next_position() - 1};
+                    follower().on_state_opened(ec, report, end);
+                }),
+                executor_));
+        });
+    }
+
+    void perform(standby_effect::examine)
+    {
+        using result = std::pair<std::shared_ptr<damaged_log<any_files>>, position>;
+        change_files(
+            [in = directory_, log = directory_.log_options(options_.storage.log),
+             salt = world_.entropy()](any_files& files, error_code& ec) {
+                auto damaged = std::make_shared<damaged_log<any_files>>(files, log, salt, ec);
+                return result(std::move(damaged), ec ? 0 : in.last_in_snapshots(files, ec));
+            },
+            [this](error_code ec, result const& found) {
+                if (ec)
+                    return follower().on_examined(ec, {}, {});
+                damaged_ = found.first;
+                auto const& report = damaged_->report();
+                follower().on_examined(
+                    ec, report, {damaged_->id(), (std::max)(report.recovered.last, found.second)});
+            });
+    }
+
+    void perform(standby_effect::begin_repair e)
+    {
+        repair([log = damaged_, e](any_files&, error_code& ec) {
+            return log->begin(e.common, e.has_diverged, ec);
+        });
+    }
+
+    void perform(standby_effect::continue_repair e)
+    {
+        repair([log = damaged_, e = std::move(e)](any_files&, error_code& ec) {
+            return log->take(e.answer, ec);
+        });
+    }
+
+    void repair(std::function<repair_round(any_files&, error_code&)> job)
+    {
+        world_.file_job(std::move(job), input([this](error_code ec, repair_round const& r) {
+                            if (ec || !r.question)
+                                return follower().on_repaired(ec, r.is_whole, r.found);
+                            repair_pause_.set(after(world_.now(), r.pause), input([this, r] {
+                                                  follower().on_repair_question(*r.question);
+                                              }));
+                        }));
+    }
+
+    void perform(standby_effect::cut_back e)
+    {
+        change_files(
+            [in = directory_, log = options_.storage.log, e = std::move(e),
+             is_fuzzy = types_.snapshots_may_be_ahead,
+             salt = world_.entropy()](any_files& files, error_code& ec) {
+                return in.cut_back(files, log, e.end, is_fuzzy, state_directory(e.aside), salt, ec);
+            },
+            [this](error_code ec, state_directory::cut_result r) {
+                follower().on_cut_back(ec, r.kept, r.is_cut);
+            });
+    }
+
+    void perform(standby_effect::switch_to_copy)
+    {
+        change_files(
+            [in = directory_](any_files& files, error_code& ec) { in.switch_to_copy(files, ec); },
+            [this](error_code ec) { follower().on_switched(ec); });
+    }
+
+    void perform(standby_effect::store_epochs e)
+    {
+        world_.file_job(
+            [in = directory_, e = std::move(e)](any_files& files, error_code& ec) {
+                // The epochs come last, because the standby stores nothing if it has them.
+                in.add_commands(files, e.commands, ec);
+                if (!ec)
+                    standby_disk::write_epochs(files, in.root(), e.epochs, ec);
+            },
+            input([this](error_code ec) { follower().on_epochs_stored(ec); }));
+    }
+
+    void perform(standby_effect::store_own_epoch const& e)
+    {
+        world_.file_job(
+            [in = directory_, e](any_files& files, error_code& ec) {
+                standby_disk::write_epochs(files, in.root(), e.epochs, ec);
+            },
+            input([this, e](error_code ec) { core_.on_own_epoch_stored(ec, e.epochs, now()); }));
+    }
+
+    void perform(standby_effect::release)
+    {
+        close_state([this, was_open = is_state_open_](error_code closed) {
+            if (!was_open || closed || opening_)
+                std::shared_ptr(state_)->abandon();
+            // Jobs run in order, so those of a dropped copy end before this one.
+            world_.file_job([](any_files&, error_code&) {},
+                            input([this, closed](error_code) { core_.on_released(closed); }));
+        });
+    }
+
+    void perform(standby_effect::append e)
+    {
+        auto const last = e.first + e.records.size() - 1;
+        if (e.to_copy)
+            return copy_log_->async_append_group_at(
+                e.first, e.records, copy_input([this, last](error_code ec, position logged) {
+                    follower().on_copy_appended(last, ec, logged);
+                }));
+        auto done =
+            this->on_loop([this, last, session = e.session](error_code ec, position logged) {
+                follower().on_appended(session, last, ec, logged);
+                this->run_later(); // Records that reach the disk together share a report.
+            });
+        if (state_log())
+            state_->disk()->take(e.first, std::move(e.records), std::move(e.owner), done);
+        else // The program has closed the state itself.
+            done(error_code(errc::closed), position{0});
+    }
+
+    // -- the copy
+
+    /// Like input(), but does nothing once this copy is dropped.
+    template <class F>
+    auto copy_input(F f)
+    {
+        return input([this, f = std::move(f), number = copies_](auto const&... results) {
+            if (number == copies_)
+                f(results...);
+        });
+    }
+
+    void copy_job(std::function<void(any_files&, error_code&)> job, std::function<void()> then)
+    {
+        world_.file_job(std::move(job), copy_input([this, then = std::move(then)](error_code ec) {
+                            if (ec)
+                                follower().on_copy_failed(ec, directory_.copy().root());
+                            else if (then)
+                                then();
+                        }));
+    }
+
+    void perform(standby_effect::begin_copy)
+    {
+        copy_job([in = directory_](any_files& files, error_code& ec) { in.begin_copy(files, ec); },
+                 [this] { follower().on_copy_begun(); });
+    }
+
+    void perform(standby_effect::write_part e)
+    {
+        auto path = directory_.copy().snapshots() + '/' +
+                    snapshot_files::name_of({e.snapshot, e.is_pack, 0});
+        copy_job(
+            [path = std::move(path), e = std::move(e)](any_files& files, error_code& ec) {
+                auto file = files.open(path, open_mode::create, ec);
+                if (!ec)
+                    file.write_at(e.offset, e.bytes, ec);
+                if (!ec && e.ends_file)
+                    file.sync(sync_mode::all, ec);
+            },
+            {});
+    }
+
+    void perform(standby_effect::open_copy_log e)
+    {
+        auto const log = directory_.copy().log_options(options_.storage.log);
+        copy_job(
+            [in = directory_, log, e = std::move(e), salt = world_.entropy()](any_files& files,
+                                                                              error_code& ec) {
+                files.sync_directory(in.copy().snapshots(), ec);
+                if (!ec)
+                    standby_disk::write_epochs(files, in.copy().root(), e.epochs, ec);
+                if (!ec)
+                    in.write_copy_manifest(files, e.identity, ec);
+                if (!ec)
+                    write_log(
+                        files, log, e.identity.log, e.first, salt, [](auto&&, error_code&) {}, ec);
+            },
+            [this, log] {
+                copy_log_.emplace(world_, log);
+                copy_log_->async_open(copy_input([this](error_code ec, recovery_report const& r) {
+                    ec ? follower().on_copy_failed(ec, to_string(r))
+                       : follower().on_copy_log_opened();
+                }));
+            });
+    }
+
+    void perform(standby_effect::close_copy)
+    {
+        copy_log_->async_close(copy_input([this](error_code ec) {
+            ec ? follower().on_copy_failed(ec, directory_.copy().log())
+               : follower().on_copy_closed();
+        }));
+    }
+
+    void perform(standby_effect::drop_copy)
+    {
+        ++copies_;
+        copy_log_.reset();
+    }
+
+    // -- callers
+
+    void perform(standby_effect::complete_opening e)
+    {
+        auto const report = core_.report();
+        // An error of the durable state explains itself.
+        if (e.ec && !e.ec.has_location() && !report.detail.empty())
+            e.ec = explained(e.ec, report.detail);
+        std::exchange(opening_, nullptr)->complete_all(e.ec, report);
+    }
+
+    void perform(standby_effect::complete_promotion e)
+    {
+        if (!e.ec)
+            state_->follow(false);
+        std::exchange(promoting_, nullptr)
+            ->complete_all(e.ec, e.ec ? primary_epoch() : core_.epochs().newest());
+    }
+
+    void perform(standby_effect::complete_closing e) { end(e.ec, core_.stopped_by()); }
+
+    void end(error_code closed, error_code not_reached)
+    {
+        has_ended_ = true;
+        for (auto const& [at, who] : std::exchange(reaching_, {}))
+            who->complete_all(not_reached);
+        for (auto const& who : std::exchange(closing_, {}))
+            who->complete_all(closed);
+    }
+
+    standby_options options_;
+    durable_types types_;
+    state_directory directory_;
+    standby_core core_;
+    bool has_ended_ = false;
+
+    std::shared_ptr<state_engine> state_;
+    bool is_state_used_ = false, is_state_open_ = false;
+    std::shared_ptr<damaged_log<any_files>> damaged_;
+    alarm<World> repair_pause_;
+    std::uint64_t copies_ = 0; ///< Identifies the present copy.
+    std::optional<basic_wal<World>> copy_log_;
+    std::optional<basic_peer_link<World>> link_;
+
+    waiting<standby_report> opening_;
+    waiting<primary_epoch> promoting_;
+    std::multimap<position, waiting<>> reaching_;
+    std::vector<waiting<>> closing_;
+};
+
+} // namespace perdure::detail
+
+#endif
