@@ -9,11 +9,13 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <numeric>
 #include <optional>
 #include <span>
 #include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 using namespace standby_machines;
@@ -862,4 +864,118 @@ TEST_CASE("standby: a damaged log that parts from the primary's is mended up to 
     CHECK(*read == 901);
     CHECK(records > 300);
     CHECK(records < 500);
+}
+
+TEST_CASE("standby: a primary whose opening has failed can be replaced", "[standby][sim]")
+{
+    journals m(31, 1);
+    m.cluster.add("a", [](simulation::world const&) { return std::make_shared<int>(); });
+    m.cluster.run_for(1ms);
+    auto const w = m.cluster.world_of("a");
+    auto const result_of = [&](auto operation) {
+        std::optional<error_code> result;
+        std::move(operation)([&](error_code ec, auto const&) { result = ec; });
+        REQUIRE(m.wait([&] { return result.has_value(); }));
+        return *result;
+    };
+    journals::durable_type state(w, {.directory = "state"});
+    REQUIRE(!result_of(state.async_open()));
+    basic_peer_link<simulation::world> other(w, {.self = 9, .listen = "0.0.0.0:7000"});
+    other.open();
+
+    journals::primary_type first(w, state, {.listen = "0.0.0.0:7000"});
+    CHECK(result_of(first.async_open()) == boost::asio::error::address_in_use);
+    CHECK(!m.cluster.disk("a").exists("state/epochs"));
+    CHECK(result_of(state.async_execute(1)) == errc::closed); // No standby would get it.
+
+    journals::primary_type second(w, state, {.listen = "0.0.0.0:7001", .wait_for = standbys::none});
+    CHECK(!result_of(second.async_open()));
+    CHECK(!result_of(state.async_execute(1)));
+    journals::primary_type third(w, state, {.listen = "0.0.0.0:7002"});
+    CHECK(result_of(third.async_open()) == errc::already_open);
+}
+
+TEST_CASE("standby: an opening that fails or is closed holds nothing", "[standby][sim]")
+{
+    bool const fails = GENERATE(false, true);
+    for (int step = 0; step != (fails ? 1 : 40); ++step) {
+        CAPTURE(fails, step);
+        journals m(32, 2);
+        m.start();
+        REQUIRE(m.opened(1));
+        REQUIRE(!m.execute(0, 1));
+        m.cluster.crash("a");
+        if (fails) { // The primary has another log.
+            m.cluster.wipe("a");
+            m.cluster.restart("a");
+        }
+        m.cluster.restart("b");
+        REQUIRE(m.wait([&] { return m.at(1) != nullptr; }));
+        bool is_closed = false;
+        if (!fails) {
+            m.cluster.run_for(step * step * 100us);
+            m.at(1)->copy->async_close([&](error_code) { is_closed = true; });
+        }
+        REQUIRE(m.wait([&] { return fails ? m.at(1)->failed.failed() : is_closed; }));
+        CHECK(m.at(1)->failed == (fails ? errc::wrong_log : errc::closed));
+
+        journals::durable_type next(m.cluster.world_of("b"), {.directory = "state"});
+        std::optional<error_code> opened;
+        next.async_open([&](error_code ec, durable_report const&) { opened = ec; });
+        REQUIRE(m.wait([&] { return opened.has_value(); }));
+        CHECK(!*opened);
+        CHECK(next.state().values == up_to(1));
+    }
+}
+
+TEST_CASE("standby: its copy has the guards of the primary's manifest", "[standby][sim]")
+{
+    journals m(33, 2);
+    m.storage.type = "journal";
+    // As if an older version of the command had been a variant.
+    auto const older = as_bytes("9\tdeposit\twithdrawal\n");
+    m.cluster.disk("a").put("state/commands", std::vector<std::byte>(older.begin(), older.end()));
+    m.start();
+    REQUIRE(m.opened(1));
+    REQUIRE(!m.execute(0, 1));
+    CHECK(as_text(m.cluster.disk("b").contents("state/commands")) == as_text(older));
+
+    m.cluster.crash("b");
+    m.cluster.wipe("b");
+    m.storage.type = "ledger";
+    m.cluster.restart("b");
+    REQUIRE(m.wait([&] { return m.at(1) && m.at(1)->failed; }));
+    CHECK(m.at(1)->failed == errc::wrong_type);
+    CHECK_THAT(m.at(1)->report.detail, Catch::Contains("'journal'"));
+    CHECK(!m.cluster.disk("b").exists("state/copy"));
+}
+
+TEST_CASE("standby: its age counts the time that its machine sleeps", "[standby][sim]")
+{
+    journals m(34, 2);
+    m.start();
+    REQUIRE(m.opened(1));
+    m.cluster.run_for(1s);
+    m.cluster.suspend("b");
+    m.cluster.run_for(60s);
+    m.cluster.resume("b");
+    CHECK(m.at(1)->copy->status().age.value() >= 60s);
+    CHECK(!m.execute(0, 1));
+}
+
+TEST_CASE("standby: it gets a copy if its snapshots are lost", "[standby][sim]")
+{
+    journals m(35, 2);
+    m.start(); // The standby's log begins after the snapshot of its first copy.
+    m.cluster.kill("b");
+    REQUIRE(m.opened(0));
+    m.at(0)->lead->wait_for(standbys::none);
+    REQUIRE(!m.execute(0, 1));
+    m.cluster.restart("b");
+    REQUIRE(m.opened(1));
+    m.cluster.crash("b");
+    damage_snapshot(m.cluster.disk("b"), &directory_entry::size);
+    m.cluster.restart("b");
+    REQUIRE(m.opened(1));
+    CHECK(values(m, 1) == up_to(1));
 }

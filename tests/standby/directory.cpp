@@ -1,0 +1,141 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "support/catch.hpp"
+#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/simulation/crash_search.hpp>
+
+#include <map>
+#include <string>
+#include <string_view>
+
+using namespace perdure;
+
+namespace {
+
+using file_texts = std::map<std::string, std::string>;
+
+void put(simulation::disk& disk, file_texts const& all)
+{
+    simulation::disk_files files(disk);
+    error_code ec;
+    for (auto const& [path, text] : all) {
+        auto const slash = path.rfind('/');
+        files.create_directories(path.substr(0, slash), ec);
+        detail::write_small_file(files, path.substr(0, slash), path.substr(slash + 1),
+                                 as_bytes(text), ec);
+        REQUIRE(!ec);
+    }
+}
+
+/// Without the copy, and without a lock file that has no notes.
+file_texts files_of_state(simulation::disk& disk)
+{
+    file_texts all;
+    for (auto const& path : disk.paths())
+        if (auto const bytes = disk.contents(path); !path.starts_with("s/copy/") && !bytes.empty())
+            all[path] = as_text(bytes);
+    return all;
+}
+
+/// A state whose log has continued in a second directory, with a complete copy.
+struct replaced_state {
+    replaced_state()
+    {
+        put(disk, before);
+        for (auto const& [path, text] : after)
+            if (path.starts_with("s/") && !path.ends_with(".corrupt"))
+                put(disk, {{"s/copy" + path.substr(1), text}});
+    }
+
+    std::string const segment_1 = wal_format::segment_name(1),
+                      segment_2 = wal_format::segment_name(2);
+    file_texts before{{"s/log/wal-lock", "old notes"},
+                      {"s/log/" + segment_1, "old"},
+                      {"second/" + segment_2, "old"},
+                      {"second/other", "foreign"},
+                      {"s/snapshots/1.snap", "old"},
+                      {"s/snapshots/0.corrupt", "evidence"},
+                      {"s/epochs", "old"},
+                      {"s/manifest", "old"},
+                      {"s/backups", "old"}};
+    file_texts after{
+        {"s/log/" + segment_1, "new"},
+        {"second/other", "foreign"},
+        {"s/snapshots/2.snap", "new"},
+        {"s/snapshots/0.corrupt", "evidence"},
+        {"s/epochs", "new"},
+        {"s/manifest", std::string(as_text(detail::manifest_format::encode(detail::manifest())))}};
+    simulation::disk disk;
+    detail::state_directory directory{"s", "second"};
+};
+
+} // namespace
+
+TEST_CASE("state directory: a switch to a copy leaves the old state or the new one",
+          "[standby][sim]")
+{
+    replaced_state s;
+    auto const check = [&](simulation::disk& left) -> std::string {
+        simulation::disk_files files(left);
+        error_code ec;
+        s.directory.finish_switch(files, ec);
+        auto const found = files_of_state(left);
+        return ec ? ec.message() : found == s.before || found == s.after ? "" : "a mixed state";
+    };
+    // The process is killed before each operation, and the power may fail during the next start.
+    simulation::disk_files files(s.disk, [&](std::string_view) {
+        auto left = s.disk;
+        simulation::crash_search search(left, check, {.tries_per_cut = 8, .drawn_per_cut = 2});
+        search.cut();
+        auto restarted = search.files();
+        error_code ec;
+        s.directory.finish_switch(restarted, ec);
+        search.cut();
+        INFO(search.report());
+        CHECK(search.report().ok());
+    });
+    error_code ec;
+    s.directory.switch_to_copy(files, ec);
+    CHECK(!ec);
+    CHECK(files_of_state(s.disk) == s.after);
+}
+
+TEST_CASE("state directory: the switch of a released version is finished", "[standby][sim]")
+{
+    replaced_state s;
+    simulation::disk_files files(s.disk);
+    error_code ec;
+    // Its copy has no manifest, and may have continued in the second directory.
+    files.remove("s/copy/manifest", ec);
+    s.after.erase("s/manifest");
+    s.after["second/" + s.segment_2] = "old";
+    put(s.disk, {{"s/copy/ready", ""}});
+    if (GENERATE(false, true))
+        files.remove("s/log/wal-lock", ec);
+    s.directory.finish_switch(files, ec);
+    CHECK(!ec);
+    CHECK(files_of_state(s.disk) == s.after);
+}
+
+TEST_CASE("state directory: a switch spares a state that is open, and another log",
+          "[standby][sim]")
+{
+    replaced_state s;
+    simulation::disk_files files(s.disk);
+    error_code ec;
+    {
+        auto lock = files.open("s/log/wal-lock", open_mode::read_write, ec);
+        lock.lock(ec);
+        s.directory.switch_to_copy(files, ec);
+        CHECK(ec == errc::locked);
+        CHECK(files_of_state(s.disk) == s.before);
+    }
+    files.remove("second/" + s.segment_2, ec);
+    write_log(
+        files, {.directory = "second"}, {5, 6}, 1, 7, [](auto&&, error_code&) {}, ec);
+    REQUIRE(!ec);
+    s.directory.switch_to_copy(files, ec);
+    CHECK(!ec);
+    CHECK(files_of_state(s.disk).contains("second/" + s.segment_1));
+}

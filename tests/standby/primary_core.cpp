@@ -1,0 +1,132 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "support/catch.hpp"
+#include <perdure/standby/detail/primary_core.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+using namespace perdure;
+using namespace std::chrono_literals;
+
+namespace {
+
+/// An open primary whose log has ten records. Standby 2 follows in session 5.
+struct lead {
+    using traffic = detail::primary_effects::traffic;
+
+    lead()
+    {
+        REQUIRE(!core.begin_opening());
+        epoch_history epochs;
+        epochs.begin({3, 1, 9, 1});
+        core.on_opened({{7, 8}, 10, epochs, {}}, now);
+        hear(standby_format::hello{5, {7, 8}, 10, epochs});
+        auto const& sent = step().messages;
+        REQUIRE(sent.size() == 1);
+        error_code ec;
+        CHECK(standby_format::decode<standby_format::welcome>(sent[0].bytes, ec).common == 10);
+    }
+
+    template <class Message>
+    void hear(Message const& m)
+    {
+        core.on_message(2, standby_format::encode(m), now);
+    }
+    void log(position first, std::size_t count)
+    {
+        for (std::size_t i = 0; i != count; ++i)
+            core.on_proposed(std::vector<std::byte>(10));
+        core.on_logged({}, first, count);
+    }
+    detail::primary_effects& step(bool has_lease = true)
+    {
+        auto& effects = core.step(now, has_lease);
+        REQUIRE(core.check_invariants() == 0);
+        return effects;
+    }
+
+    time_point now{1h};
+    detail::primary_core core{{{2}, standbys::one, 0s, 100ms, 1000, 1000}};
+};
+
+} // namespace
+
+TEST_CASE("primary core: it commits the records that the standby has on disk", "[standby][core]")
+{
+    lead p;
+    p.hear(standby_format::follow{5, 11, 1});
+    p.log(11, 3);
+    auto const& sending = p.step();
+    CHECK(sending.commits.empty());
+    REQUIRE(sending.messages.size() == 1);
+    error_code ec;
+    auto const m = standby_format::decode<standby_format::records>(sending.messages[0].bytes, ec);
+    CHECK(m.first == 11);
+    CHECK(m.count == 3);
+
+    p.hear(standby_format::progress{4, 13, 13, 1}); // Of another session.
+    p.hear(standby_format::progress{5, 13, 10, 1}); // Written to an unfinished copy.
+    CHECK(p.step().commits.empty());
+
+    p.hear(standby_format::progress{5, 13, 12, 1});
+    auto const commits = p.step().commits;
+    REQUIRE(commits.size() == 1);
+    CHECK(!commits[0].ec);
+    CHECK(commits[0].first == 11);
+    CHECK(commits[0].count == 2);
+}
+
+TEST_CASE("primary core: once it is deposed, all open records fail", "[standby][core]")
+{
+    bool const by_lease = GENERATE(false, true);
+    lead p;
+    p.hear(standby_format::follow{5, 11, 1});
+    p.log(11, 1);
+    p.core.on_proposed({});
+    p.hear(standby_format::progress{5, 11, 11, 1});
+    if (!by_lease)
+        p.hear(standby_format::refusal{0, 4, 2});
+    CHECK(p.step(!by_lease).commits.at(0).ec == errc::deposed);
+    p.core.on_logged({}, 12, 1);
+    auto const& late = p.step();
+    CHECK(late.commits.at(0).ec == errc::deposed);
+    CHECK(late.messages.empty());
+    CHECK(p.core.refusal(p.now, true) == errc::deposed);
+}
+
+TEST_CASE("primary core: it reads the disk for a lagging standby, until that is silent",
+          "[standby][core]")
+{
+    lead p;
+    p.hear(standby_format::follow{5, 9, 1});
+    CHECK(p.step().log_reads.at(0).from == 9);
+    detail::record_batch batch(9);
+    batch.add(9, {});
+    batch.add(10, {});
+    p.core.on_read({2, 5}, batch);
+    CHECK(p.step().messages.at(0).kind == lead::traffic::records);
+    CHECK(p.core.needs_reader({2, 5}));
+    p.now += 1s;
+    p.step();
+    CHECK(!p.core.needs_reader({2, 5}));
+}
+
+TEST_CASE("primary core: records after a gap are sent only after a copy", "[standby][core]")
+{
+    lead p;
+    p.hear(standby_format::follow{5, 3, 1});
+    p.step();
+    detail::record_batch batch(3);
+    for (position const at : {3U, 8U, 9U})
+        batch.add(at, {});
+    p.core.on_read({2, 5}, batch);
+    CHECK(p.step().messages.at(0).bytes.at(0) == std::byte(standby_format::kind::refusal));
+    p.hear(standby_format::hello{7, {7, 8}, 2, {}});
+    error_code ec;
+    auto const& answer = p.step().messages.at(0).bytes;
+    CHECK(standby_format::decode<standby_format::welcome>(answer, ec).first == 8);
+}
