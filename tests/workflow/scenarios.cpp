@@ -366,7 +366,7 @@ TEST_CASE("workflow: who is cancelled cleans up by several steps", "[workflow][s
     s.machines.run_for(61min);
     s.now()->async_cancel("1", ignore);
     s.now()->async_cancel("1", ignore); // Its sender got no answer.
-    CHECK(s.result("1", 1s).get<std::string>() == "slept cancelled cancelled ");
+    CHECK(s.result("1", 61min).get<std::string>() == "slept cancelled slept ");
     CHECK(out->order.empty());
 }
 
@@ -467,8 +467,8 @@ TEST_CASE("workflow: D20 D21 the machine's clock jumps while it sleeps", "[workf
     SECTION("back")
     {
         s.clock_ahead = -2h;
-        s.machines.run_for(25h);
+        s.machines.run_for(23h + 59min);
         CHECK(s.now()->list().size() == 1);
-        CHECK(s.result("1", 2h).get<int>() == 1);
+        CHECK(s.result("1", 2min).get<int>() == 1);
     }
 }

@@ -11,6 +11,7 @@
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>
+#include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
 #include <chrono>
@@ -71,6 +72,7 @@ std::vector<std::string> effects; // Of charge and refund, in their order.
 
 asio::awaitable<long> charge(step_info info, long cents)
 {
+    co_await asio::this_coro::reset_cancellation_state(asio::disable_cancellation());
     world::timer t(info.service<world>());
     t.expires_after(1s);
     co_await t.async_wait(asio::use_awaitable);
@@ -195,9 +197,14 @@ TEST_CASE("work pool: what cannot be sent fails its task, what passes is waited 
 {
     detail::task_board board({}, 1);
     std::map<std::string, workflow_outcome> ended;
+    std::map<std::uint64_t, std::string> keys;
     for (std::string const key : {"large", "small"})
-        board.add({.key = key, .function = "f", .argument = {}},
-                  [&ended, key](workflow_outcome o) { ended[key] = std::move(o); });
+        keys[board.add({.key = key, .call = {.function = "f"}})] = key;
+    auto const take_outcomes = [&] {
+        for (auto const& e : board.take_events())
+            if (e.what == detail::task_board::event::kind::ended)
+                ended[keys.at(e.task)] = e.outcome;
+    };
     board.hear(7, {.functions = {"f"}}, {});
     std::uint64_t lease = 0;
     bool busy = true;
@@ -208,13 +215,16 @@ TEST_CASE("work pool: what cannot be sent fails its task, what passes is waited 
         return t.key == "large" ? errc::too_large : error_code();
     };
     board.hand_out({}, send);
+    take_outcomes();
     CHECK(ended.empty());
     CHECK(board.workers() == 1);
     board.hand_out({}, send);
+    take_outcomes();
     CHECK(ended.at("large").failed);
     CHECK(ended.at("large").error.find("too large") != std::string::npos);
     board.hand_out({}, send);
     board.hear(7, {.functions = {"f"}, .lease = lease}, {});
+    take_outcomes();
     CHECK_FALSE(ended.at("small").failed);
     CHECK(board.tasks() == 0);
 }

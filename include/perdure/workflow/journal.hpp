@@ -4,19 +4,30 @@
 #ifndef PERDURE_WORKFLOW_JOURNAL_HPP
 #define PERDURE_WORKFLOW_JOURNAL_HPP
 
+#include <perdure/bytes/hash.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/archive_command_codec.hpp>
+#include <perdure/workflow/detail/recent_hashes.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <limits>
 #include <map>
+#include <set>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 #include <vector>
 
 namespace perdure {
+
+namespace detail {
+/// In format 1, the signals of this journal hold the hashes of ids whose results are forgotten.
+inline constexpr std::string_view ended_ids_journal{"\0ended", 6};
+} // namespace detail
 
 /// One event in a workflow's history. Entries are in the order in which the workflow received them.
 struct workflow_entry {
@@ -33,8 +44,9 @@ struct workflow_entry {
     bool failed = false;      ///< The step failed.
     std::string error{}; ///< Why it failed, for people. For a signal: its sender's idempotency key.
     std::vector<std::byte> result{}; ///< An archive of the result or the signal's value.
+    std::uint64_t type = 0;          ///< The fingerprint of that value's type; 0: unknown.
 
-    /// Saves or loads it.
+    /// Saves or loads the fields of format 1.
     void serialize(auto& archive, unsigned)
     {
         archive& what& name& number& time& failed& error& result;
@@ -69,6 +81,9 @@ struct workflow_applied {
     /// 0: it had no effect. Else the new epoch for lead, and 1 for other commands.
     std::uint64_t taken = 0;
     std::vector<std::byte> result{}; ///< The encoded result, if the command is a change.
+    std::uint64_t seed = 0;          ///< For a signal: the seed of the journal that has it.
+    /// For a signal: its place in that journal, from 1. 0 if an earlier round has taken it.
+    std::uint32_t place = 0;
 };
 
 /// How a workflow ended.
@@ -76,8 +91,9 @@ struct workflow_outcome {
     bool failed = false;             ///< An exception left it.
     std::string error{};             ///< The exception's text.
     std::vector<std::byte> result{}; ///< An archive of its return value.
+    std::uint64_t type = 0;          ///< The fingerprint of that value's type; 0: unknown.
 
-    /// Saves or loads it.
+    /// Saves or loads the fields of format 1.
     void serialize(auto& archive, unsigned) { archive& failed& error& result; }
 };
 
@@ -96,6 +112,12 @@ struct workflow_journal {
     std::uint32_t deaths = 0;
     std::int64_t last_death = 0; ///< When the last of them died, in nanoseconds since 1970.
     std::vector<workflow_attempts> attempts{}; ///< The attempts of steps that have not ended.
+    std::uint64_t arguments_type = 0; ///< The fingerprint of the arguments' types; 0: unknown.
+    /// A random number that stays the same in all rounds. 0 in format 1.
+    std::uint64_t identity = 0;
+    std::uint64_t epoch = 0;  ///< The epoch in which its first round began. 0 in format 1.
+    std::uint8_t format = 1;  ///< The format whose rules this round follows.
+    bool unique_keys = false; ///< The keys of its steps contain `identity`.
 
     /// The attempts of a step. Null if none were recorded, as for most steps.
     workflow_attempts const* attempts_of(std::string const& name, std::uint32_t number) const
@@ -107,11 +129,18 @@ struct workflow_journal {
         return at == attempts.end() ? nullptr : &*at;
     }
 
-    /// Saves or loads it.
+    /// Saves or loads the fields of format 1.
     void serialize(auto& archive, unsigned)
     {
         archive& function& version& seed& begun& arguments& entries& round& fruitless& deaths&
             last_death& attempts;
+    }
+    /// Saves or loads the fields that format 2 adds, after those of format 1.
+    void serialize_format_2(auto& archive)
+    {
+        archive& arguments_type& identity& epoch& format& unique_keys;
+        for (auto& e : entries)
+            archive& e.type;
     }
 };
 
@@ -131,6 +160,10 @@ struct workflow_command {
         /// An attempt of the step `entry` failed, or the only attempt of a once() step begins.
         attempt = 8,
         change = 9, ///< Changes a state beside the journals. With an id, the step `entry` does it.
+        terminate = 10, ///< Format 2: an operator ends the workflow with `outcome`.
+        probe = 11,     ///< Format 2: a member asks whether any process runs the workflows.
+        present = 12,   ///< Format 2: the process that runs them answers.
+        take_over = 13, ///< Format 2: as lead, but only if `epoch` is vacant.
     };
     kind what = kind::add;      ///< Decides which of the fields below are used.
     std::string id{};           ///< The workflow's id.
@@ -148,23 +181,47 @@ struct workflow_command {
     /// present one.
     std::uint32_t round = 0;
     std::int64_t time = 0; ///< lead: nanoseconds since 1970.
+    /// The first command of format 2 upgrades the journals. Format 1 has none of the fields below,
+    /// and no fingerprints.
+    std::uint8_t format = 1;
+    std::uint64_t ids_kept = 0; ///< For end and terminate: how many more ids to remember.
+    /// For end: the number of entries that the coroutine received before it ended.
+    std::uint32_t received = 0;
 
     /// Saves or loads it.
     void serialize(auto& archive, unsigned)
     {
-        archive& what& id& epoch& round;
-        if (what == kind::begin)
+        constexpr unsigned flag = 0x80; // Marks format 2.
+        auto tag =
+            static_cast<std::uint8_t>(static_cast<unsigned>(what) | (format == 1 ? 0 : flag));
+        archive& tag& id& epoch& round;
+        if constexpr (std::remove_reference_t<decltype(archive)>::is_loading::value) {
+            what = static_cast<kind>(tag & ~flag);
+            format = (tag & flag) == 0 ? 1 : 2;
+        }
+        bool const has_journal = what == kind::begin || what == kind::again;
+        bool const has_entry = what == kind::add || what == kind::attempt || what == kind::change;
+        bool const has_outcome = what == kind::end || what == kind::terminate;
+        if (has_journal)
             archive& journal;
-        else if (what == kind::again)
-            archive& journal& heard;
-        else if (what == kind::lead)
-            archive& time;
-        else if (what == kind::add || what == kind::attempt)
+        if (has_entry)
             archive& entry;
-        else if (what == kind::change)
-            archive& entry& change;
-        else if (what == kind::end)
+        if (has_outcome)
             archive& outcome& kept;
+        if (what == kind::again)
+            archive& heard;
+        if (what == kind::change)
+            archive& change;
+        if (what == kind::lead || what == kind::take_over)
+            archive& time;
+        if (format == 1)
+            return;
+        if (has_journal)
+            journal.serialize_format_2(archive);
+        if (has_entry)
+            archive& entry.type;
+        if (has_outcome)
+            archive& outcome.type& ids_kept& received;
     }
 };
 
@@ -173,7 +230,8 @@ struct workflow_command {
  *  Invariants:
  *    1. no workflow both lives and has ended;
  *    2. order() names each workflow of ended() once;
- *    3. each change has its own revision.
+ *    3. each change has its own revision;
+ *    4. the format never decreases, and no journal has a newer one than the state.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -183,29 +241,42 @@ public:
     workflow_applied apply(workflow_command const& c)
     {
         using kind = workflow_command::kind;
-        if (c.what == kind::lead)
-            return {lead(c.time)};
+        if (c.format > format_)
+            upgrade();
         auto const at = living_.find(c.id);
         if (!takes(c, at))
             return {};
+        workflow_applied done{1};
         switch (c.what) {
-        case kind::begin:
-            living_.emplace(c.id, c.journal);
-            break;
+        case kind::lead:
+        case kind::take_over:
+            return {lead(c.time)};
+        case kind::probe:
+        case kind::present:
+            probed_ = c.what == kind::probe;
+            return done;
         case kind::alone:
-        case kind::rest:
-            if (auto const last = living_.find(alone_);
-                c.what == kind::alone && last != living_.end()) // It did no harm.
+            if (auto const last = living_.find(alone_); last != living_.end()) // It did no harm.
                 last->second.fruitless = last->second.deaths = 0;
             alone_ = c.id;
-            rested_ = c.what == kind::rest;
-            return {1};
+            rested_ = false;
+            return done;
+        case kind::rest:
+            active_.erase(c.epoch);
+            if (c.epoch == epoch_) {
+                alone_.clear();
+                rested_ = true;
+            }
+            return done;
+        case kind::begin:
+            living_.emplace(c.id, new_round(c, c.journal.seed, epoch_));
+            break;
         default:
-            happen(at, c);
+            happen(at, c, done);
         }
         changed(c.id);
         PERDURE_COSTLY_ASSERT(check_invariants(c.id) == 0);
-        return {1};
+        return done;
     }
 
     /// Whether a command would have an effect. Only the process that runs the workflows may add the
@@ -223,6 +294,21 @@ public:
     std::string const& alone() const noexcept { return alone_; }
     /// The epoch of the process that runs the workflows. It grows with each lead.
     std::uint64_t epoch() const noexcept { return epoch_; }
+    /// The format of the journals: 1 or 2.
+    std::uint8_t format() const noexcept { return format_; }
+    /// Whether the process that ran the workflows has stopped, or has not answered a probe.
+    bool is_vacant() const noexcept { return rested_ || probed_; }
+    /// Whether a member waits for the answer to a probe.
+    bool is_probed() const noexcept { return probed_; }
+    /// The epochs whose processes may still run attempts. Format 1 does not record them.
+    std::set<std::uint64_t> const& active_epochs() const noexcept { return active_; }
+    /// Whether a workflow that has just ended did so before it received the signal with this answer.
+    bool has_missed(workflow_applied const& signal) const
+    {
+        auto const end = std::find_if(last_ends_.rbegin(), last_ends_.rend(),
+                                      [&](auto const& e) { return e.first == signal.seed; });
+        return end != last_ends_.rend() && end->second < signal.place;
+    }
     /// How many changes there were.
     std::uint64_t revision() const noexcept { return revision_; }
     /// The workflow that changed with this revision; null if that is too long ago to be known, or has not happened.
@@ -232,25 +318,88 @@ public:
         return age < changes_.size() ? &changes_[changes_.size() - 1 - age] : nullptr;
     }
 
-    /// Saves or loads it.
+    /// Saves or loads the fields of format 1.
     void serialize(auto& archive, unsigned)
     {
         archive& epoch_& rested_& alone_& revision_& living_& ended_& order_;
         if constexpr (std::remove_reference_t<decltype(archive)>::is_loading::value)
             changes_.clear();
     }
+    /// Saves or loads the fields that format 2 adds, after those of format 1.
+    void serialize_format_2(auto& archive)
+    {
+        archive& format_& probed_& active_& ids_kept_& ended_ids_& signal_keys_;
+        for (auto& [id, journal] : living_)
+            journal.serialize_format_2(archive);
+        for (auto& [id, outcome] : ended_)
+            archive& outcome.type;
+    }
 
 private:
     static constexpr std::size_t changes_kept = 65'536;
+    static constexpr std::uint64_t signal_keys_kept = 1'000'000;
+
+    static std::uint64_t hash(std::string const& text) { return xxh3_64(text.data(), text.size()); }
+    static std::uint64_t hash_of_key(workflow_journal const& j, workflow_entry const& signal)
+    {
+        return hash(std::to_string(j.identity) + ' ' + std::to_string(signal.name.size()) + ' ' +
+                    signal.name + signal.error);
+    }
+
+    void upgrade()
+    {
+        format_ = 2;
+        if (!rested_)
+            active_.insert(epoch_);
+        auto const ids = living_.extract(std::string(detail::ended_ids_journal));
+        if (!ids)
+            return;
+        for (auto const& e : ids.mapped().entries)
+            if (auto const some =
+                    archive_command_codec<std::vector<std::uint64_t>>::decode(e.result))
+                for (auto const id : *some)
+                    ended_ids_.add(id, ids_kept_);
+    }
+
+    /// The journal that a command of kind begin or again starts.
+    workflow_journal new_round(workflow_command const& c, std::uint64_t identity,
+                               std::uint64_t epoch) const
+    {
+        auto j = c.journal;
+        j.format = format_;
+        j.identity = format_ == 1 ? 0 : identity;
+        j.epoch = format_ == 1 ? 0 : epoch;
+        if (c.format == 1) { // Other members get the command without these fields.
+            j.arguments_type = 0;
+            j.unique_keys = false;
+            for (auto& e : j.entries)
+                e.type = 0;
+        }
+        return j;
+    }
 
     bool takes(workflow_command const& c,
                std::map<std::string, workflow_journal>::const_iterator at) const
     {
         using kind = workflow_command::kind;
-        if (c.what == kind::begin)
-            return at == living_.end() && !ended_.contains(c.id);
-        if (c.what == kind::alone || c.what == kind::rest)
+        switch (c.what) {
+        case kind::lead:
+            return true;
+        case kind::take_over:
+            return c.epoch == epoch_ && is_vacant();
+        case kind::begin:
+            return at == living_.end() && !ended_.contains(c.id) &&
+                   (format_ == 1 ||
+                    (c.id != detail::ended_ids_journal && !ended_ids_.contains(hash(c.id))));
+        case kind::rest:
+            return c.epoch == epoch_ || active_.contains(c.epoch);
+        case kind::alone:
+        case kind::probe:
+        case kind::present:
             return c.epoch == epoch_;
+        default:
+            break;
+        }
         return at != living_.end() &&
                (!by_runner(c) || (c.epoch == epoch_ && c.round == at->second.round));
     }
@@ -265,15 +414,21 @@ private:
             at->second.last_death = now;
         }
         alone_.clear();
+        probed_ = false;
+        if (format_ != 1)
+            active_.insert(epoch_ + 1);
         return ++epoch_;
     }
 
     static bool by_runner(workflow_command const& c)
     {
+        if (c.what == workflow_command::kind::terminate)
+            return false;
         return c.what != workflow_command::kind::add || c.entry.what == workflow_entry::kind::step;
     }
 
-    void happen(std::map<std::string, workflow_journal>::iterator at, workflow_command const& c)
+    void happen(std::map<std::string, workflow_journal>::iterator at, workflow_command const& c,
+                workflow_applied& done)
     {
         BOOST_ASSERT(at != living_.end());
         BOOST_ASSERT(!by_runner(c) || (c.epoch == epoch_ && c.round == at->second.round));
@@ -286,22 +441,61 @@ private:
                 alone_.clear();
         }
         if (c.what == kind::add)
-            return add(journal, c.entry);
+            return add_new(journal, c, done);
         if (c.what == kind::attempt)
             return add_attempt(journal.attempts, c.entry);
-        if (c.what == kind::again) {
-            auto const old = std::exchange(journal, c.journal);
-            journal.round = old.round + 1;
-            for (auto const& e : old.entries)
-                if (e.what != workflow_entry::kind::step && !has_heard(c, e))
-                    add(journal, e);
-            return;
+        if (c.what == kind::again)
+            return again(journal, c);
+        if (c.what == kind::end && c.format != 1 && c.received < journal.entries.size()) {
+            last_ends_.emplace_back(journal.seed, c.received);
+            if (last_ends_.size() > changes_kept)
+                last_ends_.pop_front();
         }
         living_.erase(at);
-        ended_[c.id] = c.outcome;
+        end(c);
+    }
+
+    void add_new(workflow_journal& journal, workflow_command const& c, workflow_applied& done) const
+    {
+        auto e = c.entry;
+        if (c.format == 1)
+            e.type = 0;
+        done.seed = journal.seed;
+        if (format_ == 1 || !has_key(e) || !signal_keys_.contains(hash_of_key(journal, e)))
+            done.place = add(journal, std::move(e));
+    }
+
+    void again(workflow_journal& journal, workflow_command const& c)
+    {
+        auto const identity = journal.identity != 0 ? journal.identity : journal.seed;
+        auto const old = std::exchange(journal, new_round(c, identity, journal.epoch));
+        journal.round = old.round + 1;
+        for (auto const& e : old.entries) {
+            if (e.what != workflow_entry::kind::step && !has_heard(c, e))
+                add(journal, e);
+            else if (format_ != 1 && has_key(e))
+                signal_keys_.add(hash_of_key(journal, e), signal_keys_kept);
+        }
+    }
+
+    void end(workflow_command const& c)
+    {
+        auto& outcome = ended_[c.id] = c.outcome;
+        if (c.format == 1)
+            outcome.type = 0;
+        else
+            ids_kept_ = c.ids_kept;
         order_.push_back(c.id);
-        for (; order_.size() > c.kept; order_.pop_front())
+        for (; order_.size() > c.kept; order_.pop_front()) {
+            if (format_ != 1)
+                ended_ids_.add(hash(order_.front()), ids_kept_);
             ended_.erase(order_.front());
+        }
+    }
+
+    static bool has_key(workflow_entry const& e)
+    {
+        return e.what == workflow_entry::kind::signal && !e.error.empty();
     }
 
     static void add_attempt(std::vector<workflow_attempts>& all, workflow_entry const& e)
@@ -319,7 +513,8 @@ private:
         all.push_back(std::move(a));
     }
 
-    static void add(workflow_journal& journal, workflow_entry e)
+    /// Returns the entry's place, from 1. A repeated signal has the place of the first one.
+    static std::uint32_t add(workflow_journal& journal, workflow_entry e)
     {
         if (e.what == workflow_entry::kind::step && !journal.attempts.empty())
             std::erase_if(journal.attempts, [&](workflow_attempts const& a) {
@@ -327,16 +522,21 @@ private:
             });
         e.time = (std::max)(e.time, journal.begun);
         if (e.what == workflow_entry::kind::signal) {
-            e.number = 0; // The first signal goes to the first wait.
-            for (auto const& other : journal.entries) {
+            e.number = 0;
+            // Backwards, so that a signal without a key needs only the last one of its name.
+            for (auto place = journal.entries.size(); place != 0; --place) {
+                auto const& other = journal.entries[place - 1];
                 if (other.what != e.what || other.name != e.name)
                     continue;
-                if (!e.error.empty() && other.error == e.error)
-                    return; // The sender repeated it.
-                ++e.number;
+                e.number = (std::max)(e.number, other.number + 1);
+                if (e.error.empty())
+                    break;
+                if (other.error == e.error)
+                    return static_cast<std::uint32_t>(place);
             }
         }
         journal.entries.push_back(std::move(e));
+        return static_cast<std::uint32_t>(journal.entries.size());
     }
 
     static bool has_heard(workflow_command const& c, workflow_entry const& e)
@@ -361,6 +561,8 @@ private:
             return 1;
         if (order_.size() != ended_.size())
             return 2;
+        if (auto const at = living_.find(id); at != living_.end() && at->second.format > format_)
+            return 4;
         return changes_.size() > revision_ ? 3 : 0;
     }
 
@@ -372,6 +574,15 @@ private:
     std::map<std::string, workflow_journal> living_;
     std::map<std::string, workflow_outcome> ended_;
     std::deque<std::string> order_; ///< Of those that ended.
+    /// The seeds and workflow_command::received of the last ends that left entries; not stored.
+    std::deque<std::pair<std::uint64_t, std::uint32_t>> last_ends_;
+
+    std::uint8_t format_ = 1;
+    bool probed_ = false;
+    std::set<std::uint64_t> active_;
+    std::uint64_t ids_kept_ = (std::numeric_limits<std::uint64_t>::max)();
+    detail::recent_hashes ended_ids_;   ///< Of workflows whose results are forgotten.
+    detail::recent_hashes signal_keys_; ///< Of signals that earlier rounds have taken.
 };
 
 } // namespace perdure

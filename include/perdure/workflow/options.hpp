@@ -76,6 +76,15 @@ struct workflow_options {
     std::uint64_t ids_kept = 1'000'000;
     /// Called on the workflows' executor for each workflow_event. It must not throw.
     std::function<void(workflow_event const&)> on_event{};
+    /// How long perdure waits for an attempt that it has told to stop, and how long async_close
+    /// waits for a once() step. Give all members of a group the same value. More than 0.
+    std::chrono::milliseconds stop_timeout{30'000};
+    /// Adds a random number of each new workflow to the keys of its steps. Set it if several
+    /// directories use the same ids with one service. It is always on in a group.
+    bool unique_keys = false;
+    /// The newest format of journals that this program reads and writes: 1 or 2. Keep 1 while you
+    /// may go back to an older release. A group uses 2 once all its members do.
+    std::uint8_t format = 2;
 };
 
 /// A step that failed and is being retried.
@@ -150,6 +159,8 @@ inline void validate(workflow_options const& o)
     detail::option_check const require{"workflow_options::"};
     require(!o.directory.empty(), "directory", "empty", "name a directory for the journals");
     require(o.results_kept != 0, "results_kept", 0, "at least 1, or nobody could ask for a result");
+    require(o.stop_timeout.count() > 0, "stop_timeout", o.stop_timeout.count(), "more than 0 ms");
+    require(o.format == 1 || o.format == 2, "format", unsigned{o.format}, "1 or 2");
 }
 
 } // namespace perdure

@@ -24,13 +24,13 @@ public:
     bool failed() const noexcept { return outcome_.failed; }
     /// The exception's text, followed by the errors of undos that failed.
     std::string const& error() const noexcept { return outcome_.error; }
-    /// The workflow's return value. @throws step_failed if it failed.
+    /// The workflow's return value. @throws step_failed if it failed, and std::logic_error if it has another type than T.
     template <class T>
     T get() const
     {
         if (outcome_.failed)
             throw step_failed(outcome_.error);
-        return detail::from_archive<T>(outcome_.result, "the result");
+        return detail::from_archive<T>(outcome_.result, "the result", outcome_.type);
     }
 
 private:

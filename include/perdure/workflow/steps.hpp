@@ -10,6 +10,7 @@
 #include <perdure/workflow/detail/step_calls.hpp>
 #include <perdure/workflow/journal.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
+#include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
@@ -18,6 +19,7 @@
 #include <boost/asio/co_spawn.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <concepts>
 #include <coroutine>
@@ -48,7 +50,6 @@ namespace detail {
 /// The resources that a process offers to its steps.
 struct step_home {
     asio::any_io_executor executor;
-    std::uint64_t epoch = 0; ///< Of the process that runs the workflows.
     std::map<std::type_index, void*> services;
     std::vector<own_state_type> own_states;
 };
@@ -86,7 +87,7 @@ struct step_info {
     std::weak_ptr<detail::step_attempt> running{};
     /// In an undo: the `key` of the step that it undoes. Empty in other steps.
     std::string undoes{};
-    /// The text of steps::set_context when this attempt started. Empty on a worker.
+    /// The text of steps::set_context when this attempt started.
     std::string context{};
 
     /// The attempt's number, from 1: one more than have failed.
@@ -114,8 +115,8 @@ struct step_info {
 struct step_failed : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
-/// Thrown by the next `co_await` of a workflow that was cancelled. After that, only waits for
-/// sleeps and signals throw it, so that steps can clean up.
+/// Thrown by the next `co_await` of a workflow that was cancelled. After that, the workflow can
+/// wait again, to clean up.
 struct workflow_cancelled : std::runtime_error {
     workflow_cancelled() : runtime_error("the workflow was cancelled") {}
 };
@@ -131,22 +132,53 @@ struct step_work {
     step_retry retry{.attempts = 1};
     bool once = false;
     std::string undoes{}; ///< See step_info.
-    bool comes_last =
-        false; ///< It starts when all attempts of the step that it undoes have returned.
+    /// It starts when all attempts of the step that it undoes have returned.
+    bool comes_last = false;
+    bool has_retry = false;              ///< The program has set `retry`.
+    bool is_task = false;                ///< Its attempts run on workers.
+    std::uint64_t type = any_type;       ///< The fingerprint of its result.
+    std::set<std::uint32_t> failed_on{}; ///< The workers on which attempts have failed.
+    /// For a task: whether a worker's result has the step's type. Null if it has no result.
+    bool (*reads)(std::vector<std::byte> const&) = nullptr;
 };
 
-/// One attempt of a step. The step's function may refer to its members.
+/// The error of a task whose attempts have all failed.
+inline std::string last_failure(std::uint32_t attempts, std::string const& error)
+{
+    return "failed " + std::to_string(attempts) + " times, at last: " + error;
+}
+
+/// The side of an attempt that a work pool holds.
+class remote_attempt {
+public:
+    virtual ~remote_attempt() = default;
+    /// Ends the attempt if no worker has had it.
+    virtual void withdraw() = 0;
+    /// Withdraws the attempt, or tells its workers to stop.
+    virtual void stop() = 0;
+    /// The answer to step_attempt::ready.
+    virtual void proceed() = 0;
+    /// Whether it waits for a worker that is busy.
+    virtual bool is_queued() const = 0;
+    /// For people: why the attempt is stuck; else empty.
+    virtual std::string obstacle() const = 0;
+};
+
+/// One attempt of a step. It lives as long as its function runs, which may refer to its members.
 struct step_attempt {
     std::shared_ptr<step_work> work;
     step_info info;
     std::uint32_t number = 1;
-    std::function<void(workflow_entry)> ended; ///< Empty once the outcome is no longer wanted.
-    asio::cancellation_signal stop{};
-    std::uint64_t signs = 0;          ///< Counts heartbeats.
-    std::shared_ptr<void> watcher{};  ///< The timer that checks them.
-    std::string parked{};             ///< Why this program cannot do the step; empty if it can.
+    std::function<void(workflow_entry)> ended; ///< Empty once it has been called.
     std::function<void()> returned{}; ///< Called after `ended`, when its function has returned.
-    std::function<std::string()> obstacle{}; ///< For people: why the attempt is stuck; else empty.
+    /// For a once() task: a worker is free. The pool then waits for remote_attempt::proceed.
+    std::function<void()> ready{};
+    asio::cancellation_signal stop{};
+    std::unique_ptr<remote_attempt> remote{}; ///< Null if it runs in this process.
+    std::atomic<std::uint64_t> signs = 0;     ///< Counts heartbeats, which any thread may send.
+    std::shared_ptr<void> watcher{};          ///< The timer that checks them.
+    std::string parked{};  ///< Why this program cannot do the step; empty if it can.
+    bool is_final = false; ///< Another attempt would fail in the same way.
 
     /// Reports its outcome, although its function may still run.
     void settle(workflow_entry e)
@@ -164,11 +196,30 @@ struct step_attempt {
     }
 };
 
+/// Tells an attempt to stop, wherever it runs.
+inline void signal_stop(attempt_ptr const& a)
+{
+    if (a->remote)
+        return a->remote->stop();
+    a->stop.emit(asio::cancellation_type::terminal);
+    // co_spawn may pass the signal on in a later turn, through a plain pointer into the attempt.
+    run_on(a->info.home->executor, [a] {});
+}
+
 inline void park(std::weak_ptr<step_attempt> const& running, std::string const& why)
 {
     if (auto const a = running.lock())
         a->parked = why;
 }
+
+/// The engine's progress with a step that has not ended.
+enum class step_phase : std::uint8_t {
+    idle,
+    held,      ///< It waits for attempts of a former epoch, or of the step that it undoes.
+    pausing,   ///< It waits for the time of its next attempt.
+    running,   ///< It has an attempt.
+    recording, ///< An entry is on its way to the journal.
+};
 
 /// A step, sleep or signal that a workflow asked for.
 struct asked_step {
@@ -178,9 +229,19 @@ struct asked_step {
     /// Null for sleeps and signals, and once the step has ended.
     std::shared_ptr<step_work> work{};
     /// Whether a signal has the type that is waited for; null for all but signals.
-    bool (*reads)(std::vector<std::byte> const&) = nullptr;
+    bool (*reads)(workflow_entry const&) = nullptr;
     /// The longest pause of its retries. It outlives `work`, because the undo needs it.
     std::chrono::nanoseconds pause_max = (std::chrono::nanoseconds::max)();
+    std::uint64_t attempt = 0; ///< The serial number of the attempt that it waits for; 0: none.
+    step_phase phase = step_phase::idle;
+    bool is_raced = false;     ///< The workflow has passed it to steps::first.
+    bool is_unwanted = false;  ///< Its attempt must stop, and no other one follows.
+    bool is_inherited = false; ///< A process of a former epoch may have begun it.
+};
+
+/// A sleep's end in nanoseconds since 1970, and its length.
+struct sleep_time {
+    std::int64_t until = 0, length = 0;
 };
 
 /// A step's compensation.
@@ -195,9 +256,10 @@ struct no_value {};
 /// Which `co_await` of a workflow throws workflow_cancelled.
 enum class cancelled {
     none,
-    next,  ///< And then those of `waits`.
-    waits, ///< Those for sleeps and signals alone.
-    all,   ///< Every one, as in journals of older releases.
+    next,  ///< And then those of `waits`, or in format 2 of `done`.
+    done,  ///< Only that of steps::again.
+    waits, ///< Those for sleeps and signals alone, as in journals of format 1.
+    all,   ///< Every one, as in the oldest journals.
 };
 
 /// The entry of a step that ended with an exception.
@@ -264,6 +326,7 @@ inline void add_part(std::string& key, std::string const& name)
 struct next_round {
     void (*function)() = nullptr;
     std::vector<std::byte> arguments{};
+    std::uint64_t type = any_type; ///< The fingerprint of the arguments.
 };
 
 /// @throws workflow_diverged if the program does not keep such a state, or has no such commands for it.
@@ -366,13 +429,15 @@ public:
     /// Sets the retry policy: a failed step is tried again, with growing pauses.
     step retry(step_retry const& how) const
     {
-        if (step_->work)
+        if (step_->work) {
             step_->work->retry = how;
+            step_->work->has_retry = true;
+        }
         step_->pause_max = how.backoff.longest;
         return *this;
     }
     /** Runs the step at most once. If the process dies before the result is on disk, the step has
-     *  failed, because its progress is unknown.
+     *  failed, because its progress is unknown. A hand-over or a close lets it finish.
      *
      *  Costs one record more.
      */
@@ -451,7 +516,8 @@ public:
           journal_(&journal),
           home_(std::move(home)),
           now_(journal.begun),
-          random_(journal.seed | 1)
+          random_(journal.seed | 1),
+          in_order_(journal.format != 1)
     {
     }
     steps(steps const&) = delete;
@@ -517,6 +583,7 @@ public:
         auto& s = ask("change " + change.state);
         s.work = std::make_shared<detail::step_work>();
         s.work->change = std::move(change);
+        s.work->type = detail::fingerprint_of<result>();
         return step<result>(*this, s);
     }
 
@@ -538,9 +605,16 @@ public:
         std::vector<step<result>> all;
         if constexpr (fit) {
             all.reserve(std::size(values));
-            for (auto const& v : values)
-                all.push_back((*this)(name, detail::on_worker<result>(), name,
-                                      detail::to_archive<detail::last_of<Args...>>(v)));
+            using value = detail::last_of<Args...>;
+            for (auto const& v : values) {
+                auto& s = ask(name);
+                s.work = std::make_shared<detail::step_work>();
+                s.work->is_task = true;
+                s.work->type = detail::fingerprint_of<result>();
+                s.work->begin = detail::on_worker<result>{name, detail::to_archive<value>(v),
+                                                          detail::fingerprint_of<value>()};
+                all.push_back({*this, s});
+            }
         }
         return all;
     }
@@ -558,24 +632,25 @@ public:
     step<void> sleep(std::chrono::nanoseconds d)
     {
         auto& s = ask("sleep");
-        sleeps_[&s] = now_ + std::min<std::int64_t>(
-                                 d.count(), (std::numeric_limits<std::int64_t>::max)() - now_);
+        auto const length =
+            std::min<std::int64_t>(d.count(), (std::numeric_limits<std::int64_t>::max)() - now_);
+        sleeps_[&s] = {now_ + length, length};
         return {*this, s};
     }
 
     /** Ends when a signal of this name has arrived. Each signal is kept until the first `co_await`
-     *  that wants one of its type.
+     *  that wants one of its type, in the order in which they were sent.
      *
      *  `first` takes the one that it names.
      */
     template <class T>
     step<T> signal(std::string const& name)
     {
-        return {*this, ask("signal " + name, [](std::vector<std::byte> const& value) {
+        return {*this, ask("signal " + name, []([[maybe_unused]] workflow_entry const& e) {
                     if constexpr (std::is_void_v<T>)
                         return true;
                     else
-                        return detail::read_archive<T>(value).has_value();
+                        return detail::read_archive<T>(e.result, e.type).has_value();
                 })};
     }
 
@@ -599,15 +674,16 @@ public:
     /** Continue-as-new, for long-running workflows. `co_await` ends the workflow here, and restarts
      *  it as `f(args...)`, with the same id and an empty journal.
      *
-     *  Signals that no `co_await` took pass to the new run. Nothing is undone, and the results of
-     *  running steps are dropped.
+     *  Signals that no `co_await` took pass to the new run. Nothing is undone. Steps under way end
+     *  first, as when the workflow returns.
      */
     template <class T, class... Params, class... Args>
     begin_again again(workflow<T> (*f)(steps&, Params...), Args... args)
     {
         return {*this,
                 {reinterpret_cast<void (*)()>(f),
-                 detail::arguments_for<std::tuple<Params...>>(std::move(args)...)}};
+                 detail::arguments_for<std::tuple<Params...>>(std::move(args)...),
+                 detail::fingerprint_of<std::tuple<Params...>>()}};
     }
     /// @cond
     template <class T, class... Params, class First, class... Others>
@@ -619,7 +695,8 @@ public:
         return {*this,
                 {reinterpret_cast<void (*)()>(f),
                  detail::arguments_for<std::tuple<Params...>>(std::forward<First>(first),
-                                                              std::forward<Others>(others)...)}};
+                                                              std::forward<Others>(others)...),
+                 detail::fingerprint_of<std::tuple<Params...>>()}};
     }
     /// @endcond
     /// Does not compile: it explains which form `f` must have.
@@ -666,6 +743,7 @@ private:
         using result = typename detail::step_result<made>::type;
         auto& s = ask(std::move(name));
         s.work = std::make_shared<detail::step_work>();
+        s.work->type = detail::fingerprint_of<result>();
         s.work->begin = [f, ... args = std::move(args)](detail::attempt_ptr const& a) {
             auto const& info = a->info;
             try {
@@ -683,8 +761,7 @@ private:
         return step<result>(*this, s);
     }
 
-    detail::asked_step& ask(std::string name,
-                            bool (*reads)(std::vector<std::byte> const&) = nullptr)
+    detail::asked_step& ask(std::string name, bool (*reads)(workflow_entry const&) = nullptr)
     {
         auto const named = asked_.try_emplace(std::move(name)).first;
         auto const number = static_cast<std::uint32_t>(named->second.size());
@@ -706,7 +783,7 @@ private:
             return s.place;
         if (auto const all = untaken_.find(*s.name); all != untaken_.end())
             for (auto const place : all->second)
-                if (s.reads(entry(place).result))
+                if (s.reads(entry(place)))
                     return place;
         return 0;
     }
@@ -715,7 +792,7 @@ private:
     /// to the first wait that wants them.
     void give(detail::asked_step& s, std::uint32_t place)
     {
-        if (!in_order_ && s.reads(entry(place).result))
+        if (!in_order_ && s.reads(entry(place)))
             end(s, place);
     }
     void end(detail::asked_step& s, std::uint32_t place)
@@ -737,6 +814,8 @@ private:
         std::string key;
         key.reserve(id_.size() + s.name->size() + 12);
         detail::add_part(key, id_);
+        if (journal_->unique_keys)
+            (key += '@') += std::to_string(journal_->identity * 0x9e3779b97f4a7c15 >> 8);
         detail::add_part(key += '/', *s.name);
         (key += '/') += std::to_string(s.number);
         if (journal_->round != 0)
@@ -748,7 +827,8 @@ private:
     template <class T>
     T result_of(detail::asked_step const& s) const
     {
-        return detail::from_archive<T>(entry(s.place).result, "the result of '" + *s.name + "'");
+        auto const& e = entry(s.place);
+        return detail::from_archive<T>(e.result, "the result of '" + *s.name + "'", e.type);
     }
 
     /** Whether a `co_await` of this step can continue, and with which value. An unreadable result
@@ -763,7 +843,7 @@ private:
         took(s);
         if constexpr (!std::same_as<T, detail::no_value>)
             if (auto const& e = entry(s.place); !e.failed) {
-                value = detail::read_archive<T>(e.result);
+                value = detail::read_archive<T>(e.result, e.type);
                 if (!value) {
                     diverged_ =
                         "the result of '" + *s.name + "' has another type than when it was written";
@@ -782,10 +862,14 @@ private:
     }
 
     /// Whether a `co_await` of these throws workflow_cancelled.
-    bool is_cancelled(std::span<detail::asked_step* const> all) const
+    bool is_cancelled(std::span<detail::asked_step* const> all)
     {
+        if (throws_ == throws_max)
+            diverged_ = "it catches its cancellation in a loop that never waits";
         if (!diverged_.empty())
             return false;
+        if (cancelled_ == detail::cancelled::done)
+            return all.empty();
         if (cancelled_ != detail::cancelled::waits)
             return cancelled_ != detail::cancelled::none;
         return std::none_of(all.begin(), all.end(), [&](auto* s) {
@@ -797,7 +881,8 @@ private:
         if (!is_cancelled(all))
             return;
         if (cancelled_ == detail::cancelled::next)
-            cancelled_ = detail::cancelled::waits;
+            cancelled_ = journal_->format == 1 ? detail::cancelled::waits : detail::cancelled::done;
+        ++throws_;
         throw workflow_cancelled();
     }
 
@@ -805,10 +890,14 @@ private:
     void wait(std::coroutine_handle<> who, std::span<detail::asked_step* const> all,
               std::function<bool()> until)
     {
+        throws_ = 0;
         waiting_ = who;
         awaited_ = all;
         until_ = std::move(until);
     }
+
+    /// A workflow that catches so many cancellations without waiting would block the loop.
+    static constexpr std::uint32_t throws_max = 10'000;
 
     std::string id_;
     workflow_journal const* journal_;
@@ -824,12 +913,13 @@ private:
     /// Places of signals that no `co_await` took, by the names of their waits.
     std::map<std::string, std::set<std::uint32_t>> untaken_;
     /// Signals go to the first wait that wants them, not to the wait of their number.
-    bool in_order_ = false;
-    std::map<detail::asked_step const*, std::int64_t> sleeps_; ///< When they end.
+    bool in_order_;
+    std::map<detail::asked_step const*, detail::sleep_time> sleeps_;
     std::map<detail::asked_step const*, detail::step_undo> undos_;
     std::string context_;
     detail::cancelled cancelled_ = detail::cancelled::none;
-    std::string diverged_; ///< Why it cannot continue with this program; empty if it can.
+    std::uint32_t throws_ = 0; ///< Of workflow_cancelled, since it last waited.
+    std::string diverged_;     ///< Why it cannot continue with this program; empty if it can.
     std::coroutine_handle<> waiting_;
     std::span<detail::asked_step* const> awaited_; ///< By `waiting_`.
     std::function<bool()> until_;

@@ -11,20 +11,19 @@
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
+#include <perdure/world/detail/run_on.hpp>
 
-#include <boost/asio/associated_cancellation_slot.hpp>
 #include <boost/asio/async_result.hpp>
-#include <boost/asio/awaitable.hpp>
-#include <boost/asio/cancellation_type.hpp>
 #include <boost/asio/deferred.hpp>
-#include <boost/asio/redirect_error.hpp>
-#include <boost/asio/use_awaitable.hpp>
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <exception>
+#include <map>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -64,8 +63,10 @@ public:
         o.silence_max = options_.silence_max;
         o.security = options_.security;
         o.on_event = on_loop([this](peer_link_event const& e) {
-            if (e.kind == peer_link_event_kind::disconnected && board_)
+            if (e.kind == peer_link_event_kind::disconnected && board_) {
                 board_->lose(e.peer);
+                tell_attempts();
+            }
         });
         link_ = std::make_unique<basic_peer_link<any_world>>(world_, std::move(o));
         link_->open();
@@ -78,41 +79,139 @@ public:
         turn_.cancel();
         link_.reset();
         board_.reset();
+        attempts_.clear(); // The next process runs their steps.
     }
 
     any_world const& world() const noexcept { return world_; }
     asio::any_io_executor const& executor() const noexcept { return executor_; }
     std::string address() const { return link_ ? link_->address() : ""; }
     task_board const& board() const noexcept { return *board_; }
-    /// See step_attempt::obstacle.
-    std::string obstacle(std::string const& function) const
-    {
-        return !board_ || board_->knows(function) ? "" : "no worker knows '" + function + "'";
-    }
-    /// @returns the task's number; 0 if the pool is gone.
-    std::uint64_t add(worker_task const& what, task_board::ended f)
+
+    /// Runs an attempt on a worker.
+    void add(attempt_ptr const& a, task_attempt call)
     {
         if (!board_)
-            return 0;
-        auto const number = board_->add(what, std::move(f));
+            return;
+        auto& work = *a->work;
+        if (!work.has_retry)
+            work.retry = {.attempts = options_.failures_max, .backoff = {.first = {}}};
+        call.result_type = work.type;
+        call.epoch = a->info.epoch;
+        call.number = a->number;
+        call.context = a->info.context;
+        call.silence_max = work.retry.silence_max.count();
+        auto function = call.function;
+        auto const number = board_->add({a->info.key, std::move(call), work.once, work.failed_on});
+        a->remote = std::make_unique<handle>(weak_from_this(), number, std::move(function));
+        attempts_.emplace(number, a);
         hand_out();
-        return number;
     }
-    /// See task_board::withdraw.
-    void withdraw(std::uint64_t number)
+
+    /// For async_run, which has no workflow that would repeat a failed attempt.
+    void run(waiting<workflow_outcome> const& who, std::shared_ptr<step_work> const& work,
+             worker_task const& task, std::uint32_t number)
     {
-        if (board_)
-            board_->withdraw(number);
+        auto const a = std::make_shared<step_attempt>();
+        a->work = work;
+        a->info.key = task.key;
+        a->number = number;
+        a->ended = on_loop([this, who, task, &attempt = *a](workflow_entry e) {
+            if (e.failed && !attempt.is_final) {
+                if (attempt.number < options_.failures_max)
+                    return run(who, attempt.work, task, attempt.number + 1);
+                e.error = last_failure(attempt.number, e.error);
+            }
+            who->complete_all({}, {e.failed, std::move(e.error), std::move(e.result)});
+        });
+        add(a, {.function = task.function, .argument = task.argument});
     }
 
 private:
+    class handle final : public remote_attempt {
+    public:
+        handle(std::weak_ptr<pool_core> pool, std::uint64_t number, std::string function)
+            : pool_(std::move(pool)), number_(number), function_(std::move(function))
+        {
+        }
+        void withdraw() override { change(&task_board::withdraw); }
+        void stop() override { change(&task_board::stop); }
+        void proceed() override { change(&task_board::proceed); }
+        bool is_queued() const override
+        {
+            auto const pool = pool_.lock();
+            return pool && pool->board_ && pool->board_->is_queued(number_);
+        }
+        std::string obstacle() const override
+        {
+            auto const pool = pool_.lock();
+            return !pool || !pool->board_ || pool->board_->knows(function_)
+                       ? ""
+                       : "no worker knows '" + function_ + "'";
+        }
+
+    private:
+        /// Workers get tasks in a later turn, when all tasks of a cancelled workflow are withdrawn.
+        void change(void (task_board::*how)(std::uint64_t))
+        {
+            auto const pool = pool_.lock();
+            if (!pool || !pool->board_)
+                return;
+            (*pool->board_.*how)(number_);
+            pool->hand_out_later();
+        }
+
+        std::weak_ptr<pool_core> pool_;
+        std::uint64_t number_;
+        std::string function_;
+    };
+
     void hand_out()
     {
-        if (!link_)
-            return;
-        board_->hand_out(world_.now(), [this](member_id to, worker_task const& t) {
-            return link_->try_send(to, archive_command_codec<worker_task>::encode(t));
-        });
+        if (link_)
+            board_->hand_out(world_.now(), [this](member_id to, worker_task const& t) {
+                return link_->try_send(to, archive_command_codec<worker_task>::encode(t));
+            });
+        tell_attempts();
+    }
+    void hand_out_later()
+    {
+        if (!std::exchange(hands_out_later_, true))
+            run_on(executor_, on_loop([this] {
+                       hands_out_later_ = false;
+                       if (board_)
+                           hand_out();
+                   }));
+    }
+
+    /// In a later turn, because an attempt's owner may call the pool or destroy it.
+    void tell_attempts()
+    {
+        for (auto& e : board_->take_events()) {
+            auto const at = attempts_.find(e.task);
+            auto a = at->second;
+            if (e.what == task_board::event::kind::returned)
+                attempts_.erase(at);
+            if (e.what == task_board::event::kind::alive)
+                ++a->signs;
+            else
+                run_on(executor_, [a = std::move(a), e = std::move(e)]() mutable { tell(*a, e); });
+        }
+    }
+
+    static void tell(step_attempt& a, task_board::event& e)
+    {
+        if (e.what == task_board::event::kind::ready)
+            return a.ready();
+        if (e.what == task_board::event::kind::returned)
+            return a.end({});
+        a.is_final = e.worker == 0;
+        if (e.outcome.failed)
+            a.work->failed_on.insert(e.worker);
+        else if (a.work->reads && !a.work->reads(e.outcome.result))
+            a.parked = "the worker's result has another type";
+        a.settle({.failed = e.outcome.failed,
+                  .error = std::move(e.outcome.error),
+                  .result = std::move(e.outcome.result)});
     }
 
     void receive()
@@ -121,15 +220,14 @@ private:
             if (!link_ || ec)
                 return;
             if (auto r = archive_command_codec<worker_report>::decode(m.bytes)) {
-                if (board_->hear(m.from, std::move(*r), world_.now()) && link_)
+                if (board_->hear(m.from, std::move(*r), world_.now()))
                     link_->remove_peer(m.from); // The worker takes the disconnect as our answer.
             } else {                            // It would seem busy for ever. It will reconnect.
                 link_->remove_peer(m.from);
                 board_->lose(m.from);
             }
             hand_out();
-            if (link_) // A result's handler may have destroyed the pool.
-                receive();
+            receive();
         }));
     }
 
@@ -145,7 +243,9 @@ private:
     }
 
     work_pool_options options_;
-    std::optional<task_board> board_; ///< Until the end.
+    std::optional<task_board> board_;               ///< Until the end.
+    std::map<std::uint64_t, attempt_ptr> attempts_; ///< By the numbers of their tasks.
+    bool hands_out_later_ = false;
     alarm<any_world> turn_;
     std::unique_ptr<basic_peer_link<any_world>> link_;
 };
@@ -159,8 +259,8 @@ private:
  *      jobs.provide(pool);                 // jobs: perdure::workflows
  *
  *  Workers come and go. The task of a lost worker goes to another one. A task that takes much
- *  longer than usual also goes to a second worker, and the first result counts. A task that keeps
- *  failing fails its step, and no other.
+ *  longer than usual also goes to a second worker, and the first result counts. Neither happens
+ *  to a task that is marked once(). A task is an attempt of its step, with that step's options.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe; use it from its executor,
  *                      which on a loop with several threads must be a strand.
@@ -203,11 +303,9 @@ public:
             detail::initiation(core_.shared(),
                                [](auto handler, std::shared_ptr<detail::pool_core> const& core,
                                   detail::worker_task const& task) {
-                                   auto waiting = detail::make_waiting<workflow_outcome>(
-                                       std::move(handler), core->executor());
-                                   core->add(task, [waiting](workflow_outcome const& o) {
-                                       waiting->complete_all({}, o);
-                                   });
+                                   core->run(detail::make_waiting<workflow_outcome>(
+                                                 std::move(handler), core->executor()),
+                                             std::make_shared<detail::step_work>(), task, 1);
                                }),
             token,
             detail::worker_task{.key = std::move(key),
@@ -233,59 +331,27 @@ private:
 
 namespace detail {
 
-/// Destroys the coroutine that awaits it, without completing that coroutine's waiters.
-inline asio::awaitable<void> vanish()
-{
-    return asio::async_initiate<asio::use_awaitable_t<> const, void()>([](auto) {},
-                                                                       asio::use_awaitable);
-}
-
-/// Like work_pool::async_run, but a cancellation withdraws the task. The wait continues while a worker runs it, because an undo must come after that.
-template <class Token>
-auto run_step_task(std::shared_ptr<pool_core> const& pool, worker_task const& what, Token&& token)
-{
-    return asio::async_initiate<Token, void(error_code, workflow_outcome)>(
-        detail::initiation(
-            pool,
-            [](auto handler, std::shared_ptr<pool_core> const& core, worker_task const& task) {
-                auto slot = asio::get_associated_cancellation_slot(handler);
-                auto const who =
-                    make_waiting<workflow_outcome>(std::move(handler), core->executor());
-                auto const number =
-                    core->add(task, [who](workflow_outcome const& o) { who->complete_all({}, o); });
-                if (slot.is_connected()) // This replaces the cancellation that `who` has put there.
-                    slot.assign(
-                        [weak = std::weak_ptr<pool_core>(core), number](asio::cancellation_type) {
-                            if (auto const alive = weak.lock())
-                                alive->withdraw(number);
-                        });
-            }),
-        token, what);
-}
-
-/// The step of steps::each.
+/// Begins the attempts of a step of steps::each.
 template <class Result>
 struct on_worker {
-    asio::awaitable<Result> operator()(step_info info, std::string function,
-                                       std::vector<std::byte> argument) const
+    std::string function;
+    std::vector<std::byte> argument;
+    std::uint64_t argument_type = any_type;
+
+    void operator()(attempt_ptr const& a) const
     {
-        auto& pool = info.service<work_pool>();
-        if (auto const a = info.running.lock())
-            a->obstacle = [weak = std::weak_ptr(pool.core_), function] {
-                auto const core = weak.lock();
-                return core ? core->obstacle(function) : "";
-            };
-        error_code ec;
-        worker_task const task{
-            .key = info.key, .function = function, .argument = std::move(argument)};
-        auto const outcome = co_await detail::run_step_task(
-            pool.core_.shared(), task, asio::redirect_error(asio::use_awaitable, ec));
-        if (ec) // The pool is gone, so the program is ending. The next process runs the step.
-            co_await vanish();
-        if (outcome.failed)
-            throw step_failed(outcome.error);
         if constexpr (!std::is_void_v<Result>)
-            co_return from_archive<Result>(outcome.result, "what the worker says");
+            a->work->reads = [](std::vector<std::byte> const& result) {
+                return read_archive<Result>(result).has_value();
+            };
+        work_pool* pool = nullptr;
+        try {
+            pool = &a->info.service<work_pool>();
+        } catch (std::logic_error const&) { // The workflow is parked.
+            return end_failed(a, std::current_exception());
+        }
+        pool->core_->add(
+            a, {.function = function, .argument = argument, .argument_type = argument_type});
     }
 };
 

@@ -14,6 +14,7 @@
 #include <ostream>
 #include <stdexcept>
 #include <string>
+#include <vector>
 
 namespace perdure {
 
@@ -24,7 +25,7 @@ struct work_pool_options {
     /// A worker that is silent for this long is lost, and another one gets its task. Give workers
     /// about the same value.
     std::chrono::milliseconds silence_max{5000};
-    /// A task that has failed this often fails for good. At least 1.
+    /// The attempts of a task whose step has no retry(). They follow without pauses. At least 1.
     std::uint32_t failures_max = 4;
     /// A task also fails for good after this many workers were lost while they ran it, because it
     /// may be killing them. At least 1.
@@ -39,6 +40,8 @@ struct worker_options {
     /// After this much silence from the pool, the worker reconnects.
     std::chrono::milliseconds silence_max{5000};
     std::shared_ptr<stream_security const> security{}; ///< See work_pool_options.
+    /// The pools of the other members of a group. The worker serves all, so it follows the leader.
+    std::vector<std::string> other_pools{};
 };
 
 /// The status of a work_pool.

@@ -5,14 +5,18 @@
 #define PERDURE_WORKFLOW_WORKER_HPP
 
 #include <perdure/workflow/work_pool.hpp>
-#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/post.hpp>
 
+#include <algorithm>
+#include <chrono>
 #include <concepts>
 #include <cstddef>
+#include <cstdint>
+#include <deque>
 #include <exception>
 #include <functional>
 #include <map>
@@ -27,24 +31,24 @@ namespace perdure {
 
 namespace detail {
 
-/// The engine of worker. It is separate so that a running task can outlive the worker.
+/// Serves one pool. It is separate from worker so that a running task can outlive that.
 class worker_core : public driver<worker_core, any_world> {
 public:
-    using done = std::function<void(workflow_entry)>;
-    using function = std::function<void(any_world const&, step_info, std::vector<std::byte>, done)>;
+    /// Calls a task's function, and ends the attempt.
+    using function = std::function<void(any_world const&, attempt_ptr const&, task_attempt)>;
 
-    worker_core(any_world const& world, worker_options const& o)
+    worker_core(any_world const& world, worker_options o, std::string const& pool,
+                std::shared_ptr<step_home const> home)
         : driver(world),
-          options_(o),
-          home_(std::make_shared<step_home>()),
-          drains_(executor_),
-          patience_(world)
+          options_(std::move(o)),
+          home_(std::move(home)),
+          patience_(world),
+          heartbeat_(world)
     {
-        home_->executor = executor_;
+        options_.pool = pool;
     }
 
     void add(std::string name, function f) { functions_[std::move(name)] = std::move(f); }
-    step_home& home() noexcept { return *home_; }
     asio::any_io_executor const& executor() const noexcept { return executor_; }
 
     void open()
@@ -64,6 +68,8 @@ public:
             if (e.kind != peer_link_event_kind::disconnected)
                 return;
             lease_lost_ = true;
+            next_.clear();
+            stop_task(); // The pool no longer takes its result.
             run_on(executor_, on_loop([this] {
                        if (draining_ && !busy_)
                            drained({});
@@ -73,12 +79,16 @@ public:
         link_->open();
         receive();
     }
-    void abandon() { drained(asio::error::operation_aborted); }
-
-    template <class Handler>
-    void drain(Handler&& handler)
+    void abandon()
     {
-        drains_.push(std::forward<Handler>(handler));
+        stop_task();
+        drained(asio::error::operation_aborted);
+    }
+
+    void drain(std::function<void(error_code)> done)
+    {
+        drains_.push_back(std::move(done));
+        next_.clear();
         if (!link_)
             drained({});
         else if (!std::exchange(draining_, true) && !busy_)
@@ -107,17 +117,21 @@ private:
     {
         draining_ = false;
         patience_.cancel();
+        heartbeat_.cancel();
         link_.reset();
-        drains_.complete_all(ec);
+        for (auto const& done : std::exchange(drains_, {}))
+            done(ec);
     }
 
     void report(worker_report r)
     {
         if (!link_)
             return;
-        if (!draining_)
+        if (!draining_) {
             for (auto const& [name, f] : functions_)
                 r.functions.push_back(name);
+            r.functions.emplace_back(attempts_protocol);
+        }
         // Without a connection the report waits. The pool has then reassigned the task, and uses
         // only the list of functions.
         link_->async_send(
@@ -133,45 +147,105 @@ private:
     void receive()
     {
         link_->async_receive(on_loop([this](error_code ec, peer_message const& m) {
-            if (!link_ || ec || draining_)
+            if (!link_ || ec)
                 return;
             auto task = archive_command_codec<worker_task>::decode(m.bytes);
             // Reconnects, so that the pool counts this worker as lost and gives the task to
             // another.
             if (!task)
                 return open();
-            busy_ = true;
-            lease_lost_ = false;
-            run(std::move(*task));
+            receive();
+            if (task->function == stop_message)
+                return stop(task->lease);
+            if (!draining_)
+                next_.push_back(std::move(*task));
+            run_next();
         }));
     }
 
-    void run(worker_task t)
+    void stop(std::uint64_t lease)
     {
-        auto const ended = [self = shared_from_this(), lease = t.lease](workflow_entry e) {
-            self->busy_ = false;
-            worker_report r{.lease = lease,
-                            .outcome = {.failed = e.failed,
-                                        .error = std::move(e.error),
-                                        .result = std::move(e.result)}};
-            if (self->draining_)
-                return self->leave(std::move(r));
-            self->report(std::move(r));
-            if (self->link_)
-                self->receive();
-        };
-        auto const f = functions_.find(t.function);
-        if (f == functions_.end())
-            return ended({.failed = true, .error = "the worker has no '" + t.function + "'"});
-        f->second(world_, {.key = std::move(t.key), .home = home_}, std::move(t.argument), ended);
+        if (busy_ && lease == lease_)
+            stop_task();
+        else if (std::erase_if(next_, [&](worker_task const& t) { return t.lease == lease; }) != 0)
+            report({.lease = lease, .outcome = {.failed = true, .error = "it was stopped"}});
+    }
+    void stop_task()
+    {
+        if (busy_ && loop_->attached())
+            run_on(executor_, [weak = running_] {
+                if (auto const a = weak.lock())
+                    signal_stop(a);
+            });
+    }
+
+    void run_next()
+    {
+        if (busy_ || next_.empty())
+            return;
+        auto t = std::move(next_.front());
+        next_.pop_front();
+        busy_ = true;
+        lease_lost_ = false;
+        lease_ = t.lease;
+        task_attempt call{std::move(t.function), std::move(t.argument)};
+        if (call.function == attempt_message)
+            call = archive_command_codec<task_attempt>::decode(call.argument).value_or(call);
+        auto const a = std::make_shared<step_attempt>();
+        a->info = {std::move(t.key), call.epoch, home_, a, {}, call.context};
+        a->number = call.number;
+        a->ended = [self = shared_from_this()](workflow_entry e) { self->ended(std::move(e)); };
+        running_ = a;
+        if (call.silence_max > 0)
+            pass_heartbeats(std::chrono::nanoseconds(call.silence_max / 8), 0);
+        if (auto const f = functions_.find(call.function); f != functions_.end())
+            f->second(world_, a, std::move(call));
+        else
+            a->end({.failed = true, .error = "the worker has no '" + call.function + "'"});
+    }
+
+    void ended(workflow_entry e)
+    {
+        busy_ = false;
+        heartbeat_.cancel();
+        worker_report r{.lease = lease_,
+                        .outcome = {e.failed, std::move(e.error), std::move(e.result)}};
+        if (draining_)
+            return leave(std::move(r));
+        report(std::move(r));
+        run_next();
+    }
+
+    /// Polls step_info::alive, because a plain function calls it on another thread.
+    void pass_heartbeats(std::chrono::nanoseconds period, std::uint64_t seen)
+    {
+        set(heartbeat_, std::max<std::chrono::nanoseconds>(period, std::chrono::milliseconds(1)),
+            [this, period, seen] {
+                auto const a = running_.lock();
+                if (!a || !link_)
+                    return;
+                auto const signs = a->signs.load();
+                worker_report const alive{{std::string(alive_message)}, lease_};
+                bool const is_told =
+                    signs == seen ||
+                    !link_->try_send(pool_member,
+                                     archive_command_codec<worker_report>::encode(alive));
+                pass_heartbeats(period, is_told ? signs : seen);
+            });
     }
 
     worker_options options_;
-    std::shared_ptr<step_home> home_;
+    std::shared_ptr<step_home const> home_;
     std::map<std::string, function> functions_;
     std::unique_ptr<basic_peer_link<any_world>> link_;
-    waiter_queue<void(error_code)> drains_;
+    std::vector<std::function<void(error_code)>> drains_;
     alarm<any_world> patience_; ///< Limits the wait for a pool that does not hang up.
+    alarm<any_world> heartbeat_;
+    /// Says whether the loop still exists.
+    std::shared_ptr<waiting_state> loop_ = std::make_shared<waiting_state>(executor_);
+    std::deque<worker_task> next_; ///< After a reconnection, a task may come while one runs.
+    std::weak_ptr<step_attempt> running_;
+    std::uint64_t lease_ = 0; ///< Of that attempt.
     bool busy_ = false;
     bool draining_ = false;
     bool lease_lost_ = false; ///< The connection broke since the last task came.
@@ -179,7 +253,7 @@ private:
 
 } // namespace detail
 
-/** Does steps of workflows that live in another process, one at a time: see work_pool.
+/** Does steps of workflows that live in another process, one at a time for each pool: see work_pool.
  *
  *      perdure::worker w(io, {.pool = "10.0.0.1:7300"});
  *      w.add("count", count_words);
@@ -193,13 +267,21 @@ private:
 class worker {
 public:
     /// On an execution context, an executor or a World.
-    /// @throws std::invalid_argument if worker_options::pool is no address.
+    /// @throws std::invalid_argument if a pool in the options is no address.
     template <class Source>
     worker(Source&& where, worker_options const& options)
-        : core_((detail::validate_address("worker_options::pool", options.pool),
-                 std::make_shared<detail::worker_core>(detail::world_for_streams(where).apart(),
-                                                       options)))
     {
+        auto pools = options.other_pools;
+        detail::validate_address("worker_options::pool", options.pool);
+        for (auto const& pool : pools)
+            detail::validate_address("worker_options::other_pools", pool);
+        pools.push_back(options.pool);
+        std::ranges::sort(pools);
+        pools.erase(std::unique(pools.begin(), pools.end()), pools.end());
+        auto const world = detail::world_for_streams(where).apart();
+        home_->executor = world.get_executor();
+        for (auto const& pool : pools)
+            cores_.emplace_back(std::make_shared<detail::worker_core>(world, options, pool, home_));
     }
     worker(worker const&) = delete;
     worker& operator=(worker const&) = delete;
@@ -208,7 +290,7 @@ public:
     template <class T>
     void provide(T& service)
     {
-        core_->home().services[typeid(T)] = &service;
+        home_->services[typeid(T)] = &service;
     }
 
     /// Names a function of one value, or of a step_info and one value, as steps::each does. Before open().
@@ -219,7 +301,8 @@ public:
         static_assert(fit, "worker.add(name, f) needs a function that takes one value, or a "
                            "step_info and one value");
         if constexpr (fit)
-            core_->add(name, runner<Made, detail::last_of<Args...>>(f));
+            for (auto const& core : cores_)
+                core->add(name, runner<Made, detail::last_of<Args...>>(f));
     }
     /// Does not compile: it explains that `f` must be a plain function.
     template <class F>
@@ -231,7 +314,11 @@ public:
     }
 
     /// Connects to the pool, and starts to take tasks.
-    void open() { core_->open(); }
+    void open()
+    {
+        for (auto const& core : cores_)
+            core->open();
+    }
 
     /** A graceful shutdown: takes no new task, finishes the one that runs, delivers its result and leaves the pool.
      *
@@ -246,12 +333,21 @@ public:
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_drain(Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code)>(
-            detail::initiation(core_.shared(),
-                               [](auto handler, std::shared_ptr<detail::worker_core> const& core) {
-                                   core->drain(std::move(handler));
-                               }),
-            token);
+        std::vector<std::shared_ptr<detail::worker_core>> all(cores_.begin(), cores_.end());
+        return detail::ask<>(
+            cores_.front().shared(),
+            [all = std::move(all)](detail::worker_core&, detail::waiting<> const& who) {
+                auto const left =
+                    std::make_shared<std::pair<std::size_t, error_code>>(all.size(), error_code());
+                for (auto const& core : all)
+                    core->drain([who, left](error_code ec) {
+                        if (ec)
+                            left->second = ec;
+                        if (--left->first == 0)
+                            who->complete_all(left->second);
+                    });
+            },
+            std::forward<Token>(token));
     }
 
 private:
@@ -259,35 +355,43 @@ private:
     static detail::worker_core::function runner(F f)
     {
         using result = typename detail::step_result<Made>::type;
-        return [f](any_world const& world, step_info info, std::vector<std::byte> argument,
-                   detail::worker_core::done done) {
-            if constexpr (std::same_as<Made, result>) {
-                world.async_file_job(
-                    [f, info = std::move(info), argument = std::move(argument)](
-                        any_files&, error_code&) { return call<result, Value>(f, info, argument); },
-                    [done = std::move(done)](error_code, workflow_entry e) { done(std::move(e)); });
-            } else {
-                try {
-                    // The attempt owns both arguments, because the coroutine may take references.
-                    auto const v = std::make_shared<Value const>(
-                        detail::from_archive<Value>(argument, "the argument"));
-                    auto const a = std::make_shared<detail::step_attempt>();
-                    a->info = std::move(info);
-                    a->ended = [done, v](workflow_entry e) { done(std::move(e)); };
-                    detail::spawn_step<result>(world.get_executor(),
-                                               detail::call_step(a->info, f, *v), a);
-                } catch (...) {
-                    done(detail::failed_entry(std::current_exception()));
+        return
+            [f](any_world const& world, detail::attempt_ptr const& a, detail::task_attempt task) {
+                if (!detail::types_match(task.result_type, detail::fingerprint_of<result>()))
+                    return a->end(
+                        {.failed = true,
+                         .error = "the worker's '" + task.function + "' returns another type"});
+                if constexpr (std::same_as<Made, result>) {
+                    world.async_file_job(
+                        [f, info = a->info, task = std::move(task)](any_files&, error_code&) {
+                            return call<result, Value>(f, info, task);
+                        },
+                        [a](error_code, workflow_entry e) { a->end(std::move(e)); });
+                } else {
+                    try {
+                        // The attempt owns the argument, because the coroutine may take a reference.
+                        auto const v = std::make_shared<Value const>(argument_of<Value>(task));
+                        a->returned = [v] {};
+                        detail::spawn_step<result>(world.get_executor(),
+                                                   detail::call_step(a->info, f, *v), a);
+                    } catch (...) {
+                        a->end(detail::failed_entry(std::current_exception()));
+                    }
                 }
-            }
-        };
+            };
+    }
+
+    template <class Value>
+    static Value argument_of(detail::task_attempt const& task)
+    {
+        return detail::from_archive<Value>(task.argument, "the argument", task.argument_type);
     }
 
     template <class Result, class Value, class F>
-    static workflow_entry call(F f, step_info const& info, std::vector<std::byte> const& argument)
+    static workflow_entry call(F f, step_info const& info, detail::task_attempt const& task)
     {
         try {
-            auto const v = detail::from_archive<Value>(argument, "the argument");
+            auto const v = argument_of<Value>(task);
             if constexpr (std::is_void_v<Result>)
                 return detail::call_step(info, f, v), workflow_entry();
             else
@@ -297,7 +401,8 @@ private:
         }
     }
 
-    detail::owned_engine<detail::worker_core> core_;
+    std::shared_ptr<detail::step_home> home_ = std::make_shared<detail::step_home>();
+    std::vector<detail::owned_engine<detail::worker_core>> cores_; ///< One for each pool.
 };
 
 } // namespace perdure

@@ -24,6 +24,7 @@ namespace detail {
 /// How a workflow's coroutine ended.
 struct workflow_end {
     std::vector<std::byte> result{};
+    std::uint64_t type = any_type; ///< The fingerprint of the result.
     std::exception_ptr error{};
 
     void unhandled_exception() { error = std::current_exception(); }
@@ -31,7 +32,11 @@ struct workflow_end {
 
 template <class T>
 struct workflow_return : workflow_end {
-    void return_value(T const& v) { result = to_archive(v); }
+    void return_value(T const& v)
+    {
+        result = to_archive(v);
+        type = fingerprint_of<T>();
+    }
 };
 template <>
 struct workflow_return<void> : workflow_end {
@@ -126,6 +131,8 @@ public:
                     return picked;
                 }
             };
+            for (auto* const raced : s.all_)
+                raced->is_raced = true;
             return awaiter{std::move(s)};
         }
         auto await_transform(begin_again b)

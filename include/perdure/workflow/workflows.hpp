@@ -99,11 +99,11 @@ public:
         if constexpr (values)
             engine_->add(
                 {std::move(name), version, reinterpret_cast<void (*)()>(f),
-                 [f](steps& run, std::vector<std::byte> const& arguments) {
+                 [f](steps& run, workflow_journal const& j) {
                      return std::apply(
                          [&](auto&... args) { return f(run, std::move(args)...).release(); },
-                         as_lvalue(detail::from_archive<std::tuple<Args...>>(arguments,
-                                                                             "the arguments")));
+                         as_lvalue(detail::from_archive<std::tuple<Args...>>(
+                             j.arguments, "the arguments", j.arguments_type)));
                  }});
     }
     /// Does not compile: it explains which form the function must have.
@@ -270,8 +270,8 @@ public:
     /** Sends a signal to a workflow, even if the workflow does not wait for it yet. A signal that
      *  has another type than the workflow waits for is left for another wait, and list() shows it.
      *
-     *  @par Completion signature        void(error_code, bool): false: there is no such workflow
-     *                                   (any more)
+     *  @par Completion signature        void(error_code, bool): false: there is no such workflow,
+     *                                   or its coroutine had ended
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the signal may still be delivered.
      *  @warning  GCC 12 corrupts memory if you build a struct that owns memory inside the
@@ -297,7 +297,7 @@ public:
     }
     /// @endcond
     /// As async_signal, with an idempotency key, for a sender that retries when it gets no answer.
-    /// Signals with the same name and key count once, until the workflow restarts by steps::again.
+    /// Signals with the same name and key count once. The last million keys outlive steps::again.
     template <class Value,
               asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
     [[nodiscard]] auto async_signal_once(std::string key, std::string id, std::string name,
@@ -307,12 +307,14 @@ public:
         e.name = std::move(name);
         e.error = std::move(key);
         e.result = detail::to_archive(value);
+        e.type = detail::fingerprint_of<Value>();
         return tell(std::move(id), std::move(e), std::forward<Token>(token));
     }
 
-    /** Cancels a workflow: its next `co_await` throws workflow_cancelled. If the exception leaves
-     *  the workflow, its steps are undone. If the workflow catches it, steps can clean up, while
-     *  sleeps and signals keep throwing. Completes as async_signal does.
+    /** Cancels a workflow: its steps under way are stopped, and its next `co_await` throws
+     *  workflow_cancelled. If the exception leaves the workflow, its steps are undone. A workflow
+     *  that catches it can wait again, to clean up. A second call has no effect. Completes as
+     *  async_signal does.
      *
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the workflow may still be
@@ -323,6 +325,25 @@ public:
     {
         return tell(std::move(id), {.what = workflow_entry::kind::cancel, .number = 1},
                     std::forward<Token>(token));
+    }
+
+    /** Ends a workflow at once, even a parked one. Its attempts are told to stop, no more of its
+     *  code runs, and **nothing is undone**. Its result is the failure "terminated: " and `reason`.
+     *
+     *  @par Completion signature        void(error_code, bool): false: there is no such workflow
+     *  @par Errors                      unsupported_version: the journals still have format 1
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
+     *                                   `operation_aborted`, and the workflow may still end.
+     */
+    template <asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_terminate(std::string id, std::string reason, Token&& token = {})
+    {
+        return detail::ask<bool>(
+            engine_,
+            [id = std::move(id), reason = std::move(reason)](engine& e, auto who) mutable {
+                e.terminate(std::move(id), reason, std::move(who));
+            },
+            std::forward<Token>(token));
     }
 
     /** An operator's decision (heuristic decision) on a step or undo that keeps failing. The step
@@ -364,8 +385,9 @@ public:
             std::forward<Token>(token));
     }
 
-    /** Stops all workflows where they are, and closes the log. Steps that run are done again after
-     *  the next opening.
+    /** Stops all workflows where they are, and closes the log. Running steps are told to stop, and
+     *  run again after the next opening. Steps that are marked once() may finish. It waits for both
+     *  up to workflow_options::stop_timeout.
      *
      *  @par Completion signature        void(error_code)
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
@@ -380,7 +402,7 @@ public:
     }
 
     /// The status of all live workflows, including those that are parked. In a group, only the
-    /// leader lists them.
+    /// member that runs them lists them.
     std::vector<workflow_status> list() const { return engine_->list(); }
 
     /// This process's counters since opening. In a group, the leader counts ends, steps and undos.
@@ -408,13 +430,14 @@ private:
     template <class T, class... Params, class... Args>
     auto start(std::string id, workflow<T> (*f)(steps&, Params...), Args&&... args)
     {
-        auto arguments =
-            detail::arguments_for<std::tuple<std::decay_t<Params>...>>(std::forward<Args>(args)...);
+        using values = std::tuple<std::decay_t<Params>...>;
+        detail::next_round first{reinterpret_cast<void (*)()>(f),
+                                 detail::arguments_for<values>(std::forward<Args>(args)...),
+                                 detail::fingerprint_of<values>()};
         return detail::ask<bool>(
             engine_,
-            [id = std::move(id), f, arguments = std::move(arguments)](engine& e, auto who) mutable {
-                e.start(std::move(id), reinterpret_cast<void (*)()>(f), std::move(arguments),
-                        std::move(who));
+            [id = std::move(id), first = std::move(first)](engine& e, auto who) mutable {
+                e.start(std::move(id), first, std::move(who));
             },
             asio::deferred);
     }

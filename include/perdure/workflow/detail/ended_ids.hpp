@@ -19,10 +19,10 @@
 
 namespace perdure::detail {
 
-/* Ids of workflows that ended, as hashes, so that none begins a second time when its result is forgotten.
+/* Format 1 only: the hashes of ids that have ended, so that none starts again when its result is forgotten.
  *
- * The state forgets an id with its result. So who runs the workflows writes the ids down before, as signals to a journal that has no coroutine: all members of a group
- * keep them, those with an older program too, which see a workflow of an unknown function.
+ * In that format, the state forgets an id with its result. So the process that runs the workflows first writes the ids as
+ * signals to a journal without a coroutine. The upgrade to format 2 moves them into the state.
  *
  * Invariants:
  *   1. the hashes are sorted;
@@ -33,7 +33,7 @@ public:
     /// Of the journal.
     static std::string const& journal_id()
     {
-        static std::string const id("\0ended", 6); // Nobody types that.
+        static std::string const id(ended_ids_journal);
         return id;
     }
 

@@ -26,8 +26,8 @@ inline constexpr char const* journal_type = "perdure workflows/1";
 class journal_store {
 public:
     explicit journal_store(std::shared_ptr<state_engine> e) : engine_(std::move(e)) {}
-    journal_store(replicated_engine e, member_id self)
-        : engine_(std::move(e.state)), group_(std::move(e.group)), self_(self)
+    journal_store(replicated_engine e, bool is_beside)
+        : engine_(std::move(e.state)), group_(std::move(e.group)), is_beside_(is_beside)
     {
     }
     journal_store(journal_store const&) = delete;
@@ -39,11 +39,13 @@ public:
     }
 
     /// Whether the process that opens the journals runs the workflows. If not, on_change() reports
-    /// new entries, and leads() says whether this member runs them.
+    /// new entries, and runner_election decides.
     bool alone() const noexcept { return !group_; }
     void on_change(std::function<void(error_code)> f) { engine_->on_change(std::move(f)); }
     void when_current(std::function<void(error_code)> f) { engine_->when_current(std::move(f)); }
-    bool leads() const { return group_->status().leader == self_; }
+    replicated_status status() const { return group_->status(); }
+    /// Whether the group continues without these journals.
+    bool is_beside() const noexcept { return is_beside_; }
 
     state_engine const& engine() const noexcept { return *engine_; }
     replicated_engine group() const { return {engine_, group_}; }
@@ -82,7 +84,7 @@ public:
 private:
     std::shared_ptr<state_engine> engine_;
     std::shared_ptr<replicated_group> group_; ///< Null if they are on one disk.
-    member_id self_ = 0;
+    bool is_beside_ = false;
 };
 
 } // namespace perdure::detail

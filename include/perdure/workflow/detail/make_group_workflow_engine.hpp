@@ -7,7 +7,7 @@
 #include <perdure/replicated/detail/make_replicated_engine.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/workflow/detail/journal_store.hpp>
-#include <perdure/workflow/detail/workflow_core.hpp>
+#include <perdure/workflow/detail/workflow_driver.hpp>
 
 #include <memory>
 #include <string>
@@ -23,12 +23,12 @@ std::shared_ptr<workflow_engine> make_group_workflow_engine(World world, workflo
     options.directory = group.directory;
     if (group.storage.type.empty())
         group.storage.type = journal_type;
+    options.unique_keys = true;
     validate(options);
-    auto const self = group.self;
-    return std::make_shared<workflow_core<World>>(
+    return std::make_shared<workflow_driver<World>>(
         world, std::move(options), [&](durable_types const& types) {
             return std::make_unique<journal_store>(make_replicated_engine(world, group, types),
-                                                   self);
+                                                   false);
         });
 }
 
@@ -39,11 +39,12 @@ make_group_workflow_engine(World const& world, workflow_options options,
                            replicated_engine const& group, std::string const& name)
 {
     options.directory = group.state->directory();
+    options.unique_keys = true;
     validate(options);
-    return std::make_shared<workflow_core<World>>(
+    return std::make_shared<workflow_driver<World>>(
         world, std::move(options), [&](durable_types const& types) {
             return std::make_unique<journal_store>(make_state_beside(world, group, name, types),
-                                                   group.group->options().self);
+                                                   true);
         });
 }
 

@@ -7,7 +7,7 @@
 #include <perdure/durable/detail/make_durable_engine.hpp>
 #include <perdure/durable/detail/wait_for_space.hpp>
 #include <perdure/workflow/detail/journal_store.hpp>
-#include <perdure/workflow/detail/workflow_core.hpp>
+#include <perdure/workflow/detail/workflow_driver.hpp>
 
 #include <memory>
 #include <utility>
@@ -23,7 +23,7 @@ std::shared_ptr<workflow_engine> make_workflow_engine(World world, workflow_opti
     if (storage.type.empty())
         storage.type = journal_type;
     wait_for_space(storage, "workflows"); // A full disk must not lose a step's result.
-    return std::make_shared<workflow_core<World>>(
+    return std::make_shared<workflow_driver<World>>(
         world, std::move(options), [&](durable_types const& types) {
             return std::make_unique<journal_store>(
                 make_durable_engine(world, storage, types, nullptr));

@@ -5,8 +5,11 @@
 #define PERDURE_WORKFLOW_DETAIL_STEP_VALUES_HPP
 
 #include <perdure/durable/archive_command_codec.hpp>
+#include <perdure/workflow/detail/type_fingerprint.hpp>
 
+#include <concepts>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -72,19 +75,37 @@ std::vector<std::byte> to_archive([[maybe_unused]] T const& value)
     else
         return saved<T>::explain(), std::vector<std::byte>();
 }
-/// Nothing if the bytes have another type.
+
+/// Whether bytes of the type `written` mean the same value as a T.
 template <class T>
-std::optional<T> read_archive([[maybe_unused]] std::vector<std::byte> const& bytes)
+bool has_type(std::vector<std::byte> const& bytes, std::uint64_t written)
+{
+    if (types_match(written, fingerprint_of<T>()))
+        return true;
+    // Integers of one size agree if their highest bit is 0.
+    if constexpr (std::integral<T> && !std::same_as<T, bool>)
+        return (written == fingerprint_of<std::make_signed_t<T>>() ||
+                written == fingerprint_of<std::make_unsigned_t<T>>()) &&
+               !bytes.empty() && bytes.back() < std::byte{0x80};
+    else
+        return false;
+}
+
+/// Nothing if the bytes have another type. `type` is their fingerprint.
+template <class T>
+std::optional<T> read_archive([[maybe_unused]] std::vector<std::byte> const& bytes,
+                              [[maybe_unused]] std::uint64_t type = any_type)
 {
     if constexpr (saved<T>::value)
-        return archive_command_codec<T>::decode(bytes);
+        return has_type<T>(bytes, type) ? archive_command_codec<T>::decode(bytes) : std::nullopt;
     else
         return saved<T>::explain(), std::nullopt;
 }
 template <class T>
-T from_archive(std::vector<std::byte> const& bytes, std::string const& what)
+T from_archive(std::vector<std::byte> const& bytes, std::string const& what,
+               std::uint64_t type = any_type)
 {
-    auto value = read_archive<T>(bytes);
+    auto value = read_archive<T>(bytes, type);
     if (!value)
         throw workflow_diverged(what + " has another type than when it was written");
     return std::move(*value);

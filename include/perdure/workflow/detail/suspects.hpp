@@ -10,30 +10,20 @@
 #include <chrono>
 #include <cstdint>
 #include <deque>
-#include <set>
 #include <string>
 #include <utility>
 
 namespace perdure::detail {
 
-/* Workflows whose steps may kill their process. Their steps begin one workflow after another, and the journals say whose: so it is known who did it. */
+/* Workflows whose steps may kill their process. Their steps begin one workflow after another, and the journals record whose, so a death identifies the culprit. */
 class suspects {
 public:
     /// For so long after its steps began, or until one of them has ended, a death of the process counts as the doing of the one that is alone.
     static constexpr std::chrono::milliseconds turn{100};
 
-    /** Three processes came and went, and none of its steps ended: so they begin in their turn.
-     *
-     *  @param begins  whether there are any to begin. If not, none was under way when the last process ended, and those that come later are not to blame.
-     */
-    bool is_one(std::string const& id, workflow_journal const& j, bool begins)
-    {
-        if (j.fruitless < 3)
-            return false;
-        if (!begins)
-            innocent_.insert(id);
-        return begins && !innocent_.contains(id);
-    }
+    /// Three processes came and went, and none of its steps ended. So those that were under way
+    /// begin in their turn.
+    static bool is_one(workflow_journal const& j) noexcept { return j.fruitless >= 3; }
 
     /// For how long after the last death it waits: four times as long each time. One death alone may be bad luck.
     static std::chrono::seconds pause(workflow_journal const& j) noexcept
@@ -62,16 +52,10 @@ public:
         }
         return id;
     }
-    /// The steps of that one have begun.
-    void begin_turn() noexcept { has_turn_ = true; }
-    /// @returns whether somebody had one.
-    bool end_turn() noexcept { return std::exchange(has_turn_, false); }
 
 private:
     std::deque<std::string> waiting_;
-    std::set<std::string> innocent_; ///< Since this process runs them.
     bool under_way_ = false;
-    bool has_turn_ = false;
 };
 
 } // namespace perdure::detail

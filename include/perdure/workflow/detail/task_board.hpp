@@ -8,6 +8,7 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/time.hpp>
+#include <perdure/workflow/detail/task_messages.hpp>
 #include <perdure/workflow/journal.hpp>
 #include <perdure/workflow/work_pool_options.hpp>
 
@@ -15,147 +16,179 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
-#include <functional>
 #include <map>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/// What a worker is to do.
-struct worker_task {
-    std::uint64_t lease = 0;
-    std::string key{}; ///< See step_info.
-    std::string function{};
-    std::vector<std::byte> argument{};
-
-    void serialize(auto& archive, unsigned) { archive& lease& key& function& argument; }
-};
-
-/// What a worker says: what it can do, and how its last task ended.
-struct worker_report {
-    std::vector<std::string> functions{}; ///< None any more: it leaves.
-    std::uint64_t lease = 0;              ///< 0: it had none since it came.
-    workflow_outcome outcome{};
-
-    void serialize(auto& archive, unsigned) { archive& functions& lease& outcome; }
-};
-
-/* Which worker does what. Decides; who owns it talks to workers.
+/* Decides which worker runs which task. A task is one attempt of a step, so the board never repeats
+ * one that has failed. It only replaces a lost worker, and copies a slow task.
  *
- * A task is given under a lease, which ends when its worker reports or is lost; a result counts only under a lease that lasts. Leases of two processes
- * differ, since each begins with a number drawn by chance.
+ * A worker holds a task under a lease, which ends when the worker reports or is lost. Leases of two
+ * processes differ, because each starts with a random number.
  *
  * Invariants:
  *   1. each lease is the one that its worker holds;
- *   2. a task counts its leases;
- *   3. a task has at most two leases, and gets none after it was withdrawn.
+ *   2. a task knows its leases, and has at most two;
+ *   3. a once() task reaches one worker at most, and only after proceed();
+ *   4. a task fails only when no worker runs it, and a stopped one gets no further lease.
  */
 class task_board {
 public:
-    using ended = std::function<void(workflow_outcome)>;
+    struct request {
+        std::string key{};
+        task_attempt call{};
+        bool once = false;
+        std::set<member_id> failed_on{}; ///< These workers get it only if no other one can.
+    };
+    struct event {
+        enum class kind : std::uint8_t {
+            ready,    ///< A worker is reserved for a once() task.
+            alive,    ///< A worker has got the task, or has sent a heartbeat.
+            ended,    ///< The task has its outcome.
+            returned, ///< No worker runs it any more.
+        };
+        kind what = kind::alive;
+        std::uint64_t task = 0;
+        workflow_outcome outcome{};
+        member_id worker = 0; ///< For ended. 0: the board has given the task up.
+    };
 
     task_board(work_pool_options const& o, std::uint64_t first_lease)
-        : options_(o), last_lease_(first_lease)
+        : losses_max_(o.losses_max), last_lease_(first_lease)
     {
     }
 
-    /// `f` is destroyed if the board is before the task has ended. @returns the task's number.
-    std::uint64_t add(worker_task what, ended f)
+    /// Returns the task's number.
+    std::uint64_t add(request what)
     {
         auto const number = ++last_task_;
-        waiting_[what.function].push_back(number);
-        tasks_.emplace(number, task{.what = std::move(what), .ended = std::move(f)});
+        waiting_[what.call.function].insert(number);
+        bool const is_held = what.once;
+        tasks_.emplace(number, task{.what = std::move(what), .is_held = is_held});
         return number;
     }
 
-    /// No further worker gets this task. It ends when no worker runs it, which may be at once.
+    /// Stops a task only if no worker has had it.
     void withdraw(std::uint64_t number)
     {
+        if (auto const t = tasks_.find(number); t != tasks_.end() && !t->second.was_sent)
+            stop(number);
+    }
+    /// No further worker gets this task, and those that run it are told to stop.
+    void stop(std::uint64_t number)
+    {
         auto const t = tasks_.find(number);
-        if (t == tasks_.end())
+        if (t == tasks_.end() || std::exchange(t->second.is_stopped, true))
             return;
-        t->second.withdrawn = true;
-        std::erase(waiting_[t->second.what.function], number);
-        again(t);
+        waiting_[t->second.what.call.function].erase(number);
+        for (auto const id : std::set(t->second.leases))
+            if (auto const& l = leases_.at(id); l.is_sent)
+                stops_.emplace_back(l.worker, id);
+            else
+                take_back(workers_.at(l.worker));
+        reconsider(t);
+    }
+    /// A once() task may reach its worker.
+    void proceed(std::uint64_t number)
+    {
+        if (auto const t = tasks_.find(number); t != tasks_.end())
+            t->second.is_held = false;
     }
 
-    /// A worker came, has ended its task, or leaves. @returns whether it leaves.
+    /// A worker has connected, has ended its task, or leaves. Returns whether it leaves.
     bool hear(member_id who, worker_report r, time_point now)
     {
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        if (r.functions.size() == 1 && r.functions.front() == alive_message) {
+            if (auto const l = leases_.find(r.lease); l != leases_.end())
+                events_.push_back({event::kind::alive, l->second.task});
+            return false;
+        }
         auto& w = workers_[who];
         bool const leaves = r.functions.empty() && !w.functions.empty();
         w.functions = std::move(r.functions);
-        if (w.lease == 0 || w.lease == r.lease) { // Else it reported before it got its task.
-            w.lease = 0;
-            end_lease(who, r.lease, std::move(r.outcome), now);
-        }
+        if (w.lease != 0 && w.lease == r.lease) // Else it reported before it got its task.
+            end_lease(who, w, std::move(r.outcome), now);
         if (leaves) {
             auto const t = take_back(w); // It will not start this task.
             workers_.erase(who);
-            if (t != tasks_.end())
-                again(t);
+            reconsider(t);
         }
         return leaves;
     }
 
     void lose(member_id who)
     {
-        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         auto const w = workers_.find(who);
         if (w == workers_.end())
             return;
+        bool const ran = w->second.lease != 0 && leases_.at(w->second.lease).is_sent;
         auto const t = take_back(w->second);
         workers_.erase(w);
-        if (t == tasks_.end())
-            return;
-        ++repeated_;
-        if (++t->second.losses >= options_.losses_max)
-            return give_up(t, std::to_string(t->second.losses) + " workers were lost with it");
-        again(t);
+        if (ran && t->second.what.once)
+            end(t, failure("its worker was lost while it ran, and it is to be done once"));
+        else if (ran && !t->second.has_ended && ++t->second.losses >= losses_max_ &&
+                 t->second.leases.empty())
+            end(t, failure(std::to_string(t->second.losses) + " workers were lost with it"));
+        repeated_ += ran && !t->second.has_ended;
+        reconsider(t);
     }
 
-    /// Calls send(worker, task) for each worker that has nothing to do, and something that it can. It returns an error if the worker does not hear of it.
+    /// Gives tasks to idle workers. `send(worker, worker_task)` returns an error if it sends nothing.
     template <class Send>
     void hand_out(time_point now, Send send)
     {
-        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        std::erase_if(stops_, [&](auto const& s) {
+            auto const w = workers_.find(s.first);
+            return w == workers_.end() || !w->second.has(attempts_protocol) ||
+                   send(s.first, worker_task{s.second, {}, std::string(stop_message)}) !=
+                       errc::overloaded;
+        });
         std::vector<std::pair<member_id, error_code>> unsent;
         for (auto& [id, w] : workers_) {
-            if (w.lease != 0)
+            if (w.lease == 0 && !grant_lease(id, w, now))
                 continue;
-            auto const number = next_for(id, w, now);
-            if (number == 0)
+            auto& l = leases_.at(w.lease);
+            auto& t = tasks_.at(l.task);
+            if (l.is_sent || t.is_held)
                 continue;
-            auto& t = tasks_.at(number);
-            BOOST_ASSERT(t.leases < 2);
-            BOOST_ASSERT(!t.withdrawn);
-            w.lease = t.what.lease = ++last_lease_;
-            ++t.leases;
-            leases_.emplace(w.lease, lease{number, id, now});
-            if (auto const ec = send(id, t.what))
+            if (auto const ec = send(id, message(w, t.what))) {
                 unsent.emplace_back(id, ec);
+            } else {
+                l.is_sent = t.was_sent = true;
+                events_.push_back({event::kind::alive, l.task});
+            }
         }
         for (auto const& [id, ec] : unsent)
             not_sent(workers_.find(id), ec);
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
 
-    std::size_t tasks() const noexcept { return tasks_.size(); }
+    std::vector<event> take_events() { return std::exchange(events_, {}); }
+
+    /// The tasks that have no outcome yet.
+    std::size_t tasks() const noexcept { return tasks_.size() - ended_; }
     std::size_t workers() const noexcept { return workers_.size(); }
-    /// How many times a task was given away once more.
+    /// How many times a task went to another worker, because the first was lost or late.
     std::uint64_t repeated() const noexcept { return repeated_; }
 
     /// Whether some worker has this function.
     bool knows(std::string const& function) const
     {
-        return std::any_of(workers_.begin(), workers_.end(), [&](auto const& w) {
-            auto const& f = w.second.functions;
-            return std::find(f.begin(), f.end(), function) != f.end();
-        });
+        return std::any_of(workers_.begin(), workers_.end(),
+                           [&](auto const& w) { return w.second.has(function); });
+    }
+    /// Whether the task only waits for its turn.
+    bool is_queued(std::uint64_t number) const
+    {
+        auto const t = tasks_.find(number);
+        return t != tasks_.end() && (t->second.leases.empty() || t->second.is_held) &&
+               knows(t->second.what.call.function);
     }
     work_pool_status status() const
     {
@@ -170,95 +203,120 @@ public:
 
 private:
     struct task {
-        worker_task what;
-        task_board::ended ended;
-        std::uint32_t leases = 0; ///< That last.
-        std::uint32_t failures = 0;
-        std::uint32_t losses = 0; ///< Of workers that had it.
-        std::set<member_id> failed_on{};
-        std::string error{};
-        bool withdrawn = false;
+        request what;
+        bool is_held = false; ///< It waits for proceed().
+        bool was_sent = false, is_stopped = false, has_ended = false;
+        std::set<std::uint64_t> leases{};
+        std::uint32_t losses = 0; ///< Of workers that ran it.
     };
     struct worker {
         std::vector<std::string> functions;
-        std::uint64_t lease = 0; ///< 0: it has nothing to do.
+        std::uint64_t lease = 0; ///< 0: it is idle.
+
+        bool has(std::string_view function) const
+        {
+            return std::find(functions.begin(), functions.end(), function) != functions.end();
+        }
     };
     struct lease {
         std::uint64_t task;
         member_id worker;
         time_point since;
+        bool is_sent = false;
     };
     using task_map = std::map<std::uint64_t, task>;
 
-    void end_lease(member_id who, std::uint64_t which, workflow_outcome outcome, time_point now)
+    static workflow_outcome failure(std::string why)
     {
-        auto const l = leases_.find(which);
-        if (l == leases_.end())
-            return; // It was taken for lost meanwhile.
-        auto const [number, worker, since] = l->second;
-        leases_.erase(l);
-        auto const t = tasks_.find(number);
-        if (t == tasks_.end())
-            return; // Another one was faster.
-        BOOST_ASSERT(t->second.leases != 0);
-        --t->second.leases;
-        if (!outcome.failed) {
-            auto& usual = usual_[t->second.what.function];
-            usual = usual == usual.zero() ? now - since : (7 * usual + (now - since)) / 8;
-            return end(t, std::move(outcome));
-        }
-        t->second.failed_on.insert(who);
-        t->second.error = std::move(outcome.error);
-        if (++t->second.failures >= options_.failures_max)
-            return give_up(t, "failed " + std::to_string(t->second.failures) +
-                                  " times, at last: " + t->second.error);
-        again(t);
+        return {.failed = true, .error = std::move(why)};
     }
 
-    /// The task that a worker had, without its lease; end: none that lasts.
+    static worker_task message(worker const& w, request const& r)
+    {
+        if (!w.has(attempts_protocol))
+            return {w.lease, r.key, r.call.function, r.call.argument};
+        return {w.lease, r.key, std::string(attempt_message),
+                archive_command_codec<task_attempt>::encode(r.call)};
+    }
+
+    bool grant_lease(member_id id, worker& w, time_point now)
+    {
+        auto const number = next_for(id, w, now);
+        if (number == 0)
+            return false;
+        auto& t = tasks_.at(number);
+        BOOST_ASSERT(t.leases.size() < (t.what.once ? 1U : 2U) && !t.is_stopped);
+        w.lease = ++last_lease_;
+        t.leases.insert(w.lease);
+        leases_.emplace(w.lease, lease{number, id, now});
+        if (t.is_held)
+            events_.push_back({event::kind::ready, number});
+        return true;
+    }
+
+    void end_lease(member_id who, worker& w, workflow_outcome outcome, time_point now)
+    {
+        auto const took = now - leases_.at(w.lease).since;
+        auto const t = take_back(w);
+        if (outcome.failed) {
+            t->second.what.failed_on.insert(who);
+        } else {
+            auto& usual = usual_[t->second.what.call.function];
+            usual = usual == usual.zero() ? took : (7 * usual + took) / 8;
+        }
+        if (!outcome.failed || t->second.leases.empty()) // Else the other worker may succeed.
+            end(t, std::move(outcome), who);
+        if (t->second.has_ended && !t->second.leases.empty())
+            stop(t->first);
+        else
+            reconsider(t);
+    }
+
+    /// Ends a worker's lease. Returns its task, or the end if it had none.
     task_map::iterator take_back(worker& w)
     {
-        auto const l = leases_.find(std::exchange(w.lease, 0));
-        if (l == leases_.end())
+        auto const l = leases_.extract(std::exchange(w.lease, 0));
+        if (!l)
             return tasks_.end();
-        auto const t = tasks_.find(l->second.task);
-        leases_.erase(l);
-        if (t != tasks_.end())
-            --t->second.leases;
+        auto const t = tasks_.find(l.mapped().task);
+        t->second.leases.erase(l.key());
         return t;
     }
 
-    /// An error that lasts is the task's. Others pass, or are the worker's, which comes again.
+    /// An error that lasts is the task's. Others pass, or are the worker's, which reconnects.
     void not_sent(std::map<member_id, worker>::iterator w, error_code ec)
     {
         auto const t = take_back(w->second);
         if (ec != errc::overloaded && ec != errc::too_large)
             workers_.erase(w);
-        if (t == tasks_.end())
-            return;
-        if (ec == errc::too_large)
-            return give_up(t, "its argument of " + std::to_string(t->second.what.argument.size()) +
-                                  " bytes is too large for a message to a worker");
-        again(t);
+        if (ec == errc::too_large && t->second.leases.empty())
+            end(t,
+                failure("its argument of " + std::to_string(t->second.what.call.argument.size()) +
+                        " bytes is too large for a message to a worker"));
+        reconsider(t);
     }
 
-    void end(task_map::iterator t, workflow_outcome outcome)
+    void end(task_map::iterator t, workflow_outcome outcome, member_id by = 0)
     {
-        auto const f = std::move(t->second.ended);
-        tasks_.erase(t);
-        f(std::move(outcome));
-    }
-    void give_up(task_map::iterator t, std::string why)
-    {
-        end(t, {.failed = true, .error = std::move(why)});
-    }
-    void again(task_map::iterator t)
-    {
-        if (t->second.leases != 0)
+        if (std::exchange(t->second.has_ended, true))
             return;
-        if (t->second.withdrawn)
-            return give_up(t, "it was stopped");
-        waiting_[t->second.what.function].push_front(t->first);
+        ++ended_;
+        events_.push_back({event::kind::ended, t->first, std::move(outcome), by});
+    }
+
+    /// A task without a lease waits again, or is over.
+    void reconsider(task_map::iterator t)
+    {
+        if (t == tasks_.end() || !t->second.leases.empty())
+            return;
+        if (!t->second.has_ended && !t->second.is_stopped) {
+            waiting_[t->second.what.call.function].insert(t->first);
+            return;
+        }
+        end(t, failure("it was stopped"));
+        events_.push_back({event::kind::returned, t->first});
+        --ended_;
+        tasks_.erase(t);
     }
 
     /// 0: nothing.
@@ -267,42 +325,34 @@ private:
         for (auto const& function : w.functions) {
             auto& waiting = waiting_[function];
             auto const at = std::find_if(waiting.begin(), waiting.end(), [&](auto number) {
-                return may_do(id, tasks_.at(number));
+                return may_do(id, tasks_.at(number).what);
             });
-            if (at == waiting.end())
-                continue;
-            auto const number = *at;
-            waiting.erase(at);
-            return number;
+            if (at != waiting.end())
+                return waiting.extract(at).value();
         }
         return straggler_for(id, w, now);
     }
 
-    /// Who failed gets it again only when nobody else is there.
-    bool may_do(member_id id, task const& t) const
+    bool may_do(member_id id, request const& r) const
     {
-        return !t.failed_on.contains(id) ||
+        return !r.failed_on.contains(id) ||
                std::none_of(workers_.begin(), workers_.end(), [&](auto const& other) {
-                   auto const& f = other.second.functions;
-                   return !t.failed_on.contains(other.first) &&
-                          std::find(f.begin(), f.end(), t.what.function) != f.end();
+                   return !r.failed_on.contains(other.first) && other.second.has(r.call.function);
                });
     }
 
-    /// A task that takes another worker much longer than usual: who is done first counts.
+    /// A task that takes another worker much longer than usual.
     std::uint64_t straggler_for(member_id id, worker const& w, time_point now)
     {
         lease const* oldest = nullptr;
         for (auto const& [number, l] : leases_) {
-            auto const t = tasks_.find(l.task);
-            if (t == tasks_.end() || t->second.leases != 1 || t->second.withdrawn ||
-                t->second.failed_on.contains(id))
+            auto const& t = tasks_.at(l.task);
+            if (t.leases.size() != 1 || t.is_stopped || t.what.once ||
+                t.what.failed_on.contains(id))
                 continue;
-            auto const& function = t->second.what.function;
-            auto const usual = usual_.find(function);
+            auto const usual = usual_.find(t.what.call.function);
             bool const late = usual != usual_.end() && now - l.since > 3 * usual->second;
-            if (late && (!oldest || l.since < oldest->since) &&
-                std::find(w.functions.begin(), w.functions.end(), function) != w.functions.end())
+            if (late && (!oldest || l.since < oldest->since) && w.has(t.what.call.function))
                 oldest = &l;
         }
         repeated_ += oldest != nullptr;
@@ -316,18 +366,25 @@ private:
             if (auto const w = workers_.find(l.worker);
                 w == workers_.end() || w->second.lease != number)
                 return 1;
-            if (auto const t = tasks_.find(l.task); t != tasks_.end() && t->second.leases == 0)
+            auto const t = tasks_.find(l.task);
+            if (t == tasks_.end() || !t->second.leases.contains(number) ||
+                t->second.leases.size() > 2)
                 return 2;
+            if (l.is_sent && t->second.is_held)
+                return 3;
         }
         return 0;
     }
 
-    work_pool_options options_;
+    std::uint32_t losses_max_;
     task_map tasks_;
+    std::size_t ended_ = 0; ///< Tasks with an outcome, which a slower worker still runs.
     std::map<member_id, worker> workers_;
     std::map<std::uint64_t, lease> leases_;
-    std::map<std::string, std::deque<std::uint64_t>> waiting_; ///< Tasks, by function.
-    std::map<std::string, std::chrono::nanoseconds> usual_;    ///< How long a function takes.
+    std::map<std::string, std::set<std::uint64_t>> waiting_; ///< Tasks, by function.
+    std::map<std::string, std::chrono::nanoseconds> usual_;  ///< How long a function takes.
+    std::vector<std::pair<member_id, std::uint64_t>> stops_; ///< Leases whose workers must be told.
+    std::vector<event> events_;
     std::uint64_t last_task_ = 0, last_lease_, repeated_ = 0;
 };
 

@@ -5,627 +5,568 @@
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_CORE_HPP
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/retry/backoff.hpp>
+#include <perdure/error.hpp>
 #include <perdure/time.hpp>
-#include <perdure/workflow/detail/journal_driver.hpp>
-#include <perdure/workflow/detail/running_attempts.hpp>
+#include <perdure/workflow/detail/step_scheduler.hpp>
 #include <perdure/workflow/detail/suspects.hpp>
+#include <perdure/workflow/detail/workflow_state.hpp>
 
 #include <algorithm>
 #include <chrono>
-#include <functional>
+#include <cstddef>
+#include <cstdint>
 #include <map>
+#include <memory>
+#include <optional>
 #include <set>
+#include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
-/* Runs workflows by their journals. What happens to one becomes a command of the journals first; when that is on disk, its coroutine
- * hears of it.
+inline bool is_too_large(error_code const& ec) noexcept
+{
+    return ec == errc::too_large || ec == errc::record_too_large;
+}
+
+/* Decides what the workflows of a process do. It reads their journals and resumes their coroutines,
+ * which are deterministic. Writes and calls of steps are its effects.
+ *
+ * A coroutine receives an event only after the journal has it. A new epoch visits the journals in
+ * slices, and earlier those that change. A workflow that only waits has no coroutine meanwhile.
  *
  * Invariants:
- *   1. each time that this process leads, its epoch is a higher one;
- *   2. only a workflow whose coroutine has ended gets an end in its journal;
- *   3. only a step that has work gets an attempt.
+ *   1. epochs grow, and workflows are loaded only while this process has the newest one;
+ *   2. a loaded workflow belongs to the present journal of its id;
+ *   3. only a workflow whose coroutine and steps have ended gets an end in its journal;
+ *   4. each checked signal gets one answer.
  */
-template <class World>
-class workflow_core final : public journal_driver<World> {
-    using base = journal_driver<World>;
-    using typename base::kind;
-    using event = workflow_event_kind;
-    using run_ptr = std::shared_ptr<workflow_run>;
-    using base::deliver, base::entry, base::execute, base::has_ended, base::journal_of,
-        base::nothing, base::on_loop, base::state, base::wall_clock, base::write;
-    using base::ended_ids_, base::home_, base::journals_, base::observer_, base::options_,
-        base::program_, base::runs_here_, base::world_;
-
+class workflow_core : private step_scheduler {
 public:
-    template <class... Args>
-    explicit workflow_core(World world, Args&&... args)
-        : base(std::move(world), std::forward<Args>(args)...),
-          waking_(world_),
-          look_(world_),
-          turn_(world_)
+    workflow_core(workflow_state const& state, workflow_observer const& observer,
+                  workflow_options const& options, std::uint64_t seed)
+        : step_scheduler(state.journals, state.program().home, observer, options.stop_timeout,
+                         seed),
+          state_(state),
+          checks_replay_(options.check_replay),
+          replacements_(state.replacements()),
+          seen_(journals_.revision())
     {
     }
 
-    void open(waiting<workflow_report> who) override
+    // -- inputs
+
+    /// Call it before each other input, and before step().
+    void set_time(workflow_time const& now)
     {
-        if (!journals_)
-            return who->complete_all(errc::closed, {});
-        if (!journals_->alone())
-            journals_->on_change(
-                on_loop([this](error_code ec) { ec ? this->stop(ec) : changed(); }));
-        journals_->open(
-            [this, self = this->shared_from_this(), who](error_code ec, workflow_report r) {
-                if (ec && ec != errc::already_open && !has_ended() && !this->stopped_by_)
-                    this->stop(errc::closed);
-                if (ec || !journals_)
-                    return who->complete_all(ec, r);
-                seen_ = state().revision();
-                this->tell_replayed_results();
-                if (auto const* const ids = journal_of(ended_ids::journal_id()))
-                    ended_ids_.read(*ids);
-                if (journals_->alone()) {
-                    lead([this, who, r](error_code failed) { tell_opened(failed, r, who); });
-                } else {
-                    see_who_leads();
-                    tell_opened({}, r, who);
-                }
-            });
+        now_ = now;
+        timers_.observe(now);
     }
 
-    std::vector<workflow_status> list() const override
+    /// This process has got the epoch. `is_alone`: no other process can have run the workflows.
+    void lead(std::uint64_t epoch, bool is_alone)
     {
-        std::vector<workflow_status> all;
-        if (!runs_here_ || !journals_)
-            return all;
-        for (auto const& [id, journal] : state().living())
-            if (id == ended_ids::journal_id())
-                continue;
-            else if (auto const run = runs_.find(id); run != runs_.end())
-                all.push_back(status(*run->second, journal));
-            else
-                all.push_back(status(*program_->replayed(id, journal), journal));
-        return all;
+        resign();
+        read_changes();
+        BOOST_ASSERT(epoch > last_epoch_ && epoch <= journals_.epoch());
+        epoch_ = last_epoch_ = epoch;
+        former_epochs_end_ = is_alone ? now_.steady : after(now_.steady, stop_timeout_);
+        awaits_former_epochs_ = true;
+        unvisited_ = "";
+        shadows_.clear();
     }
+
+    /// Stops running the workflows. is_drained() says when their attempts are over.
+    void resign()
+    {
+        if (epoch_ != 0)
+            attempts_.retire(epoch_, now_.steady);
+        unload();
+    }
+
+    void close()
+    {
+        auto const epoch = epoch_;
+        resign();
+        attempts_.close(now_.steady);
+        // Other members need not wait for this one's attempts before they take over.
+        if (epoch != 0 && journals_.format() != 1 && attempts_.has_attempts())
+            out_.write(kind::probe, {.of = {.epoch = epoch}});
+    }
+
+    /// The journals take no more commands. Returns the attempts to stop, and adds the epochs that
+    /// have not rested. The core takes no input after this.
+    std::vector<std::weak_ptr<step_attempt>> halt(std::vector<std::uint64_t>& epochs)
+    {
+        if (epoch_ != 0)
+            epochs.push_back(epoch_);
+        is_halted_ = true;
+        return attempts_.halt(epochs);
+    }
+
+    /// Asks whether the coroutine could take a signal that its journal has accepted.
+    void check_signal(std::uint64_t number, std::string const& id, workflow_applied const& signal)
+    {
+        signals_.emplace(id, std::pair(number, signal));
+        changed_.insert(id);
+    }
+
+    /// Allows another slice of the backlog. Give the loop a turn before each one.
+    void allow_slice() noexcept { budget_ = slice; }
+
+    void on_ready(attempt_key const& key) { attempts_.mark(key); }
+
+    void on_ended(attempt_key const& key, workflow_entry e)
+    {
+        auto* const a = attempts_.find(key);
+        if (!a || std::exchange(a->has_outcome, true))
+            return;
+        out_.report(a->event, e.failed ? event::step_failed : event::step_succeeded, e.error);
+        e.time = now_.wall;
+        auto const handle = a->handle.lock();
+        auto* const w = loaded(a->of);
+        auto* const s = w ? w->run->find(a->of.name, a->of.number) : nullptr;
+        if (s && s->attempt == key.second)
+            return conclude(*w->run, *s, *a, handle.get(), std::move(e));
+        // Its epoch has ended. After a failure the next one repeats the step, if it may.
+        bool const counts = !e.failed || a->once == attempt_table::marker::written;
+        if (counts && !a->is_abandoned && (!handle || handle->parked.empty()))
+            attempts_.record(key, *a, std::move(e));
+    }
+
+    /// The attempt's function has returned, or has been destroyed.
+    void on_returned(attempt_key const& key)
+    {
+        if (auto const* const a = attempts_.find(key); a && !a->has_outcome)
+            on_ended(key, {.failed = true, .error = stopped});
+        attempts_.on_returned(key);
+        if (auto const w = loaded_.find(key.first);
+            w != loaded_.end() && !w->second.pending.empty())
+            changed_.insert(key.first);
+    }
+
+    /// The attempt has sent no heartbeat for so long.
+    void on_silent(attempt_key const& key, std::chrono::duration<double> limit)
+    {
+        on_ended(key, {.failed = true,
+                       .error = "no sign of life for " + std::to_string(limit.count()) + " s"});
+        attempts_.stop(key, now_.steady);
+    }
+
+    void on_written(write_ticket const& t, error_code const& ec, bool is_taken)
+    {
+        attempt_key const key{t.of.id, t.attempt};
+        if (t.why == purpose::once_marker && attempts_.on_marked(key, is_taken, now_.steady))
+            on_unstarted(key, is_taken);
+        if (t.why == purpose::change)
+            out_.report(t.event, is_taken ? event::step_succeeded : event::step_failed,
+                        is_taken ? ""
+                        : ec     ? ec.message()
+                                 : "another process runs the workflow");
+        if (is_too_large(ec))
+            return write_shorter(t);
+        if (t.why == purpose::result && t.attempt != 0)
+            attempts_.on_recorded(key, !ec);
+        if (t.why == purpose::change && ec == errc::unsupported_version)
+            return wait_for_members(t.of);
+        // The outcome is unknown. A new epoch continues from the journals, and fences the command.
+        if (ec && t.why != purpose::notice && t.of.epoch == epoch_)
+            resign();
+        if (is_taken)
+            on_taken(t);
+    }
+
+    // -- effects
+
+    /// The caller takes the effects out.
+    workflow_effects& step()
+    {
+        read_changes();
+        if (epoch_ != 0 && journals_.epoch() != epoch_)
+            resign();
+        while (auto const key = attempts_.take_overdue(now_.steady))
+            on_ended(*key, {.failed = true, .error = "it was told to stop, and did not"});
+        if (epoch_ != 0)
+            step_epoch();
+        while (!changed_.empty() && !is_halted_)
+            visit(changed_.extract(changed_.begin()).value());
+        step_backlog();
+        attempts_.step(now_.steady);
+        PERDURE_COSTLY_ASSERT(is_halted_ || check_invariants() == 0);
+        return out_;
+    }
+
+    time_point next_deadline() const
+    {
+        auto next = (std::min)({attempts_.next_deadline(), timers_.next_deadline(), turn_ends_});
+        if (awaits_former_epochs_)
+            next = (std::min)(next, former_epochs_end_);
+        return revisits_.empty() ? next : (std::min)(next, revisits_.begin()->first);
+    }
+    /// Whether it waits for allow_slice().
+    bool has_backlog() const { return unvisited_ || timers_.has_due(); }
+
+    bool runs_workflows() const noexcept { return epoch_ != 0 && !is_halted_; }
+    /// Whether this epoch has visited all journals.
+    bool has_recovered() const noexcept { return !unvisited_; }
+    bool is_drained() const noexcept { return epoch_ == 0 && attempts_.is_drained(); }
+
+    /// The workflows that are in memory, which include all that were found to be parked.
+    std::map<std::string, loaded_workflow> const& loaded() const noexcept { return loaded_; }
+    attempt_table const& attempts() const noexcept { return attempts_; }
 
 private:
-    workflow_status status(workflow_run const& run, workflow_journal const& j) const
-    {
-        auto const since = j.entries.empty() ? j.begun : j.entries.back().time;
-        workflow_status s{.id = run.id(),
-                          .function = j.function,
-                          .version = j.version,
-                          .since = std::chrono::nanoseconds(since),
-                          .waits_for = run.waits_for(),
-                          .parked = run.parked(),
-                          .obstacles = running_.obstacles(run.id())};
-        for (auto const& tried : j.attempts)
-            if (!tried.error.empty())
-                s.failing.push_back({tried.name, tried.begun, tried.error});
-        for (auto const& [name, count] : run.misfits())
-            s.failing.push_back({name, count, "a signal of another type came"});
-        return s;
-    }
+    /// The work of one slice, in entries. It takes a few milliseconds.
+    static constexpr std::ptrdiff_t slice = 4096, cost_of_visit = 8;
+    /// A journal below this length is replayed in microseconds, so its coroutine need not stay.
+    static constexpr std::size_t replayed_max = 100;
 
-    void tell_opened(error_code ec, workflow_report r, waiting<workflow_report> const& who) const
+    void unload()
     {
-        if (!ec && journals_) {
-            for (auto const& [id, run] : runs_)
-                if (auto const* const j = journal_of(id); j && !run->parked().empty())
-                    r.parked.push_back(status(*run, *j));
-            r.going_on = state().living().size() - r.parked.size() -
-                         (journal_of(ended_ids::journal_id()) != nullptr);
-        }
-        who->complete_all(ec, r);
-    }
-
-    /// Workflows hear of what is new in their journals.
-    void changed() override
-    {
-        if (!journals_ || has_ended() || std::exchange(hearing_, true))
-            return;
-        while (journals_ && seen_ != state().revision()) {
-            if (auto const* const id = state().change(seen_ + 1)) {
-                ++seen_;
-                changed(std::string(*id));
-                continue;
-            }
-            std::set<std::string> ids;
-            auto const add = [&](auto const& some) {
-                for (auto const& [id, unused] : some)
-                    ids.insert(id);
-            };
-            add(state().living());
-            add(runs_);
-            add(this->results_);
-            seen_ = state().revision();
-            for (auto const& id : ids)
-                if (journals_) // A step may have let go of us.
-                    changed(id);
-        }
-        BOOST_ASSERT(hearing_);
-        hearing_ = false;
-        if (journals_ && state().alone().empty())
-            end_turn();
-    }
-
-    void changed(std::string const& id)
-    {
-        auto const* const j = journal_of(id);
-        if (!j) {
-            runs_.erase(id);
-            return this->tell_result(id);
-        }
-        if (id == ended_ids::journal_id())
-            return ended_ids_.read(*j);
-        if (!runs_here_)
-            return;
-        auto const run = runs_.find(id);
-        bool const goes_on = run != runs_.end() && run->second->was_begun() &&
-                             run->second->round() == j->round &&
-                             // Else a snapshot of the group has replaced all journals.
-                             &run->second->journal() == j;
-        return goes_on ? go_on(run->second) : revive(id);
-    }
-
-    // -- who runs them
-
-    /// f(error_code), when this process runs the workflows.
-    template <class F>
-    void lead(F f)
-    {
-        execute({.what = kind::lead, .time = wall_clock()},
-                [this, f](error_code ec, workflow_applied const& a) {
-                    if (!ec && !has_ended() && !this->stopped_by_)
-                        run_all(a.taken);
-                    f(ec);
-                });
-    }
-
-    void run_all(std::uint64_t epoch)
-    {
-        BOOST_ASSERT(epoch > home_->epoch);
-        BOOST_ASSERT(epoch <= state().epoch());
-        home_->epoch = epoch;
-        runs_here_ = true;
-        std::vector<std::string> ids;
-        for (auto const& [id, journal] : state().living())
-            ids.push_back(id);
-        // A workflow may destroy or close this object.
-        for (auto const& id : ids)
-            if (!has_ended() && id != ended_ids::journal_id())
-                revive(id);
-    }
-
-    /// Looks now and then whether this member leads. It runs the workflows once the journals say so.
-    void see_who_leads()
-    {
-        if (!journals_ || this->stopped_by_)
-            return;
-        bool const leads = journals_->leads();
-        if (!leads || state().epoch() != home_->epoch) // Another one may have led meanwhile.
-            stop_running();
-        if (leads && !runs_here_ && !std::exchange(asks_to_lead_, true))
-            lead([this](error_code) { asks_to_lead_ = false; });
-        this->set(look_, std::chrono::milliseconds(50), [this] { see_who_leads(); });
-    }
-
-    void stop_running() override
-    {
-        runs_here_ = false;
-        runs_.clear();
-        sleeps_.clear();
+        epoch_ = 0;
+        loaded_.clear();
+        timers_.clear();
+        revisits_.clear();
+        unvisited_.reset();
         suspects_ = {};
-        turn_.cancel();
-        waking_.cancel();
-        if (has_ended() || this->stopped_by_)
-            look_.cancel();
+        turn_ends_ = never;
+        awaits_former_epochs_ = is_answering_probe_ = false;
+    }
+
+    /// Null if the workflow's round or epoch is over.
+    loaded_workflow* loaded(step_ref const& of)
+    {
+        auto const at = of.epoch == epoch_ ? loaded_.find(of.id) : loaded_.end();
+        auto const* const j = at == loaded_.end() ? nullptr : journal_of(journals_, of.id);
+        return j && j->seed == of.seed && at->second.run->is_of(j) ? &at->second : nullptr;
+    }
+
+    // -- changes of the journals
+
+    void read_changes()
+    {
+        if (std::exchange(replacements_, state_.replacements()) != state_.replacements()) {
+            resign();
+            return skip_changes();
+        }
+        for (; seen_ != journals_.revision(); ++seen_) {
+            auto const* const id = journals_.change(seen_ + 1);
+            if (!id)
+                return skip_changes();
+            read_change(*id);
+        }
+    }
+
+    /// It is not known which journals have changed.
+    void skip_changes()
+    {
+        seen_ = journals_.revision();
+        out_.any_may_have_ended = true;
+        shadows_.clear();
+        for (auto at = loaded_.begin(); at != loaded_.end();)
+            read_change(std::string((at++)->first));
+        if (epoch_ != 0)
+            unvisited_ = "";
+    }
+
+    void read_change(std::string const& id)
+    {
+        auto const* const j = journal_of(journals_, id);
+        if (auto const at = shadows_.find(id); at != shadows_.end() && !at->second->is_of(j))
+            shadows_.erase(at);
+        auto const at = loaded_.find(id);
+        if (at == loaded_.end() || !at->second.run->is_of(j))
+            attempts_.abandon_others(id, j, now_.steady);
+        if (at != loaded_.end() && !at->second.run->is_of(j))
+            loaded_.erase(at);
+        if (!j)
+            out_.ended.push_back(id);
+        else if (epoch_ != 0)
+            changed_.insert(id);
+    }
+
+    // -- the epoch
+
+    void step_epoch()
+    {
+        if (awaits_former_epochs_ && !former_epoch_may_run()) {
+            awaits_former_epochs_ = false;
+            for (auto const former : journals_.active_epochs())
+                if (former < epoch_)
+                    out_.write(kind::rest, {.of = {.epoch = former}});
+            for (auto const& [id, w] : loaded_)
+                if (!w.pending.empty())
+                    changed_.insert(id);
+        }
+        if (journals_.is_probed() && !std::exchange(is_answering_probe_, true))
+            out_.write(kind::present, {.why = purpose::present, .of = {.epoch = epoch_}});
+        while (!revisits_.empty() && revisits_.begin()->first <= now_.steady)
+            changed_.insert(std::move(revisits_.extract(revisits_.begin()).value().second));
+        if (turn_ends_ != never && (now_.steady >= turn_ends_ || journals_.alone().empty())) {
+            turn_ends_ = never;
+            next_suspect();
+        }
+    }
+
+    void step_backlog()
+    {
+        while (budget_ > 0 && timers_.has_due() && !is_halted_) {
+            auto const timer = timers_.take();
+            budget_ -= visit(timer.id, &timer);
+        }
+        while (budget_ > 0 && unvisited_ && !is_halted_) {
+            auto const at = journals_.living().lower_bound(*unvisited_);
+            if (at == journals_.living().end())
+                return unvisited_.reset();
+            budget_ -= visit(at->first);
+            unvisited_ = at->first + '\0';
+        }
     }
 
     // -- one workflow
 
-    void revive(std::string const& id)
+    /// Takes a workflow to the end of its journal, and acts for it. Returns the cost.
+    std::ptrdiff_t visit(std::string const& id, workflow_timers::timer const* timer = nullptr)
     {
-        auto const& journal = state().living().at(id);
-        std::chrono::nanoseconds const pause = suspects::pause(journal);
-        if (pause == pause.zero())
-            return begin(id, journal);
-        auto const run = runs_[id] = std::make_shared<workflow_run>(id, journal, home_);
-        run->park("the process died each time that its steps began; they begin again " +
-                  std::to_string(pause / std::chrono::seconds(1)) +
-                  " s after that, or at a signal");
-        sleep({(std::min)(journal.last_death, wall_clock()) + pause.count(), id, journal.round});
-    }
-
-    void begin(std::string const& id, workflow_journal const& journal)
-    {
-        auto const run = runs_[id] = std::make_shared<workflow_run>(id, journal, home_);
-        run->begin(program_->maker_for(journal));
-        go_on(run);
-    }
-
-    void go_on(run_ptr const run) // A copy: steps may do anything with us.
-    {
-        run->catch_up();
-        if (options_.check_replay && run->parked().empty())
-            check(*run);
-        if (may_begin_steps(run->id(), *run)) {
-            run->begin_steps([&](asked_step& s) { begin(run, s); });
-            if (auto e = journals_ ? run->hand_over() : std::nullopt) // A step may let go of us.
-                hand_over(run, std::move(*e));
+        auto const* const j = id == ended_ids_journal ? nullptr : journal_of(journals_, id);
+        if (!j || epoch_ == 0) {
+            answer_signals(id, j, nullptr);
+            return cost_of_visit;
         }
-        if (run->fails())
-            end_pauses(run);
-        if (run->tells_end())
-            end(run);
-        else if (journals_ && run->rests() && run->journal().entries.size() < replayed_max)
-            runs_.erase(run->id());
+        if (timer && timer->round != j->round)
+            timer = nullptr;
+        auto const [at, is_new] = loaded_.try_emplace(id);
+        auto& w = at->second;
+        if (is_new)
+            w.is_inherited = unvisited_ && id >= *unvisited_ && j->epoch != epoch_;
+        if (is_new || !w.run->was_begun())
+            load(w, id, *j, timer != nullptr);
+        auto& run = *w.run;
+        run.catch_up();
+        if (checks_replay_ && run.parked().empty())
+            check_replay(run);
+        answer_signals(id, j, &run);
+        for (auto const attempt : run.take_overtaken())
+            attempts_.abandon({id, attempt}, now_.steady);
+        if (run.parked().empty() && !is_halted_)
+            act(w, timer);
+        if (run.rests() && j->entries.size() < replayed_max)
+            loaded_.erase(at);
+        return cost_of_visit + static_cast<std::ptrdiff_t>(j->entries.size());
     }
-    /// One that waits for time or a signal needs no coroutine meanwhile, if replaying its journal takes some microseconds.
-    static constexpr std::size_t replayed_max = 100;
 
-    /// The entry is longer than its signal, which may just have fitted. Only older programs need the value in it.
-    void hand_over(run_ptr const& run, workflow_entry e)
+    void load(loaded_workflow& w, std::string const& id, workflow_journal const& j, bool has_waited)
     {
-        workflow_entry const bare{.name = e.name, .number = e.number};
-        write(entry(run->id(), run->round(), std::move(e)), nothing,
-              for_run(run, [this, bare](run_ptr const& r) {
-                  write(entry(r->id(), r->round(), bare), nothing, for_run(r, &park_for_name));
-              }));
+        w.run = std::make_shared<workflow_run>(id, j, home_);
+        std::chrono::nanoseconds const wait = suspects::pause(j);
+        if (has_waited || wait == wait.zero())
+            return w.run->begin(state_.program().maker_for(j));
+        w.run->park("the process died each time that its steps began; they begin again " +
+                    std::to_string(wait / std::chrono::seconds(1)) +
+                    " s after that, or at a signal");
+        timers_.add({j.last_death + wait.count(), id, j.round}, wait.count());
     }
 
-    /// Whether the journal leads to the same steps again.
-    void check(workflow_run& run)
+    void act(loaded_workflow& w, workflow_timers::timer const* timer)
     {
-        auto const again = program_->replayed(run.id(), state().living().at(run.id()));
+        auto& run = *w.run;
+        for (auto* const s : run.take_unwanted())
+            stop(run, *s);
+        if (auto* const s = timer ? run.find(timer->name, timer->number) : nullptr)
+            wake(w, *s);
+        if (w.is_inherited && run.id() != journals_.alone() && suspects::is_one(run.journal()) &&
+            run.has_work()) {
+            if (suspects_.add(run.id()))
+                next_suspect();
+            return;
+        }
+        auto const look_at = [&](loaded_workflow::pending_step const& p) {
+            if (auto const again = examine(w, p); again != never)
+                revisits_.emplace(again, run.id());
+        };
+        for (auto const& p : std::exchange(w.pending, {}))
+            look_at(p);
+        run.begin_steps([&](asked_step& s) {
+            s.is_inherited = w.is_inherited;
+            look_at({&s});
+        });
+        w.is_inherited = false;
+        if (auto e = run.hand_over()) {
+            auto of = ref(run);
+            of.name = e->name;
+            of.number = e->number;
+            e->time = now_.wall;
+            out_.write(kind::add, {.why = purpose::signal_hand_over, .of = of}, std::move(*e));
+        }
+        if (run.tells_end())
+            run.next() ? write_next_round(run) : write_end(run, *run.outcome());
+    }
+
+    void check_replay(workflow_run& run) const
+    {
+        auto const again = state_.program().replayed(run.id(), run.journal());
         if (!again->parked().empty() || again->waits_for() != run.waits_for() ||
             again->has_ended() != run.has_ended())
             run.park("replayed from its journal it does something else: " +
                      (again->parked().empty() ? run.difference(*again) : again->parked()));
     }
 
-    void end(run_ptr const& run)
+    /// `run` is null if this process does not run the workflow. It then replays the journal.
+    void answer_signals(std::string const& id, workflow_journal const* j, workflow_run const* run)
     {
-        BOOST_ASSERT(run->has_ended());
-        auto const& next = run->next();
-        if (!next)
-            return end(run, *run->outcome());
-        auto journal = this->new_journal(next->function, next->arguments);
+        std::shared_ptr<workflow_run> shadow;
+        if (j && !run && signals_.contains(id)) {
+            auto const kept = shadows_.find(id);
+            shadow = kept == shadows_.end() ? state_.program().replayed(id, *j) : kept->second;
+            shadow->catch_up();
+            if (j->entries.size() >= replayed_max)
+                shadows_[id] = shadow;
+            run = shadow.get();
+        }
+        while (auto const asked = signals_.extract(id)) {
+            auto const& [number, signal] = asked.mapped();
+            bool const is_missed = j && j->seed == signal.seed
+                                       ? run->parked().empty() && run->received() < signal.place
+                                       : journals_.has_missed(signal);
+            out_.signals.emplace_back(number, !is_missed);
+        }
+    }
+
+    void write_next_round(workflow_run& run)
+    {
+        auto journal = state_.program().new_journal(*run.next(), random(), now_.wall);
         if (!journal)
-            return run->park("it begins again as a function that was not added");
-        workflow_command c{.what = kind::again, .id = run->id(), .round = run->round()};
+            return run.park("it begins again as a function that was not added");
+        out_.write(kind::again, {.why = purpose::next_round, .of = ref(run)});
+        auto& c = out_.writes.back().command;
         c.journal = std::move(*journal);
-        c.journal.entries = run->untaken(c.heard);
+        c.journal.entries = run.untaken(c.heard);
         for (auto& e : c.journal.entries)
             e.time = (std::max)(e.time, c.journal.begun);
-        this->write_end(std::move(c), nothing,
-                        for_run(run, [this](run_ptr const& r) { fail(r, next_too_large); }));
     }
 
-    void end(run_ptr const& run, workflow_outcome const& o)
+    void write_end(workflow_run const& run, workflow_outcome const& o)
     {
-        this->write_end(
-            {.what = kind::end, .id = run->id(), .outcome = o, .round = run->round()},
-            [this, e = observer_.prepare(*run, home_->epoch), failed = o.failed, error = o.error] {
-                this->report(e, failed ? event::failed : event::completed, error);
-            },
-            for_run(run, [this, last = o.error == error_too_large](run_ptr const& r) {
-                if (!r->fails())
-                    return fail(r, too_large);
-                last ? park_for_name(r) : end(r, {.failed = true, .error = error_too_large});
-            }));
+        BOOST_ASSERT(run.has_ended());
+        out_.write(kind::end, {.why = o.failed ? purpose::failure : purpose::success,
+                               .of = ref(run),
+                               .is_shortest = o.error == error_too_large,
+                               .event = observer_.prepare(run, epoch_),
+                               .error = o.error});
+        out_.writes.back().command.outcome = o;
+        out_.writes.back().command.received = run.received();
     }
 
-    /// Its end does not fit the journal. The journal must say so before the undos begin, because a replay cannot know it.
-    void fail(run_ptr const& run, char const* why)
+    // -- outcomes of writes
+
+    /// A local once() attempt was stopped before it ran.
+    void on_unstarted(attempt_key const& key, bool has_marker)
     {
-        write(entry(run->id(), run->round(), workflow_run::failure(why)), nothing,
-              for_run(run, &park_for_name));
+        auto& a = *attempts_.find(key);
+        if (!has_marker)
+            a.has_outcome = true;
+        on_returned(key);
     }
 
-    // -- one step
-
-    void begin(run_ptr const& run, asked_step const& s)
+    void on_taken(write_ticket const& t)
     {
-        if (!journals_)
-            return; // The step before let go of us.
-        if (auto const until = run->sleeps_until(s))
-            return sleep({*until, run->id(), run->round(), *s.name, s.number});
-        if (!s.work)
+        if (t.why == purpose::success || t.why == purpose::failure)
+            return out_.report(
+                t.event, t.why == purpose::success ? event::completed : event::failed, t.error);
+        if (t.of.epoch != epoch_)
             return;
-        if (s.work->change)
-            return make_change(run, s);
-        if (s.work->comes_last && running_.has(s.work->undoes))
-            return running_.after(s.work->undoes, for_run(run, [this, &s](run_ptr const& r) {
-                                      if (r->parked().empty())
-                                          begin(r, s);
-                                  }));
-        auto const* const tried = attempts_of(*run, s);
-        if (s.work->once && tried)
-            return note_result(
-                run, s,
-                {.failed = true,
-                 .error = "the process died while it ran, and it is to be done once"});
-        if (s.work->once)
-            return note_attempt(run, s, {}, wall_clock());
-        if (tried && tried->next > wall_clock()) {
-            if (run->needs(s))
-                return sleep({tried->next, run->id(), run->round(), *s.name, s.number});
-            return note_result(run, s,
-                               {.failed = true, .error = tried->error}); // What it did last.
-        }
-        // Even if nobody needs it any more: a process that died may have begun this attempt, and its effect is to be undone.
-        attempt(run, s, tried ? tried->begun + 1 : 1);
-    }
-
-    /// Looked up anew: what a run has read may be gone when one of its steps ends.
-    workflow_attempts const* attempts_of(workflow_run const& run, asked_step const& s) const
-    {
-        auto const* const j = journal_of(run.id());
-        return j ? j->attempts_of(*s.name, s.number) : nullptr;
-    }
-
-    void attempt(run_ptr const& run, asked_step const& s, std::uint32_t number)
-    {
-        BOOST_ASSERT(s.work);
-        auto const a = std::make_shared<step_attempt>();
-        a->work = s.work;
-        a->info = {run->key_of(s), home_->epoch, home_, a, s.work->undoes, run->context()};
-        a->number = number;
-        auto started = observer_.prepare(*run, home_->epoch, s, number);
-        this->report(started, event::step_started);
-        if (!journals_)
-            return; // The listener let go of us.
-        a->returned = on_loop([this, at = running_.add(a)] { running_.remove(at); });
-        a->ended = on_loop([this, asker = std::weak_ptr(run), &s, &attempt = *a,
-                            started = std::move(started)](workflow_entry e) {
-            this->report(started, e.failed ? event::step_failed : event::step_succeeded, e.error);
-            auto const r = asker.lock();
-            if (!r || !s.work)
-                return; // The step is done again; or somebody gave it up.
-            if (!attempt.parked.empty())
-                return r->park("step '" + *s.name + "' cannot be done: " + attempt.parked);
-            ended(r, s, std::move(e));
-        });
-        if (s.work->retry.silence_max.count() != 0)
-            watch(a, s.work->retry.silence_max);
-        a->work->begin(a);
-    }
-
-    /// Ends an attempt that shows no sign of life.
-    void watch(attempt_ptr const& a, std::chrono::nanoseconds limit)
-    {
-        auto const timer = std::make_shared<alarm<World>>(world_);
-        a->watcher = timer;
-        this->set(*timer, limit, [this, attempt = std::weak_ptr(a), limit, signs = a->signs] {
-            auto const x = attempt.lock();
-            if (!x || !x->ended)
-                return;
-            if (x->signs != signs)
-                return watch(x, limit);
-            x->settle({.failed = true,
-                       .error = "no sign of life for " +
-                                std::to_string(std::chrono::duration<double>(limit).count()) +
-                                " s"});
-            x->stop.emit(asio::cancellation_type::terminal);
-        });
-    }
-
-    void ended(run_ptr const& run, asked_step const& s, workflow_entry e)
-    {
-        BOOST_ASSERT(s.work);
-        if (e.failed && !s.work->once && s.work->retry.attempts > 1 && run->needs(s) && journals_) {
-            auto const* const tried = attempts_of(*run, s);
-            auto const failed = 1 + (tried ? tried->begun : 0);
-            if (failed < s.work->retry.attempts)
-                return note_attempt(run, s, e.error,
-                                    wall_clock() + backoff(s.work->retry.backoff, verdict::harmless,
-                                                           failed + 1, world_.entropy())
-                                                       .count());
-        }
-        note_result(run, s, std::move(e));
-    }
-
-    /// An attempt failed, and the next one begins at `next`; or it is the only one, which begins when this is on disk.
-    void note_attempt(run_ptr const& run, asked_step const& s, std::string const& error,
-                      std::int64_t next)
-    {
-        write(
-            {.what = kind::attempt,
-             .id = run->id(),
-             .entry = {.name = *s.name, .number = s.number, .time = next, .error = error},
-             .round = run->round()},
-            [this, weak = std::weak_ptr(run), &s](workflow_applied const& a) {
-                auto const r = weak.lock();
-                if (a.taken == 0 || !r || !s.work)
-                    return; // Somebody may have given the step up meanwhile.
-                s.work->once ? attempt(r, s, 1) : begin(r, s);
-            },
-            for_run(run, [this, &s, next, last = error == error_too_large](run_ptr const& r) {
-                last ? park_for_name(r) : note_attempt(r, s, error_too_large, next);
-            }));
-    }
-
-    /// A workflow that is undone does not wait for steps that pause before another attempt.
-    void end_pauses(run_ptr const& run)
-    {
-        if (!journals_)
-            return;
-        auto const tried = run->journal().attempts; // A copy: beginning one may change them.
-        for (auto const& t : tried)
-            if (auto const* const s = run->find(t.name, t.number);
-                s && !run->needs(*s) &&
-                sleeps_.erase({t.next, run->id(), run->round(), t.name, t.number}) != 0)
-                begin(run, *s);
-    }
-
-    void make_change(run_ptr const& run, asked_step const& s)
-    {
-        BOOST_ASSERT(s.work && s.work->change);
-        auto c = entry(run->id(), run->round(), {.name = *s.name, .number = s.number});
-        c.what = kind::change;
-        c.change = *s.work->change;
-        auto started = observer_.prepare(*run, home_->epoch, s, 1);
-        this->report(started, event::step_started);
-        deliver(std::move(c), [this, weak = std::weak_ptr(run), &s, started = std::move(started)](
-                                  error_code ec, workflow_applied const& a) {
-            if (a.taken != 0)
-                this->report(started, event::step_succeeded);
-            else if (!has_ended())
-                this->report(started, event::step_failed,
-                             ec ? ec.message() : "another process runs the workflow");
-            auto const r = weak.lock();
-            if (ec == errc::unsupported_version) {
-                if (r) // It had no effect, and waits until all members of the group read it.
-                    sleep({wall_clock() + 1'000'000'000, r->id(), r->round(), *s.name, s.number});
-            } else if (ec) {
-                this->not_written(ec, [&] {
-                    if (r)
-                        note_result(
-                            r, s,
-                            {.failed = true, .error = "its command is too large for the journal"});
-                });
+        if (t.why == purpose::present) {
+            is_answering_probe_ = false;
+        } else if (t.why == purpose::suspect && !t.of.id.empty()) {
+            changed_.insert(t.of.id);
+            turn_ends_ = after(now_.steady, suspects::turn);
+        } else if (auto* const w = t.why == purpose::failed_attempt ? loaded(t.of) : nullptr) {
+            if (auto* const s = w->run->find(t.of.name, t.of.number)) {
+                s->phase = step_phase::idle;
+                w->pending.push_back({s});
+                changed_.insert(t.of.id);
             }
-        });
+        }
     }
 
-    /// What a step came to.
-    void note_result(run_ptr const& run, asked_step const& s, workflow_entry e)
+    /// A change has had no effect, because a member of the group cannot read it yet.
+    void wait_for_members(step_ref const& of)
     {
-        e.name = *s.name;
-        e.number = s.number;
-        bool const last = e.error == too_large;
-        write(entry(run->id(), run->round(), std::move(e)), nothing,
-              for_run(run, [this, &s, last](run_ptr const& r) {
-                  last ? park_for_name(r) : note_result(r, s, {.failed = true, .error = too_large});
-              }));
-    }
-    static constexpr char const* too_large = "its result is too large for the journal";
-    static constexpr char const* error_too_large = "its error is too large for the journal";
-    static constexpr char const* next_too_large = "its next round is too large for the journal";
-
-    /// Not even an entry without a value fits, so trying again would never end.
-    static void park_for_name(run_ptr const& run)
-    {
-        run->park("its id and the name of a step or signal are too large for the journal");
+        constexpr std::chrono::nanoseconds wait = std::chrono::seconds(1);
+        auto* const w = loaded(of);
+        if (auto* const s = w ? w->run->find(of.name, of.number) : nullptr)
+            pause(*w->run, *s, now_.wall + wait.count(), wait);
     }
 
-    /// f(run), if that is still there.
-    template <class F>
-    static auto for_run(run_ptr const& run, F f)
+    /// A command did not fit a record.
+    void write_shorter(write_ticket const& t)
     {
-        return [weak = std::weak_ptr(run), f] {
-            if (auto const r = weak.lock())
-                f(r);
-        };
-    }
-
-    // -- workflows that kill their process
-
-    bool may_begin_steps(std::string const& id, workflow_run const& run)
-    {
-        if (id == state().alone() || !suspects_.is_one(id, state().living().at(id), run.has_work()))
-            return true;
-        if (suspects_.add(id))
-            next_suspect();
-        return false;
+        if (t.why == purpose::result && t.attempt != 0)
+            attempts_.drop_result({t.of.id, t.attempt});
+        if (t.why == purpose::result && !t.is_shortest)
+            return write_failure(t.of, too_large);
+        auto* const w = loaded(t.of);
+        if (!w || t.why == purpose::notice)
+            return;
+        if (t.is_shortest || t.why == purpose::once_marker || t.why == purpose::suspect)
+            return w->run->park(
+                "its id and the name of a step or signal are too large for the journal");
+        if (t.why == purpose::failed_attempt)
+            return write_failed_attempt(t.of, error_too_large, t.time);
+        if (t.why == purpose::change)
+            return write_failure(t.of, "its command is too large for the journal");
+        if (t.why == purpose::failure && w->run->has_ended())
+            return write_end(*w->run, {.failed = true, .error = error_too_large});
+        write_ticket shortest{.why = purpose::result, .of = t.of, .is_shortest = true};
+        workflow_entry e; // Only older programs need the value in a signal's hand-over.
+        if (t.why != purpose::signal_hand_over) {
+            // The journal must say so before the undos begin, because a replay cannot know it.
+            e = workflow_run::failure(t.why == purpose::next_round
+                                          ? "its next round is too large for the journal"
+                                          : too_large);
+            shortest.of.name = e.name;
+        }
+        e.time = now_.wall;
+        out_.write(kind::add, std::move(shortest), std::move(e));
     }
 
     void next_suspect()
     {
-        auto const id = suspects_.next();
-        write(
-            {.what = kind::alone, .id = id},
-            [this, id](workflow_applied const& a) {
-                if (a.taken == 0 || id.empty())
-                    return;
-                if (auto const run = runs_.find(id); run != runs_.end())
-                    go_on(run->second);
-                suspects_.begin_turn();
-                this->set(turn_, suspects::turn, [this] { end_turn(); });
-            },
-            nothing);
+        out_.write(kind::alone,
+                   {.why = purpose::suspect, .of = {.id = suspects_.next(), .epoch = epoch_}});
     }
-    /// Its time is over, or one of its steps has ended.
-    void end_turn()
+
+    /// The number of the first invariant that does not hold, or 0.
+    int check_invariants() const
     {
-        if (!suspects_.end_turn())
-            return;
-        turn_.cancel();
-        next_suspect();
+        if (epoch_ == 0 ? !loaded_.empty() : epoch_ != journals_.epoch())
+            return 1;
+        // A sample, so that a step's cost does not grow with the number of workflows.
+        if (auto const w = loaded_.begin();
+            w != loaded_.end() && !w->second.run->is_of(journal_of(journals_, w->first)))
+            return 2;
+        return signals_.empty() ? 0 : 4;
     }
 
-    // -- time
-
-    /// A step that waits; or a workflow that killed its process, and begins then.
-    struct sleeper {
-        std::int64_t until;
-        std::string id;
-        std::uint32_t round;
-        std::string name{};
-        std::uint32_t number = ~std::uint32_t{}; ///< No step has this one.
-        auto operator<=>(sleeper const&) const = default;
-    };
-
-    void sleep(sleeper s)
-    {
-        auto const at = sleeps_.insert(std::move(s)).first;
-        if (at == sleeps_.begin())
-            set_timer();
-    }
-
-    void set_timer()
-    {
-        if (!sleeps_.empty())
-            this->set(waking_,
-                      std::chrono::nanoseconds(std::clamp<std::int64_t>(
-                          sleeps_.begin()->until - wall_clock(), 0, 60'000'000'000)),
-                      [this] { wake(); });
-    }
-
-    void wake()
-    {
-        // A command is applied before its handler runs. A replay in between would take the steps that follow from it for begun.
-        changed();
-        auto const now = wall_clock();
-        while (!sleeps_.empty() && sleeps_.begin()->until <= now)
-            wake(std::move(sleeps_.extract(sleeps_.begin()).value()));
-        set_timer();
-    }
-
-    void wake(sleeper s)
-    {
-        auto const* const journal = journal_of(s.id);
-        if (!journal || journal->round != s.round)
-            return;
-        auto& kept = runs_[s.id];
-        if (kept && !kept->was_begun())
-            return begin(s.id, *journal);
-        if (!kept) {
-            kept = program_->replayed(s.id, *journal);
-            kept->begin_steps([](asked_step const&) {}); // They had begun.
-        }
-        auto const run = kept;
-        auto* const asked = run->find(s.name, s.number);
-        if (!asked)
-            return;
-        if (asked->work) // Another attempt.
-            return begin(run, *asked);
-        asked->work = std::make_shared<step_work>(); // It rests no more, while this is on its way.
-        write(entry(std::move(s.id), s.round, {.name = std::move(s.name), .number = s.number}),
-              nothing, nothing);
-    }
-
-    std::map<std::string, run_ptr> runs_;
-    std::set<sleeper> sleeps_;
+    workflow_state const& state_;
+    bool checks_replay_;
+    std::uint64_t replacements_;
+    std::uint64_t seen_; ///< The revision of the journals that it has read.
+    std::uint64_t last_epoch_ = 0;
+    std::map<std::string, loaded_workflow> loaded_;
+    /// Replays of long journals that only answer signals, while another process runs the workflows.
+    std::map<std::string, std::shared_ptr<workflow_run>> shadows_;
+    std::multimap<std::string, std::pair<std::uint64_t, workflow_applied>> signals_;
+    std::set<std::string> changed_; ///< The next step visits them.
+    std::set<std::pair<time_point, std::string>> revisits_;
+    std::optional<std::string> unvisited_; ///< This epoch has visited the journals before this id.
+    std::ptrdiff_t budget_ = slice;
     suspects suspects_;
-    running_attempts running_;
-    alarm<World> waking_, look_, turn_;
-    std::uint64_t seen_ = 0; ///< The revision up to which workflows have heard.
-    bool asks_to_lead_ = false;
-    bool hearing_ = false;
+    time_point turn_ends_ = never; ///< The turn of a suspect.
+    bool awaits_former_epochs_ = false;
+    bool is_answering_probe_ = false;
+    bool is_halted_ = false; ///< A coroutine may cause this in the middle of a step.
 };
 
 } // namespace perdure::detail

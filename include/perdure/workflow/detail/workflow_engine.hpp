@@ -58,10 +58,10 @@ public:
     /// The group that keeps the journals. @throws std::invalid_argument once it is closed.
     virtual replicated_engine group() const = 0;
     virtual void open(waiting<workflow_report>) = 0;
-    virtual void start(std::string id, void (*function)(), std::vector<std::byte> arguments,
-                       waiting<bool>) = 0;
+    virtual void start(std::string id, next_round const&, waiting<bool>) = 0;
     /// `what` is a signal or a cancel.
     virtual void tell(std::string id, workflow_entry what, waiting<bool>) = 0;
+    virtual void terminate(std::string id, std::string const& reason, waiting<bool>) = 0;
     virtual void give_up(std::string id, std::string const& step, waiting<bool>) = 0;
     virtual void result(std::string id, waiting<workflow_result>) = 0;
     virtual void close(waiting<>) = 0;

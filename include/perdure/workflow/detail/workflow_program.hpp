@@ -14,7 +14,10 @@
 
 #include <coroutine>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
+#include <optional>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -27,17 +30,44 @@ namespace perdure::detail {
 struct workflow_program {
     std::shared_ptr<step_home> home = std::make_shared<step_home>();
     std::vector<workflow_function> functions;
+    std::uint8_t format = 1; ///< See workflow_options::format.
+    bool unique_keys = false;
 
-    workflow_maker maker_for(workflow_journal const& j) const
+    void keep(own_state_type t) const
+    {
+        for (auto const& own : home->own_states)
+            if (own.name == t.name || own.type == t.type)
+                throw std::invalid_argument("workflows::keep: '" + t.name +
+                                            "' or a state of its type is kept already");
+        home->own_states.push_back(std::move(t));
+    }
+
+    workflow_maker maker_for(workflow_journal const& journal) const
     {
         for (auto const& f : functions)
-            if (f.name == j.function && f.version >= j.version)
+            if (f.name == journal.function && f.version >= journal.version)
                 return f.make;
-        return [&j](steps&, std::vector<std::byte> const&)
-                   -> std::pair<std::coroutine_handle<>, workflow_end*> {
+        return [](steps&,
+                  workflow_journal const& j) -> std::pair<std::coroutine_handle<>, workflow_end*> {
             throw workflow_diverged("this program has no function '" + j.function +
                                     "' of version " + std::to_string(j.version) + " or newer");
         };
+    }
+
+    /// The journal of a round that begins now. Nothing if its function was not added.
+    std::optional<workflow_journal> new_journal(next_round const& r, std::uint64_t seed,
+                                                std::int64_t now) const
+    {
+        for (auto const& f : functions)
+            if (f.address == r.function)
+                return workflow_journal{.function = f.name,
+                                        .version = f.version,
+                                        .seed = seed,
+                                        .begun = now,
+                                        .arguments = r.arguments,
+                                        .arguments_type = r.type,
+                                        .unique_keys = unique_keys};
+        return std::nullopt;
     }
 
     /// Replays a workflow from its journal, without starting any step.

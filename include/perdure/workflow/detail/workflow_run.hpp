@@ -25,22 +25,26 @@ namespace perdure::detail {
 
 /// Makes the coroutine of a workflow from its arguments. Throws workflow_diverged if they are of other types.
 using workflow_maker = std::function<std::pair<std::coroutine_handle<>, workflow_end*>(
-    steps&, std::vector<std::byte> const& arguments)>;
+    steps&, workflow_journal const&)>;
 
-/* One workflow: takes its coroutine through the entries of its journal, and on from there. Decides; who owns it begins steps and writes.
+/* One round of a workflow: takes its coroutine through the entries of its journal. Its owner begins
+ * the steps and writes the entries.
  *
- * A coroutine runs until it waits, then hears of one entry, and so on: so it takes the same way each time.
+ * A coroutine runs until it waits, receives one entry, and so on, so each replay takes the same way.
  *
  * Invariants:
- *   1. the coroutine begins once, and is not resumed after it has ended or failed;
- *   2. the journal has all entries that were heard;
- *   3. steps are undone only after a failure, each at most once.
+ *   1. the coroutine begins once, and is not resumed after it has ended;
+ *   2. every end of the coroutine passes leave(), and the rest of the journal is still compared;
+ *   3. the workflow ends only when no step is under way, and the journal has no unknown step;
+ *   4. steps are undone only after a failure, each at most once.
  */
 class workflow_run {
 public:
     workflow_run(std::string id, workflow_journal const& journal,
                  std::shared_ptr<step_home const> home)
-        : steps_(std::move(id), journal, std::move(home)), round_(journal.round)
+        : steps_(std::move(id), journal, std::move(home)),
+          round_(journal.round),
+          seed_(journal.seed)
     {
     }
     workflow_run(workflow_run const&) = delete;
@@ -55,24 +59,33 @@ public:
     {
         BOOST_ASSERT(!main_);
         guarded([&] {
-            std::tie(main_, end_) = make(steps_, steps_.journal_->arguments);
+            std::tie(main_, end_) = make(steps_, *steps_.journal_);
             resume(main_);
         });
     }
 
-    /// Hears of what is new in the journal.
+    /// Receives the new entries of the journal.
     void catch_up()
     {
         auto const& all = steps_.journal_->entries;
         BOOST_ASSERT(heard_ <= all.size());
         while (heard_ != all.size() && parked_.empty())
-            if (!has_ended())
-                guarded([&] { hear(all[heard_++]); });
-            else if (auto const e = next_failure(); !failing_ && e != all.end())
-                guarded([&] { fail(e->error); });
-            else
-                return;
+            guarded([&] { hear(all[heard_++]); });
+        if (std::exchange(has_caught_up_, true))
+            return;
+        for (auto const& tried : journal().attempts)
+            if (parked_.empty() && !steps_.find(tried.name, tried.number))
+                parked_ = unknown_step(tried.name);
     }
+
+    /// Whether it belongs to this journal, and not to an earlier round or workflow of that id.
+    bool is_of(workflow_journal const* j) const noexcept
+    {
+        return j == steps_.journal_ && j->seed == seed_ && j->round == round_;
+    }
+    /// The number of entries that the coroutine received before it returned or threw. Later
+    /// signals are refused.
+    std::uint32_t received() const noexcept { return received_; }
 
     /// The entry that makes a workflow fail although its coroutine ended without an exception. Older programs park a workflow that has one.
     static workflow_entry failure(std::string error)
@@ -91,6 +104,17 @@ public:
                 f(s);
         }
     }
+    /// The steps that have become unwanted since the last call.
+    std::vector<asked_step*> take_unwanted() { return std::exchange(unwanted_, {}); }
+    /// The attempts whose steps an operator has ended since the last call.
+    std::vector<std::uint64_t> take_overtaken() { return std::exchange(overtaken_, {}); }
+    /// Whether only the result of this step can undo its effect, and the workflow may still fail.
+    bool needs_result(asked_step const& s) const
+    {
+        auto const undo = steps_.undos_.find(&s);
+        return undo != steps_.undos_.end() && !undo->second.even_if_failed &&
+               (failing_ || !has_left_);
+    }
     /// Whether begin_steps would begin one that does something.
     bool has_work() const
     {
@@ -101,18 +125,19 @@ public:
     /// Whether it waits for nothing that is under way in this process.
     bool rests() const
     {
-        return was_begun() && parked_.empty() && !has_ended() && begun_ == steps_.order_.size() &&
-               !has_work_under_way();
+        return was_begun() && parked_.empty() && !has_left_ && begun_ == steps_.order_.size() &&
+               std::none_of(steps_.under_way_.begin(), steps_.under_way_.end(),
+                            [](auto const* s) { return s->work || s->phase != step_phase::idle; });
     }
-    /// What it asked for and has not ended.
+    /// A step that it asked for, and that has not ended.
     asked_step* find(std::string const& name, std::uint32_t number)
     {
         auto* const s = steps_.find(name, number);
         return s && s->place == 0 ? s : nullptr;
     }
     std::string key_of(asked_step const& s) const { return steps_.key_of(s); }
-    /// When a sleep ends, in nanoseconds since 1970; nothing if the step is none.
-    std::optional<std::int64_t> sleeps_until(asked_step const& s) const
+    /// Nothing if the step is no sleep.
+    std::optional<sleep_time> sleep_of(asked_step const& s) const
     {
         auto const at = steps_.sleeps_.find(&s);
         return at == steps_.sleeps_.end() ? std::nullopt : std::optional(at->second);
@@ -136,17 +161,18 @@ public:
 
     /// An exception left it or its end did not fit the journal, and what it did is undone.
     bool fails() const noexcept { return failing_; }
-    /// Whether a step is worth another attempt: while the workflow is undone, what undoes it.
-    bool needs(asked_step const& s) const noexcept { return !failing_ || undoing_ == &s; }
     /// Whether a step is the undo that runs now.
     bool is_undo(asked_step const& s) const noexcept { return undoing_ == &s; }
-    /// Either has an outcome or begins anew.
-    bool has_ended() const noexcept { return outcome_ || steps_.next_; }
+    /// Whether it has an outcome or a next round, and no step is under way.
+    bool has_ended() const noexcept
+    {
+        return parked_.empty() && (outcome_ || steps_.next_) && !has_work_under_way();
+    }
     /// True once for each end. An entry of failure() leads to a second one.
     bool tells_end() noexcept { return has_ended() && !std::exchange(told_, true); }
     /// How it ended, if it did.
     std::optional<workflow_outcome> const& outcome() const noexcept { return outcome_; }
-    /// What it goes on as, if it does.
+    /// Its next round, if it has called steps::again.
     std::optional<next_round> const& next() const noexcept { return steps_.next_; }
     /** Signals for what it begins again as: those that no `co_await` took. Those behind the last one that was taken stay in the journal by themselves, if
      *  `heard` has how many of each name came before them; the others are returned.
@@ -172,7 +198,7 @@ public:
         return others;
     }
 
-    /** The entry that ends a wait by a signal that went to another one: to that of its number, which the workflow may have given up. From this entry on
+    /** Format 1: the entry that ends a wait by a signal that went to another one: to that of its number, which the workflow may have given up. From this entry on
      *  signals go to whoever wants them first; journals without one keep to the numbers, as older programs do, which take the entry for the signal.
      *  Nothing if none is needed, or it is on its way.
      */
@@ -182,11 +208,11 @@ public:
             return std::nullopt;
         for (auto* const s : steps_.awaited_) {
             auto const all = steps_.untaken_.find(*s->name);
-            if (!s->reads || s->work || all == steps_.untaken_.end())
+            if (!s->reads || s->phase != step_phase::idle || all == steps_.untaken_.end())
                 continue;
             for (auto const place : all->second)
-                if (auto const& e = steps_.entry(place); s->reads(e.result)) {
-                    s->work = std::make_shared<step_work>();
+                if (auto const& e = steps_.entry(place); s->reads(e)) {
+                    s->phase = step_phase::recording;
                     return workflow_entry{
                         .name = *s->name, .number = s->number, .result = e.result};
                 }
@@ -202,11 +228,11 @@ public:
                 if (auto const all = steps_.untaken_.find(*s->name);
                     s->reads && all != steps_.untaken_.end())
                     for (auto const place : all->second)
-                        if (!s->reads(steps_.entry(place).result))
+                        if (!s->reads(steps_.entry(place)))
                             ++found[*s->name];
         return found;
     }
-    /// What has not ended.
+    /// The names of the steps that have not ended.
     std::vector<std::string> waits_for() const
     {
         std::vector<std::string> names;
@@ -239,12 +265,12 @@ private:
     {
         return e.what == workflow_entry::kind::step && e.name == failure_name;
     }
-    /// Among the entries that it has not heard.
-    std::vector<workflow_entry>::const_iterator next_failure() const
+    std::string unknown_step(std::string const& name) const
     {
-        auto const& all = steps_.journal_->entries;
-        return std::find_if(all.begin() + static_cast<std::ptrdiff_t>(heard_), all.end(),
-                            is_failure);
+        if (has_left_ && !failing_)
+            return "the program ends before its journal does";
+        return "step '" + name + "' ran before, and the program does not ask for it any more; " +
+               (has_left_ ? "it fails with: " + error_ : "it waits for " + waiting_text());
     }
 
     /// The name of a wait for signals of this name.
@@ -254,20 +280,18 @@ private:
     {
         auto const place = static_cast<std::uint32_t>(heard_); // From 1.
         steps_.now_ = e.time;
-        if (is_failure(e)) { // catch_up has acted on it where the coroutine ended.
-            if (failing_)
-                return;
-            throw workflow_diverged("it had ended, and the program waits for " + waiting_text());
+        if (is_failure(e)) {
+            if (!has_left_)
+                throw workflow_diverged("it had ended, and the program waits for " +
+                                        waiting_text());
+            return failing_ ? void() : fail(e.error);
         }
         if (e.what == workflow_entry::kind::cancel)
             cancel(e);
         else if (e.what == workflow_entry::kind::signal)
             hear_signal(e, place);
         else if (auto* const s = steps_.find(e.name, e.number); !s)
-            throw workflow_diverged("step '" + e.name +
-                                    "' ran before, and the program does not ask for it any more; "
-                                    "it waits for " +
-                                    waiting_text());
+            throw workflow_diverged(unknown_step(e.name));
         else if (s->reads)
             take_in_order(*s);
         else
@@ -284,15 +308,33 @@ private:
     {
         if (failing_)
             return;
-        if (e.number == 0)
-            steps_.cancelled_ = cancelled::all;
-        else if (steps_.cancelled_ == cancelled::none)
+        if (journal().format == 1) {
+            if (e.number == 0)
+                steps_.cancelled_ = cancelled::all;
+            else if (steps_.cancelled_ == cancelled::none)
+                steps_.cancelled_ = cancelled::next;
+        } else if (steps_.cancelled_ == cancelled::none) {
             steps_.cancelled_ = cancelled::next;
+            if (!has_left_)
+                stop_steps(false);
+            else if (has_work_under_way()) // It has returned, but has not done all its steps.
+                fail(workflow_cancelled().what());
+        }
+    }
+
+    /// Marks the steps under way as unwanted: all, or those that have lost a race.
+    void stop_steps(bool only_raced)
+    {
+        for (auto* const s : steps_.under_way_)
+            if (s->work && (s->is_raced || !only_raced) && !std::exchange(s->is_unwanted, true))
+                unwanted_.push_back(s);
     }
 
     void hear_end(workflow_entry const& e, std::uint32_t place, asked_step& s)
     {
         s.work.reset();
+        if (s.attempt != 0)
+            overtaken_.push_back(std::exchange(s.attempt, 0));
         if (e.failed && s.place != 0 && !steps_.entry(s.place).failed)
             return; // It was given up when its result was on its way to the journal.
         to_undo_.erase(s.place);
@@ -321,7 +363,7 @@ private:
     /// An entry of hand_over.
     void take_in_order(asked_step& to)
     {
-        to.work.reset();
+        to.phase = step_phase::idle;
         if (std::exchange(steps_.in_order_, true))
             return;
         for (auto const& [name, places] : steps_.untaken_)
@@ -333,7 +375,7 @@ private:
                 }
     }
 
-    bool has_work_under_way() const
+    bool has_work_under_way() const noexcept
     {
         return std::any_of(steps_.under_way_.begin(), steps_.under_way_.end(),
                            [](auto const* s) { return s->work != nullptr; });
@@ -342,22 +384,30 @@ private:
     void resume(std::coroutine_handle<> h)
     {
         BOOST_ASSERT(h && !h.done());
-        BOOST_ASSERT(!failing_);
+        BOOST_ASSERT(!has_left_);
         h.resume();
-        if (!main_.done() || !steps_.diverged_.empty())
+        if ((main_.done() || steps_.next_) && steps_.diverged_.empty())
+            leave();
+    }
+
+    /// The coroutine has returned, thrown or called steps::again.
+    void leave()
+    {
+        has_left_ = true;
+        if (end_->error)
+            return fail(failed_entry(end_->error).error);
+        stop_steps(true);
+        if (steps_.next_) // The next round gets later signals.
             return;
-        if (!end_->error) {
-            if (heard_ != steps_.journal_->entries.size() && has_step_behind())
-                throw workflow_diverged("the program ends before its journal does");
-            outcome_ = workflow_outcome{.result = std::move(end_->result)};
-            return;
-        }
-        fail(failed_entry(end_->error).error);
+        received_ = static_cast<std::uint32_t>(heard_);
+        outcome_ = workflow_outcome{.result = std::move(end_->result), .type = end_->type};
     }
 
     void fail(std::string error)
     {
-        BOOST_ASSERT(!failing_);
+        BOOST_ASSERT(has_left_ && !failing_);
+        received_ = (std::min)(received_, static_cast<std::uint32_t>(heard_));
+        stop_steps(false);
         outcome_.reset();
         steps_.next_.reset();
         told_ = false;
@@ -369,17 +419,7 @@ private:
         undo_next();
     }
 
-    bool has_step_behind() const
-    {
-        auto const& all = steps_.journal_->entries;
-        return std::any_of(all.begin() + static_cast<std::ptrdiff_t>(heard_), next_failure(),
-                           [&](workflow_entry const& e) {
-                               return e.what == workflow_entry::kind::step &&
-                                      !steps_.find(e.name, e.number);
-                           });
-    }
-
-    /// What is under way ends first; then the steps are undone, the last one first.
+    /// Steps under way end first. Then the steps are undone, the last one first.
     void undo_next()
     {
         BOOST_ASSERT(failing_);
@@ -389,6 +429,7 @@ private:
             if (auto const& e = steps_.entry(undoing_->place); e.failed)
                 error_ += "; undoing it, '" + *undoing_->name + "' failed: " + e.error;
         undoing_ = nullptr;
+        outcome_.reset();
         if (to_undo_.empty()) {
             outcome_ = workflow_outcome{.failed = true, .error = error_};
             return;
@@ -405,14 +446,20 @@ private:
 
     steps steps_;
     std::uint32_t round_;
+    std::uint64_t seed_;
     std::coroutine_handle<> main_;
     workflow_end* end_ = nullptr;
     std::size_t heard_ = 0; ///< Entries.
     std::size_t begun_ = 0; ///< Of steps_.order_.
+    std::uint32_t received_ = ~std::uint32_t{};
+    bool has_caught_up_ = false;
+    bool has_left_ = false;
     bool failing_ = false;
     bool told_ = false;
     std::map<std::uint32_t, asked_step const*> to_undo_; ///< By the places of their results.
     asked_step const* undoing_ = nullptr;
+    std::vector<asked_step*> unwanted_;
+    std::vector<std::uint64_t> overtaken_;
     std::string error_;
     std::string parked_;
     std::optional<workflow_outcome> outcome_;

@@ -7,11 +7,11 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
-#include <perdure/workflow/detail/ended_ids.hpp>
 #include <perdure/workflow/detail/own_state.hpp>
 #include <perdure/workflow/detail/workflow_program.hpp>
 #include <perdure/workflow/journal.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -43,6 +43,8 @@ public:
             found = unchanged_.emplace(name, program_->own_state(name).make()).first;
         return *found->second;
     }
+    /// How often a snapshot has replaced the journals. References to them do not survive that.
+    std::uint64_t replacements() const noexcept { return replacements_; }
     workflow_program const& program() const noexcept { return *program_; }
 
     /// `digest`: of the result, if it is a change.
@@ -65,8 +67,14 @@ public:
 
     void save(portable_oarchive& ar) const override
     {
-        auto const count = static_cast<std::uint32_t>(own_.size());
+        auto const count =
+            static_cast<std::uint32_t>(own_.size() + (journals.format() == 1 ? 0 : 1));
         ar << journals << count;
+        if (journals.format() != 1) {
+            std::string const name = format_2;
+            ar << name;
+            const_cast<workflow_journals&>(journals).serialize_format_2(ar); // It only reads them.
+        }
         for (auto const& [name, state] : own_) {
             ar << name;
             state->save(ar);
@@ -76,10 +84,15 @@ public:
     {
         std::uint32_t count = 0;
         own_.clear();
+        journals = {};
+        ++replacements_;
         ar >> journals >> count;
         for (std::string name; count != 0; --count) {
             ar >> name;
-            to_change(name).load(ar);
+            if (name == format_2 && program_->format != 1)
+                journals.serialize_format_2(ar);
+            else
+                to_change(name).load(ar);
         }
     }
     void take(any_state& other) override
@@ -87,6 +100,7 @@ public:
         auto& o = static_cast<workflow_state&>(other);
         journals = std::move(o.journals);
         own_ = std::move(o.own_);
+        ++replacements_;
     }
     std::uint64_t digest() const override
     {
@@ -102,7 +116,7 @@ public:
         std::vector<std::string> lines;
         auto const add = [&](std::string const& id) {
             auto const j = journals.living().find(id);
-            if (j != journals.living().end() && id != ended_ids::journal_id())
+            if (j != journals.living().end() && id != ended_ids_journal)
                 lines.push_back("workflow " + id + ' ' +
                                 text_of(*program_->replayed(id, j->second)));
         };
@@ -117,6 +131,10 @@ public:
     }
 
 private:
+    /// A snapshot has the fields of format 2 under this name, among the program's own states. So
+    /// older releases refuse it as too new, and do not take it for damaged.
+    static constexpr char const* format_2 = "perdure workflows/2";
+
     own_state& to_change(std::string const& name)
     {
         if (!own_.contains(name)) {
@@ -142,6 +160,7 @@ private:
     std::map<std::string, std::unique_ptr<own_state>> own_;
     /// Made when they are read. They are not saved, so a program without them can still load the snapshot.
     mutable std::map<std::string, std::unique_ptr<own_state>> unchanged_;
+    std::uint64_t replacements_ = 0;
 };
 
 /// Extends a command of the journals, so that it also applies to the program's own states.
@@ -150,17 +169,28 @@ class of_workflows : public Command {
 public:
     using Command::Command;
 
+    /// Chooses the newest format that all members read.
     std::vector<std::byte> encode(command_forms const* readers) const override
     {
-        if (!readers || !this->command || this->command->what != workflow_command::kind::change)
+        using kind = workflow_command::kind;
+        format_ = (std::max)(this->command->format, readers ? readers->apply : program->format);
+        if (format_ == 1 && this->command->what >= kind::terminate)
+            throw boost::system::system_error(make_error_code(errc::unsupported_version),
+                                              "the journals have format 1");
+        bool const converts = readers && this->command->what == kind::change;
+        if (format_ == this->command->format && !converts)
             return Command::encode(readers);
-        auto older = *this->command;
-        program->write_for(older.change, *readers);
-        return workflow_codec::encode(older);
+        auto written = *this->command;
+        written.format = format_;
+        if (converts)
+            program->write_for(written.change, *readers);
+        return workflow_codec::encode(written);
     }
     void apply(any_state& s, std::uint8_t /*version*/) override
     {
         digest_ = 0;
+        if (auto const written = std::exchange(format_, std::uint8_t{0}); written != 0)
+            this->command->format = written;
         std::get<1>(this->result) = static_cast<workflow_state&>(s).apply(*this->command, digest_);
     }
     plain_result plain() const override { return {.number = digest_}; }
@@ -170,6 +200,7 @@ public:
 
 private:
     std::uint64_t digest_ = 0;
+    mutable std::uint8_t format_ = 0; ///< The format that encode() chose; 0 if it was decoded.
 };
 
 inline durable_types types_of_workflows(std::shared_ptr<workflow_program const> const& program)
@@ -177,8 +208,10 @@ inline durable_types types_of_workflows(std::shared_ptr<workflow_program const> 
     auto types = types_of<workflow_journals, workflow_command, workflow_codec>();
     types.new_state = [program]() -> any_state* { return new workflow_state(program); };
     types.new_command = []() -> any_command* { return new of_workflows<journal_command>; };
+    types.apply_version = program->format; // Members negotiate it, and older releases refuse it.
     types.forms = [program] {
         auto forms = forms_of<workflow_journals, workflow_command, workflow_codec>();
+        forms.apply = program->format;
         forms.inside = program->forms();
         return forms;
     };

@@ -1,0 +1,281 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORKFLOW_DETAIL_STEP_SCHEDULER_HPP
+#define PERDURE_WORKFLOW_DETAIL_STEP_SCHEDULER_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/retry/backoff.hpp>
+#include <perdure/time.hpp>
+#include <perdure/workflow/detail/attempt_table.hpp>
+#include <perdure/workflow/detail/workflow_effects.hpp>
+#include <perdure/workflow/detail/workflow_run.hpp>
+#include <perdure/workflow/detail/workflow_timers.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// A workflow whose coroutine is in memory.
+struct loaded_workflow {
+    /// A step that the next visit examines again.
+    struct pending_step {
+        asked_step* step = nullptr;
+        std::uint32_t renewals = 1; ///< Of its once() marker, when it was last examined.
+        time_point until{};         ///< The last renewal holds until then.
+    };
+
+    std::shared_ptr<workflow_run> run{};
+    std::vector<pending_step> pending{};
+    bool is_inherited = false; ///< This epoch has not yet begun the steps that it found.
+};
+
+/* The part of workflow_core that takes one step through its phases: it starts attempts, retries
+ * them, stops them and records their results. Steps and tasks take the same way.
+ *
+ * Invariants:
+ *   1. a step has one current attempt at most, and then its phase is `running`;
+ *   2. an unwanted step gets no retry;
+ *   3. an attempt is not signalled if only its result can undo its effect.
+ */
+class step_scheduler {
+protected:
+    using kind = workflow_command::kind;
+    using purpose = write_ticket::purpose;
+    using event = workflow_event_kind;
+
+    static constexpr char const* too_large = "its result is too large for the journal";
+    static constexpr char const* error_too_large = "its error is too large for the journal";
+    static constexpr char const* stopped = "it was stopped";
+
+    step_scheduler(workflow_journals const& journals, std::shared_ptr<step_home const> home,
+                   workflow_observer const& observer, std::chrono::nanoseconds stop_timeout,
+                   std::uint64_t seed)
+        : journals_(journals),
+          home_(std::move(home)),
+          observer_(observer),
+          stop_timeout_(stop_timeout),
+          random_(seed)
+    {
+    }
+
+    std::uint64_t random() noexcept
+    {
+        auto x = random_ += 0x9e3779b97f4a7c15; // splitmix64
+        x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9;
+        x = (x ^ x >> 27) * 0x94d049bb133111eb;
+        return x ^ x >> 31;
+    }
+
+    step_ref ref(workflow_run const& run) const
+    {
+        return {run.id(), run.journal().seed, run.round(), epoch_};
+    }
+    step_ref ref(workflow_run const& run, asked_step const& s) const
+    {
+        return {run.id(), run.journal().seed, run.round(), epoch_, *s.name, s.number};
+    }
+
+    /// Whether attempts of an earlier epoch may still run in another process.
+    bool former_epoch_may_run() const
+    {
+        if (now_.steady >= former_epochs_end_)
+            return false;
+        auto const& active = journals_.active_epochs();
+        return journals_.format() == 1 ? epoch_ > 1 : !active.empty() && *active.begin() < epoch_;
+    }
+
+    /// Decides what an idle or held step does next. Returns when to examine it again, if it is held.
+    time_point examine(loaded_workflow& w, loaded_workflow::pending_step p)
+    {
+        auto& run = *w.run;
+        auto& s = *p.step;
+        if (s.place != 0 || (s.phase != step_phase::idle && s.phase != step_phase::held))
+            return never;
+        if (auto const sleep = run.sleep_of(s)) {
+            timers_.add({sleep->until, run.id(), run.round(), *s.name, s.number}, sleep->length);
+            return never;
+        }
+        if (!s.work)
+            return never;
+        if (s.work->change) {
+            write_change(run, s);
+            return never;
+        }
+        auto const* const tried = run.journal().attempts_of(*s.name, s.number);
+        if (is_held(run, p, tried)) {
+            s.phase = step_phase::held;
+            w.pending.push_back(p);
+            return p.until > now_.steady ? p.until : never;
+        }
+        if (s.work->once && tried)
+            record_failure(run, s, "the process died while it ran, and it is to be done once");
+        else if (s.is_unwanted && !needs_first_attempt(run, s, tried))
+            record_failure(run, s, tried ? tried->error : stopped);
+        else if (tried && tried->next > now_.wall)
+            pause(run, s, tried->next, s.work->retry.backoff.longest);
+        else
+            start(run, s);
+        return never;
+    }
+
+    /// A timer of this step has ended.
+    void wake(loaded_workflow& w, asked_step& s)
+    {
+        if (!s.work && s.phase == step_phase::idle) {
+            s.phase = step_phase::recording;
+            out_.write(kind::add,
+                       {.why = purpose::result, .of = ref(*w.run, s), .is_shortest = true},
+                       {.time = now_.wall});
+        } else if (s.phase == step_phase::pausing && s.work->change) {
+            write_change(*w.run, s);
+        } else if (s.phase == step_phase::pausing && !s.is_unwanted) {
+            start(*w.run, s);
+        }
+    }
+
+    void pause(workflow_run const& run, asked_step& s, std::int64_t until,
+               std::chrono::nanoseconds longest)
+    {
+        s.phase = step_phase::pausing;
+        timers_.add({until, run.id(), run.round(), *s.name, s.number}, longest.count());
+    }
+
+    /// The workflow no longer wants this step.
+    void stop(workflow_run& run, asked_step& s)
+    {
+        BOOST_ASSERT(s.is_unwanted);
+        if (s.place != 0 || s.work->change)
+            return;
+        if (s.phase == step_phase::pausing) {
+            auto const* const tried = run.journal().attempts_of(*s.name, s.number);
+            record_failure(run, s, tried ? tried->error : stopped);
+        } else if (s.phase == step_phase::running && !run.needs_result(s)) {
+            attempts_.stop({run.id(), s.attempt}, now_.steady);
+        } else if (s.phase == step_phase::running && !s.is_inherited) {
+            attempts_.withdraw({run.id(), s.attempt}, now_.steady);
+        }
+    }
+
+    /// The current attempt of a step has its outcome. `handle` may be null.
+    void conclude(workflow_run& run, asked_step& s, attempt_table::attempt& a,
+                  step_attempt const* handle, workflow_entry e)
+    {
+        BOOST_ASSERT(s.work && s.phase == step_phase::running);
+        attempt_key const key{run.id(), std::exchange(s.attempt, 0)};
+        s.phase = step_phase::recording;
+        if (handle && !handle->parked.empty())
+            return run.park("step '" + *s.name + "' cannot be done: " + handle->parked);
+        auto const& work = *s.work;
+        if (!e.failed || work.once || s.is_unwanted || (handle && handle->is_final))
+            return attempts_.record(key, a, std::move(e));
+        auto const* const tried = run.journal().attempts_of(*s.name, s.number);
+        auto const failed = 1 + (tried ? tried->begun : 0);
+        if (failed < work.retry.attempts) {
+            s.is_inherited = false;
+            auto const wait = backoff(work.retry.backoff, verdict::harmless, failed + 1, random());
+            return write_failed_attempt(a.of, std::move(e.error), now_.wall + wait.count());
+        }
+        if (work.is_task && !work.has_retry)
+            e.error = last_failure(failed, e.error);
+        attempts_.record(key, a, std::move(e));
+    }
+
+    void write_failed_attempt(step_ref const& of, std::string error, std::int64_t next)
+    {
+        bool const is_shortest = error == error_too_large;
+        out_.write(
+            kind::attempt,
+            {.why = purpose::failed_attempt, .of = of, .time = next, .is_shortest = is_shortest},
+            {.time = next, .error = std::move(error)});
+    }
+
+    void write_failure(step_ref const& of, std::string error)
+    {
+        bool const is_shortest = error == too_large;
+        out_.write(kind::add, {.why = purpose::result, .of = of, .is_shortest = is_shortest},
+                   {.time = now_.wall, .failed = true, .error = std::move(error)});
+    }
+
+    static constexpr time_point never = (time_point::max)();
+
+    workflow_journals const& journals_;
+    std::shared_ptr<step_home const> home_;
+    workflow_observer const& observer_;
+    std::chrono::nanoseconds stop_timeout_;
+    workflow_time now_;
+    std::uint64_t epoch_ = 0;        ///< 0 while this process does not run the workflows.
+    time_point former_epochs_end_{}; ///< From then on, their attempts count as ended.
+    workflow_effects out_;
+    workflow_timers timers_;
+    attempt_table attempts_{journals_, out_, stop_timeout_};
+
+private:
+    bool is_held(workflow_run const& run, loaded_workflow::pending_step& p,
+                 workflow_attempts const* tried) const
+    {
+        auto const& work = *p.step->work;
+        if (work.once && tried) {
+            if (std::exchange(p.renewals, tried->begun) != tried->begun)
+                p.until = after(now_.steady, stop_timeout_);
+            return former_epoch_may_run() || now_.steady < p.until;
+        }
+        return work.comes_last && (attempts_.runs(run.id(), work.undoes) ||
+                                   (run.journal().epoch < epoch_ && former_epoch_may_run()));
+    }
+
+    /// Whether an unwanted step runs all the same.
+    bool needs_first_attempt(workflow_run const& run, asked_step const& s,
+                             workflow_attempts const* tried) const
+    {
+        if (tried && (!s.is_inherited || tried->next > now_.wall))
+            return false;
+        // A dead process may have had the effect, and only another attempt gives its result.
+        if (s.is_inherited && run.needs_result(s))
+            return true;
+        return !s.work->is_task; // A local step has no queue: asking for it has begun it.
+    }
+
+    void record_failure(workflow_run const& run, asked_step& s, std::string error)
+    {
+        s.phase = step_phase::recording;
+        write_failure(ref(run, s), std::move(error));
+    }
+
+    void start(workflow_run& run, asked_step& s)
+    {
+        BOOST_ASSERT(s.work && s.attempt == 0);
+        auto const* const tried = run.journal().attempts_of(*s.name, s.number);
+        auto const a = std::make_shared<step_attempt>();
+        a->work = s.work;
+        a->info = {run.key_of(s), epoch_, home_, a, s.work->undoes, run.context()};
+        a->number = tried ? tried->begun + 1 : 1;
+        s.phase = step_phase::running;
+        s.attempt = attempts_.start(ref(run, s), a, observer_.prepare(run, epoch_, s, a->number));
+        if (s.is_unwanted)
+            stop(run, s);
+    }
+
+    void write_change(workflow_run const& run, asked_step& s)
+    {
+        s.phase = step_phase::recording;
+        auto started = observer_.prepare(run, epoch_, s, 1);
+        out_.report(started, event::step_started);
+        out_.write(kind::change,
+                   {.why = purpose::change, .of = ref(run, s), .event = std::move(started)},
+                   {.time = now_.wall, .type = s.work->type});
+        out_.writes.back().command.change = *s.work->change;
+    }
+
+    std::uint64_t random_;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,65 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORKFLOW_DETAIL_TASK_MESSAGES_HPP
+#define PERDURE_WORKFLOW_DETAIL_TASK_MESSAGES_HPP
+
+#include <perdure/workflow/journal.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+// The messages between a work pool and its workers. docs/formats/workflow.md describes them.
+namespace perdure::detail {
+
+/// A worker names this among its functions if it understands the three names below.
+inline constexpr std::string_view attempts_protocol{"\0attempts", 9};
+/// As the function of a worker_task: its argument is an archive of a task_attempt.
+inline constexpr std::string_view attempt_message{"\0attempt", 8};
+/// As the function of a worker_task: the worker must stop the task of this lease.
+inline constexpr std::string_view stop_message{"\0stop", 5};
+/// As the only function of a worker_report: a heartbeat of the task of this lease.
+inline constexpr std::string_view alive_message{"\0alive", 6};
+
+/// From the pool to a worker.
+struct worker_task {
+    std::uint64_t lease = 0;
+    std::string key{}; ///< See step_info.
+    std::string function{};
+    std::vector<std::byte> argument{};
+
+    void serialize(auto& archive, unsigned) { archive& lease& key& function& argument; }
+};
+
+/// A task's call, and the rest of its step_info.
+struct task_attempt {
+    std::string function{};
+    std::vector<std::byte> argument{};
+    std::uint64_t argument_type = 0, result_type = 0; ///< Fingerprints.
+    std::uint64_t epoch = 0;
+    std::uint32_t number = 1;
+    std::string context{};
+    std::int64_t silence_max = 0; ///< In nanoseconds. 0: the pool wants no heartbeats.
+
+    void serialize(auto& archive, unsigned)
+    {
+        archive& function& argument& argument_type& result_type& epoch& number& context&
+            silence_max;
+    }
+};
+
+/// From a worker to the pool: its functions, and how its last task ended.
+struct worker_report {
+    std::vector<std::string> functions{}; ///< None any more: it leaves.
+    std::uint64_t lease = 0;              ///< 0: it has had none since it connected.
+    workflow_outcome outcome{};
+
+    void serialize(auto& archive, unsigned) { archive& functions& lease& outcome; }
+};
+
+} // namespace perdure::detail
+
+#endif

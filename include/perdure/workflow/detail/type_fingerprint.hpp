@@ -1,0 +1,204 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORKFLOW_DETAIL_TYPE_FINGERPRINT_HPP
+#define PERDURE_WORKFLOW_DETAIL_TYPE_FINGERPRINT_HPP
+
+#include <boost/serialization/nvp.hpp>
+
+#include <array>
+#include <chrono>
+#include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <exception>
+#include <optional>
+#include <tuple>
+#include <type_traits>
+#include <utility>
+#include <variant>
+
+/* A fingerprint identifies the layout of a saved type, so that no value is read as another type
+ * whose bytes happen to fit. It is equal on all platforms, and contains no names, so a program may
+ * rename its types. docs/formats/workflow.md defines it.
+ */
+namespace perdure::detail {
+
+/// The fingerprint of a type whose layout is not known. It matches every other one.
+inline constexpr std::uint64_t any_type = 0;
+
+/// Walks through a type. It acts as a loading archive that leaves all values as they are.
+class type_walk {
+public:
+    using is_loading = std::true_type;
+    using is_saving = std::false_type;
+
+    std::uint64_t fingerprint() const noexcept { return is_known_ ? hash_ | 1 : any_type; }
+
+    template <class T>
+    void add_type()
+    {
+        if (++depth_ <= depth_max)
+            describe(static_cast<std::remove_cv_t<T>*>(nullptr));
+        --depth_;
+    }
+
+    // -- the interface of an archive
+
+    template <class T>
+    type_walk& operator&(T const&)
+    {
+        add_type<T>();
+        return *this;
+    }
+    template <class T>
+    type_walk& operator>>(T const& value)
+    {
+        return *this & value;
+    }
+    template <class T>
+    type_walk& operator<<(T const& value)
+    {
+        return *this & value;
+    }
+    template <class T>
+    void register_type(T const* = nullptr)
+    {
+    }
+    void load_binary(void*, std::size_t) { is_known_ = false; }
+    void reset_object_address(void const*, void const*) {}
+    unsigned get_library_version() const { return 19; }
+
+private:
+    static constexpr int depth_max = 8; ///< Types may contain themselves.
+
+    void add(std::uint64_t word) { hash_ = (hash_ ^ word) * 0x100000001b3; }
+    template <class... T>
+    void add_list(char tag)
+    {
+        add(static_cast<std::uint64_t>(tag));
+        (..., add_type<T>());
+        add(')');
+    }
+
+    template <class... T>
+    void describe(std::tuple<T...>*)
+    {
+        add_list<T...>('t');
+    }
+    template <class A, class B>
+    void describe(std::pair<A, B>*)
+    {
+        add_list<A, B>('t');
+    }
+    template <class T>
+    void describe(std::optional<T>*)
+    {
+        add_list<T>('o');
+    }
+    template <class T>
+    void describe(boost::serialization::nvp<T>*)
+    {
+        describe(static_cast<std::remove_cv_t<T>*>(nullptr));
+    }
+    template <class Rep, class Period>
+    void describe(std::chrono::duration<Rep, Period>*)
+    {
+        add_list<Rep>('d');
+        add(static_cast<std::uint64_t>(Period::num));
+        add(static_cast<std::uint64_t>(Period::den));
+    }
+    template <class T, std::size_t N>
+    void describe(std::array<T, N>*)
+    {
+        add_list<T>('a');
+    }
+    /// A program may append alternatives, and the archive refuses those that it does not know.
+    template <class First, class... Others>
+    void describe(std::variant<First, Others...>*)
+    {
+        add_list<First>('v');
+    }
+
+    template <class T>
+    void describe(T*)
+    {
+        if constexpr (std::is_enum_v<T>) {
+            describe(static_cast<std::underlying_type_t<T>*>(nullptr));
+        } else if constexpr (std::is_arithmetic_v<T>) {
+            add_number<T>();
+        } else if constexpr (requires(T& value) { value.serialize(*this, 0U); }) {
+            add_fields<T>();
+        } else if constexpr (requires {
+                                 typename T::allocator_type;
+                                 typename T::value_type;
+                             }) {
+            add_list<typename T::value_type>('s');
+        } else {
+            is_known_ = false;
+        }
+    }
+
+    template <class T>
+    void add_number()
+    {
+        // Platforms disagree about the sign of `char`, and about the size of `long` and `wchar_t`.
+        if constexpr (std::same_as<T, wchar_t>) {
+            is_known_ = false;
+        } else {
+            constexpr bool is_long = std::same_as<T, long> || std::same_as<T, unsigned long>;
+            add(std::same_as<T, bool>                  ? 'b'
+                : std::is_floating_point_v<T>          ? 'f'
+                : std::is_signed_v<T> && sizeof(T) > 1 ? 'i'
+                                                       : 'u');
+            add(is_long ? 8 : sizeof(T));
+        }
+    }
+
+    /// The fields of class version 0, so that later versions keep the fingerprint.
+    template <class T>
+    void add_fields()
+    {
+        if constexpr (std::is_aggregate_v<T> && std::is_default_constructible_v<T> &&
+                      sizeof(T) <= 4096) {
+            add('c');
+            try {
+                T value{};
+                value.serialize(*this, 0U);
+            } catch (std::exception const&) { // It refuses that version, or its default values.
+                is_known_ = false;
+            }
+            add(')');
+        } else {
+            is_known_ = false;
+        }
+    }
+
+    std::uint64_t hash_ = 0xcbf29ce484222325;
+    int depth_ = 0;
+    bool is_known_ = true;
+};
+
+template <class T>
+std::uint64_t fingerprint_of()
+{
+    if constexpr (std::is_void_v<T>) {
+        return any_type;
+    } else {
+        static std::uint64_t const fingerprint = [] {
+            type_walk walk;
+            walk.add_type<T>();
+            return walk.fingerprint();
+        }();
+        return fingerprint;
+    }
+}
+
+constexpr bool types_match(std::uint64_t a, std::uint64_t b) noexcept
+{
+    return a == b || a == any_type || b == any_type;
+}
+
+} // namespace perdure::detail
+
+#endif

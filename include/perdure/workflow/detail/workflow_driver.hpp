@@ -1,0 +1,653 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_DRIVER_HPP
+#define PERDURE_WORKFLOW_DETAIL_WORKFLOW_DRIVER_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/detail/life_cycle.hpp>
+#include <perdure/workflow/detail/ended_ids.hpp>
+#include <perdure/workflow/detail/journal_store.hpp>
+#include <perdure/workflow/detail/runner_election.hpp>
+#include <perdure/workflow/detail/workflow_core.hpp>
+#include <perdure/workflow/detail/workflow_engine.hpp>
+#include <perdure/workflow/detail/workflow_listing.hpp>
+#include <perdure/world/detail/run_on.hpp>
+#include <perdure/world/detail/runner.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// Connects workflow_core to the journals, the clocks, the program's steps and its callers.
+template <class World>
+class workflow_driver final : public workflow_engine, public runner<workflow_driver<World>, World> {
+    using base = runner<workflow_driver, World>;
+    using base::executor_, base::on_loop, base::run, base::run_later, base::world_;
+    using kind = workflow_command::kind;
+    using phase = life_cycle::phase;
+    using write_handler = std::function<void(error_code, workflow_applied)>;
+
+public:
+    /// `make_journals` gets the types of their state.
+    template <class Make>
+    workflow_driver(World world, workflow_options options, Make const& make_journals)
+        : base(std::move(world)), options_(std::move(options))
+    {
+        program_->home->executor = executor_;
+        program_->format = options_.format;
+        program_->unique_keys = options_.unique_keys;
+        journals_ = make_journals(types_of_workflows(program_));
+    }
+
+    bool has_ended() const noexcept { return is_abandoned_; }
+    asio::any_io_executor const& executor() const noexcept override { return executor_; }
+    step_home const& home() const noexcept override { return *program_->home; }
+    workflow_counters counters() const noexcept override { return observer_.counters(); }
+    void provide(std::type_index t, void* service) override
+    {
+        program_->home->services[t] = service;
+    }
+    void add(workflow_function f) override { program_->functions.push_back(std::move(f)); }
+    void keep(own_state_type t) override { program_->keep(std::move(t)); }
+    state_engine const* journals() const noexcept override
+    {
+        return journals_ ? &journals_->engine() : nullptr;
+    }
+    replicated_engine group() const override
+    {
+        if (!journals_)
+            throw std::invalid_argument(
+                "the workflows are closed, so no state can join their group");
+        return journals_->group();
+    }
+    void const* own_state(std::type_index type) const override
+    {
+        for (auto const& own : home().own_states)
+            if (own.type == type && journals_)
+                return journals_->state().own(own.name).value();
+        throw std::logic_error("the workflows keep no state of type " + std::string(type.name()));
+    }
+    std::vector<workflow_status> list() const override
+    {
+        std::vector<workflow_status> all;
+        if (core_ && core_->runs_workflows())
+            for (auto const& [id, journal] : state().living())
+                if (id != ended_ids_journal)
+                    all.push_back(status_of(*core_, *program_, id, journal));
+        return all;
+    }
+
+    // -- the life cycle
+
+    void open(waiting<workflow_report> who) override
+    {
+        if (auto const ec = life_.begin_opening())
+            return who->complete_all(ec, {});
+        if (!journals_->alone())
+            journals_->on_change(on_loop([this](error_code ec) { ec ? fail(ec) : run(); }));
+        opening_ = std::move(who);
+        journals_->open(on_loop([this](error_code ec, workflow_report r) {
+            report_ = std::move(r);
+            opened(ec);
+        }));
+    }
+
+    void close(waiting<> who) override
+    {
+        if (life_.is(phase::initial)) { // Its group may be open all the same.
+            life_.closed();
+            closing_ = std::move(who);
+            return close_journals();
+        }
+        if (life_.close_requested() || life_.begin_closing())
+            return who->complete_all(errc::closed);
+        closing_ = std::move(who);
+        input([](workflow_core& core) { core.close(); });
+        run_later();
+    }
+
+    void abandon() override
+    {
+        halt(journals_ && journals_->is_beside());
+        is_abandoned_ = true;
+        life_.closed();
+        this->cancel_alarm();
+        if (!is_stepping_) // Else a coroutine has destroyed the object, and the core still runs.
+            release();
+    }
+
+    // -- callers
+
+    void when_current(std::function<void(error_code)> f) override
+    {
+        if (auto const ec = refusal())
+            return f(ec);
+        journals_->when_current(std::move(f));
+    }
+
+    void change(workflow_change what, changed_handler f) override
+    {
+        request({.what = kind::change, .change = std::move(what)},
+                [f](error_code ec, workflow_applied a) { f(ec, std::move(a.result)); });
+    }
+
+    void start(std::string id, next_round const& first, waiting<bool> who) override
+    {
+        auto journal = program_->new_journal(first, world_.entropy(), wall_clock());
+        if (!journal)
+            return who->complete_all(asio::error::invalid_argument, false);
+        if (!refusal() && state().format() == 1 && old_ids().contains(id))
+            return who->complete_all({}, false);
+        request({.what = kind::begin, .id = std::move(id), .journal = std::move(*journal)},
+                [this, who](error_code ec, workflow_applied const& a) {
+                    if (a.taken != 0)
+                        observer_.count_start();
+                    who->complete_all(ec, a.taken != 0);
+                });
+    }
+
+    void tell(std::string id, workflow_entry what, waiting<bool> who) override
+    {
+        bool const is_signal = what.what == workflow_entry::kind::signal;
+        what.time = wall_clock();
+        request({.id = id, .entry = std::move(what)},
+                [this, id, who, is_signal](error_code ec, workflow_applied const& a) {
+                    if (a.taken == 0 || !is_signal || !has_core())
+                        return who->complete_all(ec, a.taken != 0);
+                    signals_.emplace(++last_signal_, who);
+                    core_->check_signal(last_signal_, id, a);
+                });
+    }
+
+    void terminate(std::string id, std::string const& reason, waiting<bool> who) override
+    {
+        request({.what = kind::terminate,
+                 .id = std::move(id),
+                 .outcome = {.failed = true, .error = "terminated: " + reason}},
+                answer(who));
+    }
+
+    void give_up(std::string id, std::string const& step, waiting<bool> who) override
+    {
+        if (auto const ec = refusal())
+            return who->complete_all(ec, false);
+        if (auto const* const j = journal_of(state(), id))
+            for (auto const& tried : j->attempts)
+                if (tried.name == step && !tried.error.empty())
+                    return request({.id = std::move(id),
+                                    .entry = {.name = step,
+                                              .number = tried.number,
+                                              .time = wall_clock(),
+                                              .failed = true,
+                                              .error = tried.error},
+                                    .epoch = state().epoch(), // In the name of its runner.
+                                    .round = j->round},
+                                   answer(who));
+        who->complete_all({}, false);
+    }
+
+    void result(std::string id, waiting<workflow_result> who) override
+    {
+        if (!journals_)
+            return who->complete_all(errc::closed, {});
+        if (journals_->alone() || journal_of(state(), id) || state().ended().contains(id))
+            return wait_for_end(id, who);
+        // Other members may know it already.
+        journals_->when_current([weak = this->weak_from_this(), id, who](error_code ec) {
+            if (auto const self = weak.lock(); !ec && self && self->journals_)
+                self->wait_for_end(id, who);
+            else
+                who->complete_all(ec ? ec : errc::closed, {});
+        });
+    }
+
+    /// See runner.
+    bool step()
+    {
+        if (has_core()) {
+            core_->set_time(now());
+            is_stepping_ = true;
+            auto& out = core_->step();
+            is_stepping_ = false;
+            if (is_abandoned_)
+                return release(), false;
+            carry_out(std::exchange(out, {}));
+            schedule();
+        }
+        if (opening_ && core_ && !is_asking_ && (!has_core() || core_->has_recovered()))
+            report_opening(refusal());
+        if (life_.is(phase::closing) && (!has_core() || core_->is_drained()))
+            close_journals();
+        return false;
+    }
+
+private:
+    workflow_journals const& state() const { return journals_->state().journals; }
+    bool has_core() const noexcept { return core_ && !is_halted_; }
+
+    std::int64_t wall_clock() const
+    {
+        using namespace std::chrono;
+        return options_.wall_clock
+                   ? options_.wall_clock()
+                   : duration_cast<nanoseconds>(system_clock::now().time_since_epoch()).count();
+    }
+    workflow_time now() const { return {world_.now(), wall_clock()}; }
+
+    template <class F>
+    void input(F const& f)
+    {
+        if (!has_core())
+            return;
+        core_->set_time(now());
+        f(*core_);
+    }
+
+    /// Before the opening has ended, the journals decide themselves.
+    error_code refusal() const
+    {
+        return life_.is(phase::initial) || life_.is(phase::opening) ? error_code()
+                                                                    : life_.refusal();
+    }
+
+    // -- opening and closing
+
+    void opened(error_code ec)
+    {
+        if (ec) {
+            life_.not_opened();
+            end_waits(errc::closed);
+            if (closing_)
+                closing_->complete_all({});
+            return report_opening(ec);
+        }
+        life_.opened();
+        core_.emplace(journals_->state(), observer_, options_, world_.entropy());
+        is_halted_ = life_.failure().failed();
+        check_results(); // A caller may wait for a workflow whose end was not replayed yet.
+        if (life_.is(phase::open) && journals_->alone()) {
+            ask_to_lead(kind::lead);
+        } else if (life_.is(phase::open)) {
+            report_opening({});
+            elect();
+        }
+        run();
+    }
+
+    void report_opening(error_code ec)
+    {
+        if (!ec) {
+            for (auto const& [id, w] : core_->loaded())
+                if (!w.run->parked().empty())
+                    report_.parked.push_back(status_of(*core_, *program_, id, w.run->journal()));
+            report_.going_on = state().living().size() - report_.parked.size() -
+                               state().living().count(ended_ids::journal_id());
+        }
+        std::exchange(opening_, nullptr)->complete_all(ec, std::exchange(report_, {}));
+    }
+
+    void close_journals()
+    {
+        if (std::exchange(closes_journals_, true))
+            return;
+        for (auto& w : std::exchange(refused_, {}))
+            submit(std::move(w.command), [](error_code, workflow_applied const&) {});
+        journals_->close([self = this->shared_from_this(), who = closing_](error_code ec) {
+            self->abandon();
+            who->complete_all(ec);
+        });
+    }
+
+    /// The journals take no more commands: their log has failed, or their group is being closed.
+    void fail(error_code ec)
+    {
+        if (ec == errc::closed && closes_journals_)
+            return;
+        halt(ec == errc::closed);
+        life_.fail(ec);
+        end_waits(ec);
+        run_later();
+    }
+
+    /// Stops all attempts without waiting for them.
+    void halt(bool may_write)
+    {
+        election_alarm_.cancel();
+        room_alarm_.cancel();
+        this->cancel_alarm();
+        if (!has_core())
+            return;
+        is_halted_ = true;
+        std::vector<std::uint64_t> epochs;
+        auto running = core_->halt(epochs);
+        for (auto const& [number, who] : std::exchange(signals_, {}))
+            who->complete_all({}, true);
+        if (!loop_->attached())
+            return;
+        if (!running.empty())
+            run_on(executor_, [running = std::move(running)] {
+                for (auto const& weak : running)
+                    if (auto const a = weak.lock())
+                        signal_stop(a);
+            });
+        for (auto const epoch : may_write ? epochs : std::vector<std::uint64_t>())
+            submit({.what = kind::rest, .epoch = epoch},
+                   [](error_code, workflow_applied const&) {});
+    }
+
+    void release()
+    {
+        core_.reset();
+        journals_.reset();
+        refused_.clear();
+        opening_.reset();
+        closing_.reset();
+        for (auto const& [id, who] : std::exchange(results_, {}))
+            who->cancel_all();
+    }
+
+    // -- the right to run the workflows
+
+    void elect()
+    {
+        if (!has_core())
+            return;
+        using action = runner_election::action;
+        auto const next =
+            election_.step(journals_->status(), state(), core_->runs_workflows(), world_.now());
+        if (next == action::resign) {
+            input([](workflow_core& core) { core.resign(); });
+            run_later();
+        } else if (next == action::probe) {
+            submit({.what = kind::probe, .epoch = state().epoch()},
+                   [this](error_code, workflow_applied const& a) {
+                       if (a.taken == 0)
+                           election_.probe_again(world_.now());
+                   });
+        } else if (next != action::none && life_.is(phase::open)) {
+            ask_to_lead(next == action::lead ? kind::lead : kind::take_over);
+        }
+        this->set(election_alarm_, std::chrono::milliseconds(50), [this] { elect(); });
+    }
+
+    void ask_to_lead(kind how)
+    {
+        if (std::exchange(is_asking_, true))
+            return;
+        submit({.what = how, .epoch = state().epoch(), .time = wall_clock()},
+               [this](error_code, workflow_applied const& a) {
+                   is_asking_ = false;
+                   if (a.taken != 0)
+                       input([&](workflow_core& core) {
+                           core.lead(a.taken, journals_->alone());
+                           if (life_.close_requested())
+                               core.close();
+                       });
+               });
+    }
+
+    // -- writes
+
+    /// A caller's command.
+    void request(workflow_command&& c, write_handler f)
+    {
+        if (auto const ec = refusal())
+            return run_on(executor_,
+                          [self = this->shared_from_this(), f = std::move(f), ec] { f(ec, {}); });
+        submit(std::move(c), std::move(f));
+    }
+
+    void submit(workflow_command&& c, write_handler f)
+    {
+        c.format = state().format();
+        c.kept = options_.results_kept;
+        c.ids_kept = options_.ids_kept;
+        bool const is_end = c.what == kind::end;
+        ending_ += is_end;
+        if (is_end && c.format == 1) // It may forget only the results whose ids are written.
+            c.kept = state().order().size() + ending_ - old_ids().written(state().order());
+        journals_->execute(std::move(c), [self = this->shared_from_this(), f = std::move(f),
+                                          is_end](error_code ec, workflow_applied a) {
+            self->ending_ -= is_end;
+            if (self->is_fatal(ec))
+                self->fail(ec);
+            f(ec, ec ? workflow_applied() : std::move(a));
+            if (is_end)
+                self->write_old_ids();
+            if (!self->has_ended())
+                self->run();
+        });
+    }
+
+    /// A group reports its own failure, through on_change.
+    bool is_fatal(error_code ec) const
+    {
+        return ec && !is_too_large(ec) && ec != errc::closed && ec != errc::unsupported_version &&
+               has_core() && journals_->alone();
+    }
+
+    /// The core's command. If too much waits for the group, it is submitted again later.
+    void write(journal_write&& w)
+    {
+        std::shared_ptr<workflow_command> copy;
+        if (!journals_->alone())
+            copy = std::make_shared<workflow_command>(w.command);
+        submit(std::move(w.command), [this, copy, ticket = std::move(w.ticket)](
+                                         error_code ec, workflow_applied const& a) {
+            if (ec != errc::overloaded || !copy || !has_core())
+                return input([&](workflow_core& c) { c.on_written(ticket, ec, a.taken != 0); });
+            refused_.push_back({std::move(*copy), ticket});
+            if (refused_.size() == 1)
+                this->set(room_alarm_, std::chrono::milliseconds(50), [this] {
+                    for (auto& again : std::exchange(refused_, {}))
+                        write(std::move(again));
+                });
+        });
+    }
+
+    ended_ids& old_ids()
+    {
+        if (auto const* const j = journal_of(state(), ended_ids::journal_id()))
+            old_ids_.read(*j);
+        return old_ids_;
+    }
+
+    void write_old_ids()
+    {
+        if (!has_core() || !core_->runs_workflows() || state().format() != 1 || writes_ids_)
+            return;
+        workflow_command c{.epoch = state().epoch()};
+        writes_ids_ = old_ids().next(c, journal_of(state(), ended_ids::journal_id()),
+                                     state().order(), options_.results_kept, options_.ids_kept);
+        if (writes_ids_)
+            submit(std::move(c), [this](error_code ec, workflow_applied const&) {
+                writes_ids_ = false;
+                if (is_too_large(ec))
+                    old_ids_.write_fewer();
+            });
+    }
+
+    // -- effects
+
+    void carry_out(workflow_effects out)
+    {
+        for (auto& w : out.writes)
+            if (has_core())
+                write(std::move(w));
+        for (auto const& [number, is_taken] : out.signals)
+            if (auto const who = signals_.extract(number))
+                who.mapped()->complete_all({}, is_taken);
+        for (auto const& id : out.ended)
+            tell_result(id);
+        if (out.any_may_have_ended)
+            check_results();
+        if (!out.calls.empty())
+            this->call_last([this, calls = std::move(out.calls)] {
+                for (auto const& c : calls)
+                    if (has_core())
+                        call(c);
+            });
+    }
+
+    void schedule()
+    {
+        if (!has_core())
+            return;
+        if (!core_->has_backlog()) {
+            auto const next = core_->next_deadline();
+            if (next != (time_point::max)())
+                this->run_at(next);
+            else if (std::exchange(has_alarm_, false))
+                this->cancel_alarm();
+            has_alarm_ = next != (time_point::max)();
+        } else if (!std::exchange(awaits_turn_, true)) {
+            run_on(executor_, on_loop([this] {
+                       awaits_turn_ = false;
+                       core_->allow_slice();
+                       run();
+                   }));
+        }
+    }
+
+    void call(workflow_call const& c)
+    {
+        using what = workflow_call::kind;
+        if (c.what == what::report)
+            return observer_.report(c.event, c.happened, c.event.event ? wall_clock() : 0, c.error);
+        if (c.what == what::start)
+            return start_attempt(c.key, c.owned);
+        auto const a = c.attempt.lock();
+        if (!a) // It has returned, or its pool is gone.
+            feed([&](workflow_core& core) { core.on_returned(c.key); });
+        else if (c.what == what::stop)
+            signal_stop(a);
+        else if (a->remote)
+            c.what == what::withdraw ? a->remote->withdraw() : a->remote->proceed();
+    }
+
+    template <class F>
+    void feed(F const& f)
+    {
+        input(f);
+        run();
+    }
+
+    void start_attempt(attempt_key const& key, attempt_ptr const& a)
+    {
+        a->ended = on_loop([this, key](workflow_entry e) {
+            feed([&](workflow_core& core) { core.on_ended(key, std::move(e)); });
+        });
+        a->returned =
+            on_loop([this, key] { feed([&](workflow_core& core) { core.on_returned(key); }); });
+        if (a->work->once)
+            a->ready =
+                on_loop([this, key] { feed([&](workflow_core& core) { core.on_ready(key); }); });
+        if (a->work->retry.silence_max.count() != 0)
+            watch(key, a);
+        a->work->begin(a);
+    }
+
+    /// Reports an attempt that sends no heartbeat. A task gets some more time for the network.
+    void watch(attempt_key const& key, attempt_ptr const& a)
+    {
+        auto const limit = a->work->retry.silence_max;
+        auto const slack = a->work->is_task && limit < limit.max() / 2 ? limit / 4 : limit.zero();
+        auto const timer = std::make_shared<alarm<World>>(world_);
+        a->watcher = timer;
+        this->set(*timer, limit + slack,
+                  [this, key, limit, weak = std::weak_ptr(a), signs = a->signs.load()] {
+                      auto const x = weak.lock();
+                      if (!x || !x->ended)
+                          return;
+                      if (x->signs != signs || (x->remote && x->remote->is_queued()))
+                          return watch(key, x);
+                      feed([&](workflow_core& core) { core.on_silent(key, limit); });
+                  });
+    }
+
+    // -- results
+
+    static write_handler answer(waiting<bool> const& who)
+    {
+        return [who](error_code ec, workflow_applied const& a) {
+            who->complete_all(ec, a.taken != 0);
+        };
+    }
+
+    void wait_for_end(std::string const& id, waiting<workflow_result> const& who)
+    {
+        // Even for an unknown id, because a start that failed may be on disk.
+        if (auto const ec = life_.is(phase::closed) ? error_code(errc::closed) : life_.failure();
+            ec && (life_.is(phase::closed) || !state().ended().contains(id)))
+            return who->complete_all(ec, {});
+        results_.emplace(id, who);
+        tell_result(id);
+    }
+
+    void tell_result(std::string const& id)
+    {
+        if (!results_.contains(id) || journal_of(state(), id))
+            return;
+        auto const end = state().ended().find(id);
+        while (auto const who = results_.extract(id))
+            if (end == state().ended().end())
+                who.mapped()->complete_all(errc::result_forgotten, {});
+            else
+                who.mapped()->complete_all({}, workflow_result(end->second));
+    }
+
+    void check_results()
+    {
+        for (auto const& [id, who] : std::exchange(results_, {}))
+            wait_for_end(id, who);
+    }
+
+    void end_waits(error_code ec)
+    {
+        for (auto const& [id, who] : std::exchange(results_, {}))
+            who->complete_all(ec, {});
+    }
+
+    workflow_options options_;
+    std::shared_ptr<workflow_program> program_ = std::make_shared<workflow_program>();
+    workflow_observer observer_{options_.on_event};
+    std::unique_ptr<journal_store> journals_;
+    std::optional<workflow_core> core_; ///< From the opening on.
+    life_cycle life_;
+    runner_election election_;
+    alarm<World> election_alarm_{world_}, room_alarm_{world_};
+    /// Says whether the loop still exists.
+    std::shared_ptr<waiting_state> loop_ = std::make_shared<waiting_state>(executor_);
+
+    waiting<workflow_report> opening_;
+    workflow_report report_;
+    waiting<> closing_;
+    std::multimap<std::string, waiting<workflow_result>> results_;
+    std::map<std::uint64_t, waiting<bool>> signals_; ///< See workflow_core::check_signal.
+    std::uint64_t last_signal_ = 0;
+    std::vector<journal_write> refused_; ///< By a group that was overloaded.
+
+    ended_ids old_ids_;
+    std::uint64_t ending_ = 0; ///< Ends that are on their way to the journals.
+    bool writes_ids_ = false;
+
+    bool is_asking_ = false; ///< For an epoch.
+    bool awaits_turn_ = false, has_alarm_ = false, is_stepping_ = false;
+    bool is_halted_ = false, closes_journals_ = false, is_abandoned_ = false;
+};
+
+} // namespace perdure::detail
+
+#endif

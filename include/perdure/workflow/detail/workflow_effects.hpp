@@ -1,0 +1,112 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_EFFECTS_HPP
+#define PERDURE_WORKFLOW_DETAIL_WORKFLOW_EFFECTS_HPP
+
+#include <perdure/workflow/detail/workflow_observer.hpp>
+#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/options.hpp>
+#include <perdure/workflow/steps.hpp>
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+// The requests of workflow_core to its driver.
+namespace perdure::detail {
+
+/// Names a step, or without a name one round of a workflow. It stays valid when the run is gone.
+struct step_ref {
+    std::string id{};
+    std::uint64_t seed = 0; ///< Of its journal.
+    std::uint32_t round = 0;
+    std::uint64_t epoch = 0; ///< In which this process took care of it.
+    std::string name{};
+    std::uint32_t number = 0;
+};
+
+/// A workflow's id and a serial number.
+using attempt_key = std::pair<std::string, std::uint64_t>;
+
+/// Says why a command is written. The driver returns it with the outcome.
+struct write_ticket {
+    enum class purpose : std::uint8_t {
+        notice, ///< Its outcome does not matter.
+        result,
+        failed_attempt,
+        once_marker,
+        change,
+        signal_hand_over,
+        success,
+        failure,
+        next_round,
+        suspect,
+        present,
+    };
+    purpose why = purpose::notice;
+    step_ref of{};
+    std::uint64_t attempt = 0; ///< The serial number of a once() attempt.
+    std::int64_t time = 0;     ///< For failed_attempt: when the next one begins.
+    bool is_shortest = false;  ///< No shorter command could replace this one.
+    prepared_event event{};
+    std::string error{}; ///< For the event of a failure.
+};
+
+struct journal_write {
+    workflow_command command;
+    write_ticket ticket;
+};
+
+/// A call of the program's code.
+struct workflow_call {
+    enum class kind : std::uint8_t { report, start, proceed, withdraw, stop };
+    kind what = kind::report;
+    attempt_key key{};
+    attempt_ptr owned{}; ///< For start.
+    std::weak_ptr<step_attempt> attempt{};
+    prepared_event event{}; ///< For report, with the two fields below.
+    workflow_event_kind happened{};
+    std::string error{};
+};
+
+struct workflow_effects {
+    std::vector<journal_write> writes;
+    std::vector<workflow_call> calls; ///< In this order.
+    std::vector<std::string> ended;   ///< Workflows that no longer live.
+    bool any_may_have_ended = false;  ///< The core has missed changes.
+    /// For each signal of workflow_core::check_signal: whether the coroutine could take it.
+    std::vector<std::pair<std::uint64_t, bool>> signals;
+
+    void report(prepared_event event, workflow_event_kind happened, std::string error = {})
+    {
+        calls.push_back(
+            {.event = std::move(event), .happened = happened, .error = std::move(error)});
+    }
+
+    /// Writes an entry for the step, or for the workflow, that the ticket names.
+    void write(workflow_command::kind what, write_ticket t, workflow_entry e = {})
+    {
+        e.name = t.of.name;
+        e.number = t.of.number;
+        workflow_command c{.what = what,
+                           .id = t.of.id,
+                           .entry = std::move(e),
+                           .epoch = t.of.epoch,
+                           .round = t.of.round};
+        writes.push_back({std::move(c), std::move(t)});
+    }
+};
+
+/// Null if no workflow with this id lives.
+inline workflow_journal const* journal_of(workflow_journals const& all, std::string const& id)
+{
+    auto const at = all.living().find(id);
+    return at == all.living().end() ? nullptr : &at->second;
+}
+
+} // namespace perdure::detail
+
+#endif

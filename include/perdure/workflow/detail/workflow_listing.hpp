@@ -1,0 +1,62 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_LISTING_HPP
+#define PERDURE_WORKFLOW_DETAIL_WORKFLOW_LISTING_HPP
+
+#include <perdure/workflow/detail/workflow_core.hpp>
+#include <perdure/workflow/options.hpp>
+
+#include <chrono>
+#include <set>
+#include <string>
+#include <vector>
+
+// Describes workflows for people.
+namespace perdure::detail {
+
+inline std::vector<std::string> obstacles_of(workflow_core const& core, loaded_workflow const& w)
+{
+    std::set<std::string> all;
+    for (auto const& p : w.pending) {
+        if (p.step->phase != step_phase::held || !p.step->work)
+            continue;
+        auto const& undone = p.step->work->undoes;
+        all.insert(core.attempts().runs(w.run->id(), undone)
+                       ? "an attempt of " + undone + " still runs"
+                       : "'" + *p.step->name +
+                             "' waits for the process that ran the workflows before");
+    }
+    for (auto const& a : core.attempts().handles(w.run->id()))
+        if (a->remote)
+            all.insert(a->remote->obstacle());
+    all.erase("");
+    return {all.begin(), all.end()};
+}
+
+inline workflow_status status_of(workflow_core const& core, workflow_program const& program,
+                                 std::string const& id, workflow_journal const& j)
+{
+    auto const at = core.loaded().find(id);
+    bool const is_loaded = at != core.loaded().end() && at->second.run->is_of(&j);
+    auto const run = is_loaded ? at->second.run : program.replayed(id, j);
+    workflow_status s{
+        .id = id,
+        .function = j.function,
+        .version = j.version,
+        .since = std::chrono::nanoseconds(j.entries.empty() ? j.begun : j.entries.back().time),
+        .waits_for = run->waits_for(),
+        .parked = run->parked()};
+    if (is_loaded)
+        s.obstacles = obstacles_of(core, at->second);
+    for (auto const& tried : j.attempts)
+        if (!tried.error.empty())
+            s.failing.push_back({tried.name, tried.begun, tried.error});
+    for (auto const& [name, count] : run->misfits())
+        s.failing.push_back({name, count, "a signal of another type came"});
+    return s;
+}
+
+} // namespace perdure::detail
+
+#endif
