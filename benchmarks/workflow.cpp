@@ -7,24 +7,29 @@
  *   1 024 workflows:     steps a second; beside DBOS, if PERDURE_DBOS names benchmarks/dbos.sh
  *   memory:              of each of 100 000 workflows that sleep
  *   a restart:           until 100 000 workflows of 10 steps each go on
+ *   a new leader:        with 1 000 000 workflows that wait, or PERDURE_WAITING: further elections, and the time until a new one ends
  *
  *     benchmark_workflow [--smoke]
  */
 
 #include "support/measure.hpp"
 #include <perdure/durable/durable.hpp>
+#include <perdure/workflow/replicated_workflows.hpp>
 #include <perdure/workflow/workflows.hpp>
 
 #include <boost/asio/io_context.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <malloc.h>
+#include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace asio = boost::asio;
 using perdure::error_code;
@@ -171,6 +176,64 @@ double one_command(std::string const& directory, int count_of)
     return 1e6 * seconds_since(from) / count_of;
 }
 
+/// Three members on one loop, so a long turn of any member delays the heartbeats of all.
+void change_leader(std::string const& directory, std::size_t waiting,
+                   std::chrono::milliseconds watched)
+{
+    asio::io_context io(1);
+    auto const work = asio::make_work_guard(io);
+    std::vector<std::unique_ptr<perdure::replicated_workflows>> members;
+    std::size_t open = 0;
+    for (perdure::member_id id = 1; id <= 3; ++id) {
+        perdure::replicated_options o{.directory = directory + std::to_string(id), .self = id};
+        for (perdure::member_id i = 1; i <= 3; ++i)
+            o.members.push_back({i, "127.0.0.1:" + std::to_string(27'310 + i)});
+        o.storage.snapshot_every_bytes = 1ULL << 40; // A snapshot saves all journals in one turn.
+        auto& m = *members.emplace_back(std::make_unique<perdure::replicated_workflows>(io, o));
+        m.add("count", 1, count);
+        m.add("wait", 1, count_and_wait);
+        m.async_open([&](error_code ec, perdure::workflow_report const&) {
+            check(ec, "opening");
+            ++open;
+        });
+    }
+    benchmark::run_until(io, [&] { return open == 3 && members[0]->status().leader != 0; });
+    for (std::size_t asked = 0, begun = 0; asked != waiting;) {
+        auto& leader = *members[std::max(members[0]->status().leader, 1U) - 1];
+        for (auto const end = std::min(waiting, asked + 1000); asked != end; ++asked)
+            leader.async_start(std::to_string(asked), count_and_wait, 0)([&](error_code ec, bool) {
+                check(ec, "starting");
+                ++begun;
+            });
+        benchmark::run_until(io, [&] { return begun == asked; });
+    }
+
+    auto leader = members[0]->status().leader % 3 + 1;
+    auto& next = *members[leader - 1];
+    auto const from = steady::now();
+    bool ended = false;
+    next.async_hand_over(leader, [&](error_code ec) {
+        check(ec, "handing over");
+        next.async_start("new", count, 1)([&](error_code started, bool) {
+            check(started, "starting");
+            next.async_result("new", [&](error_code e, perdure::workflow_result const&) {
+                check(e, "a workflow");
+                ended = true;
+            });
+        });
+    });
+    benchmark::run_until(io, [&] { return ended; });
+    benchmark::print_row("a new workflow after a change of leader", seconds_since(from), "s");
+    int elections = 0;
+    while (steady::now() - from < watched) {
+        io.run_for(std::chrono::milliseconds(1));
+        auto const now = next.status().leader;
+        elections += now != leader && leader != 0;
+        leader = now;
+    }
+    benchmark::print_row("further elections", elections, "");
+}
+
 } // namespace
 
 int main(int argc, char** argv)
@@ -180,6 +243,12 @@ int main(int argc, char** argv)
     std::filesystem::remove_all(directory);
     int const steps = s.smoke ? 10 : 2000;
     benchmark::print_header();
+    auto const* const only = std::getenv("PERDURE_WAITING"); // Then it measures nothing else.
+    std::size_t const waiting = only ? std::stoul(only) : s.smoke ? 100 : 1'000'000;
+    change_leader(directory + "/member-", waiting, std::chrono::milliseconds(100 + waiting / 100));
+    std::filesystem::remove_all(directory);
+    if (only)
+        return 0;
     {
         flows f(directory + "/1");
         auto const each = 1e6 * f.finish(1, steps) / steps;

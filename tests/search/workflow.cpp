@@ -39,7 +39,6 @@ public:
         out_.ids_kept = deployed_.options.ids_kept;
         if (has_pool_) {
             draw(r, cluster_, deployed_.pool.emplace());
-            out_.task_failures_max = deployed_.pool->failures_max;
             out_.refuses_concurrent_keys = r.has("exclusive_keys", 2);
         }
         add_servers(r.has("group", 2) ? 3 : 1);
@@ -114,11 +113,10 @@ private:
     {
         perdure::worker_options drawn;
         draw(run_, cluster_, drawn);
-        std::vector<perdure::worker_options> options;
-        for (auto const& s : servers_) {
-            drawn.pool = s.host().address(pool_port);
-            options.insert(options.end(), deployed_.group ? 1 : 3, drawn);
-        }
+        drawn.pool = servers_.front().host().address(pool_port);
+        for (auto const& s : servers_)
+            drawn.other_pools.push_back(s.host().address(pool_port));
+        std::vector<perdure::worker_options> const options(deployed_.group ? 1 : 3, drawn);
         for (auto const* const name : {"w1", "w2"})
             crews_.emplace_back(site_on(name), options);
     }

@@ -88,10 +88,13 @@ struct job {
     long round = 0;
     bool is_reborn = false; ///< Its id was forgotten, and has started another workflow.
     bool saw_cancellation = false;
+    bool has_failed_late = false; ///< It was cancelled while it waited for its last steps.
+    bool is_outcome_known = false;
     std::optional<long> result{};
     std::optional<std::string> error{};
     std::optional<duration> left_by_cancellation{};
     std::string idle_signal{}; ///< It returned because no signal of this name came.
+    moment ended = 0;          ///< When its coroutine first returned or threw.
     std::string failing_step{};
 
     bool has_ended() const { return result || error; }

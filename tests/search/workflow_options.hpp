@@ -23,6 +23,9 @@ inline void draw(run const& r, cluster& c, perdure::workflow_options& o)
     r.draw("results_kept.huge", o.results_kept, {most, most - 4090}, 0.1);
     r.draw("ids_kept", o.ids_kept, {0, 10, most});
     r.draw("check_replay", o.check_replay, {true});
+    // Not drawn: format, because format 1 keeps the rules that break the oracle's promises.
+    r.draw("unique_keys", o.unique_keys, {true});
+    r.draw("stop_timeout", o.stop_timeout, {5s, 10s}, 3); // Longer than any drawn attempt.
     o.wall_clock = [&c] { return c.unix_time(); };
     draw(r, c, o.storage);
     // The search of durable states tries these.
@@ -41,7 +44,7 @@ inline void draw(run const& r, cluster&, perdure::work_pool_options& o)
 
 inline void draw(run const& r, cluster&, perdure::worker_options& o)
 {
-    // Not drawn: pool, because the service sets it.
+    // Not drawn: pool, other_pools, because the service sets them.
     // Not drawn: security, because the worker only passes it to its peer link.
     r.draw("pool.silence_max", o.silence_max,
            {500ms, 10s}); // The manual asks for the pool's value.

@@ -35,7 +35,6 @@ public:
 
     // -- the circumstances, which decide the promises that hold
     std::uint64_t results_kept = 0, ids_kept = 0;
-    std::uint32_t task_failures_max = 0;
     bool refuses_concurrent_keys = false;
     bool may_cut_off = false; ///< Machines may freeze, or lose their network or disk space.
     bool has_died = false;    ///< A process has ended without closing.
@@ -133,18 +132,20 @@ public:
                 " skips ", waiting);
     }
 
-    static void sees_return(job& j, long result, std::string const& idle_signal)
+    void sees_return(job& j, long result, std::string const& idle_signal)
     {
         require(!j.error && j.result.value_or(result) == result, "a replay ends in another way; ",
                 j.id);
+        j.ended = j.ended == 0 ? next_moment() : j.ended;
         j.result = result;
         j.idle_signal = idle_signal;
     }
 
-    static void sees_exception(job& j, std::string const& error)
+    void sees_exception(job& j, std::string const& error)
     {
         require(!j.result && j.error.value_or(error) == error, "a replay ends in another way; ",
                 j.id);
+        j.ended = j.ended == 0 ? next_moment() : j.ended;
         j.error = error;
     }
 
@@ -180,10 +181,12 @@ public:
     /// As the manual advises, the service refuses an effect that comes after its undo.
     void acts(request const& r, perdure::step_info const& info) const
     {
-        if (!r.is_undone || r.how->undo != undo_kind::even_if_failed || r.how->what == verb::task)
+        if (!r.is_undone || r.how->undo != undo_kind::even_if_failed)
             return;
         auto const is_former = info.epoch < r.undo_epoch;
-        require(is_former && (may_cut_off || r.how->stubborn),
+        // A process that is cut off or destroyed cannot wait for its attempts.
+        require((is_former || r.how->what == verb::task) &&
+                    (may_cut_off || (has_died && (r.how->stubborn || r.how->what == verb::task))),
                 is_former ? "a step of a former epoch" : "a step",
                 " has an effect after its undo; ", name_of(r));
     }
@@ -196,7 +199,7 @@ public:
         check_key(r.undo_key, info.key);
         require(r.key.empty() || info.undoes == r.key,
                 "an undo gets another key than its step had; ", name_of(r));
-        require(j.error && r.round == j.round,
+        require((j.error || may_fail_late(j)) && r.round == j.round,
                 "a step is undone, although its workflow has not failed; ", name_of(r));
         for (auto const& [where, number] : j.requests)
             if (auto const& later = at(number);
@@ -208,6 +211,7 @@ public:
             j.failing_step = "undo " + r.how->name;
             throw std::runtime_error("the undo fails as drawn");
         }
+        j.has_failed_late |= !j.error;
         r.is_undone = true;
         r.undo_epoch = std::max(r.undo_epoch, info.epoch);
     }
@@ -228,8 +232,8 @@ public:
     /// A signal or a cancellation that was sent at that moment has found no workflow.
     static void hears_of_none(job const& j, moment sent)
     {
-        require(!precedes(j.started, sent) || j.has_ended(), j.change ? not_parked : "",
-                "a live workflow is unknown; ", j.id);
+        require(!precedes(j.started, sent) || j.has_ended() || may_fail_late(j),
+                j.change ? not_parked : "", "a live workflow is unknown; ", j.id);
     }
 
     /// `result` is null if it is forgotten.
@@ -242,11 +246,14 @@ public:
         if (j.is_reborn)
             return;
         auto const* const cause = j.change ? not_parked : "";
-        require(j.has_ended(), cause, "a workflow ends before its coroutine; ", j.id);
+        require(j.has_ended() || may_fail_late(j), cause, "a workflow ends before its coroutine; ",
+                j.id);
+        j.has_failed_late |= result && result->failed() && !j.error;
+        j.is_outcome_known |= result != nullptr;
         if (!result)
             require(jobs.size() > results_kept, "a result is forgotten too early; ", j.id);
         else if (result->failed())
-            require(j.error && result->error().starts_with(*j.error), cause,
+            require(j.error ? result->error().starts_with(*j.error) : may_fail_late(j), cause,
                     "a workflow has another error; ", j.id, ": ", result->error());
         else
             require(j.result == result->get<long>(), cause, "a workflow has another result; ",
@@ -261,8 +268,12 @@ public:
     void check_effects(std::size_t set, std::map<long, long> const& changes)
     {
         for (auto const& j : jobs) {
-            if (j.set != set || j.is_reborn)
+            if (j.set != set || j.is_reborn || (may_fail_late(j) && !j.is_outcome_known))
                 continue;
+            for (auto const& [value, s] : j.signals)
+                require(s.has_key || !precedes(j.ended, s.sent) || s.acknowledged == 0 || j.change,
+                        "a signal is acknowledged after the end of its coroutine; ", j.id, " gets ",
+                        value);
             auto const lost = j.result ? j.unheard(j.idle_signal) : 0;
             require(lost == 0, "an acknowledged signal is lost at the end of a workflow; ", j.id,
                     " skips ", lost);
@@ -272,9 +283,13 @@ public:
                     auto const made = changes.contains(number) ? changes.at(number) : 0;
                     require(made == (needs_undo(r) ? 0 : 1), j.change ? not_parked : "",
                             "a change of the own state counts ", made, " times; ", name_of(r));
-                } else if (r.how->what <= verb::task && j.result && r.round == j.round) {
+                } else if (r.how->what <= verb::task && !is_rolled_back(r)) {
                     require(!r.results.empty() || may_fail(r),
                             "a workflow succeeds without a step that it began; ", name_of(r));
+                    require(!r.is_undone, "a workflow succeeds with a step undone; ", name_of(r));
+                } else if (r.how->what <= verb::task && !j.may_be_given_up) {
+                    require(r.is_undone || !needs_undo(r), j.change ? not_parked : "",
+                            "an effect is neither kept nor undone; ", name_of(r));
                 }
             }
         }
@@ -288,30 +303,45 @@ private:
 
     bool is_calm() const { return !may_cut_off && !has_died && !has_moved; }
 
+    /// A cancellation fails a workflow that has returned or begun again while its steps still run.
+    static bool may_fail_late(job const& j)
+    {
+        return !j.error && j.may_be_cancelled &&
+               std::ranges::any_of(j.program.instructions,
+                                   [](instruction const& i) { return i.when == awaited::never; });
+    }
+    static bool is_rolled_back(request const& r)
+    {
+        return (r.of->error || r.of->has_failed_late) && r.round == r.of->round;
+    }
+
     /// Whether the manual gives this step a reason to fail.
     bool may_fail(request const& r) const
     {
         auto const& how = *r.how;
         auto const is_disturbed = may_cut_off || has_died;
-        if (r.of->may_be_given_up || (how.once && (is_disturbed || r.failures != 0)))
+        if (r.of->may_be_given_up || r.of->saw_cancellation ||
+            (how.once && (is_disturbed || r.failures != 0)))
             return true;
-        if (how.what == verb::task)
-            return is_disturbed || how.silence_max != 0s || (r.refusals != 0 && has_moved) ||
-                   r.failures >= static_cast<int>(task_failures_max);
-        return r.failures >= static_cast<int>(how.attempts) ||
-               (may_cut_off && how.silence_max != 0s);
+        // A refusal counts only if it has met an attempt that was stopped or lost before.
+        auto const has_rivals = has_moved || is_disturbed || how.silence_max != 0s;
+        return r.failures + (has_rivals ? r.refusals : 0) >= static_cast<int>(how.attempts) ||
+               (how.what == verb::task ? is_disturbed : may_cut_off && how.silence_max != 0s);
     }
 
-    /// Whether the step is sure to be undone when its workflow has ended.
-    static bool needs_undo(request const& r)
+    /// The books: an effect of a failed workflow is undone, unless its result was lost.
+    bool needs_undo(request const& r) const
     {
         auto const& how = *r.how;
-        if (!r.of->error || r.round != r.of->round || how.undo == undo_kind::none)
+        if (!is_rolled_back(r) || how.undo == undo_kind::none)
             return false;
-        auto const cannot_fail =
-            how.what != verb::task && how.throws == 0 && !how.once && how.silence_max == 0s;
-        return how.undo == undo_kind::even_if_failed || cannot_fail ||
-               r.outcome.value_or(request::failed) != request::failed;
+        if (how.what == verb::change || how.undo == undo_kind::even_if_failed ||
+            r.outcome.value_or(request::failed) != request::failed)
+            return true;
+        auto const may_lose_result =
+            how.throws != 0 || how.silence_max != 0s || r.refusals != 0 ||
+            ((how.once || how.what == verb::task) && (may_cut_off || has_died));
+        return !r.results.empty() && !may_lose_result;
     }
 
     void check_key(std::string& own, std::string const& given)

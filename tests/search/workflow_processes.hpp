@@ -112,13 +112,17 @@ public:
             return;
         for (auto& set : sets_)
             set.is_open = false;
-        sets_[0].object->async_close(
-            host().handler<>("close", [this, pause, of = generation_](error_code) {
-                host().post_after(pause, [this, of] {
-                    if (of == generation_)
-                        reopen();
-                });
-            }));
+        // As the manual advises, workflows close before the object that owns their group.
+        if (deployed_.sets == 1)
+            return close_first(pause);
+        auto const go_on = [this, pause, of = generation_](error_code) {
+            if (of == generation_)
+                close_first(pause);
+        };
+        if (is_leaving_)
+            after_leaving_ = go_on;
+        else
+            sets_[1].object->async_close(host().handler<>("close", go_on));
     }
 
     /// Closes the second set for the rest of this process's life. The server stays in the group.
@@ -126,8 +130,15 @@ public:
     {
         if (!std::exchange(sets_[1].is_open, false))
             return;
-        has_left_ = true;
-        sets_[1].object->async_close(host().handler<>("close"));
+        has_left_ = is_leaving_ = true;
+        sets_[1].object->async_close(
+            host().handler<>("close", [this, of = generation_](error_code ec) {
+                if (of != generation_)
+                    return;
+                is_leaving_ = false;
+                if (auto const f = std::exchange(after_leaving_, nullptr))
+                    f(ec);
+            }));
     }
 
     void move()
@@ -145,6 +156,19 @@ private:
         std::deque<call> backlog;
     };
 
+    void close_first(duration pause)
+    {
+        sets_[0].object->async_close(
+            host().handler<>("close", [this, pause, of = generation_](error_code) {
+                if (of == generation_)
+                    is_closed_ = true;
+                host().post_after(pause, [this, of] {
+                    if (of == generation_)
+                        reopen();
+                });
+            }));
+    }
+
     void serve_backlog(std::size_t set)
     {
         for (auto& s = sets_[set]; s.is_open && !s.backlog.empty();) {
@@ -156,9 +180,10 @@ private:
 
     void destroy()
     {
-        outside::current->has_died |= !is_closing_;
+        outside::current->has_died |= !is_closed_;
         ++generation_;
-        is_closing_ = has_left_ = false;
+        is_closing_ = is_closed_ = is_leaving_ = has_left_ = false;
+        after_leaving_ = nullptr;
         for (auto& set : sets_) {
             set.is_open = false;
             set.object.reset();
@@ -208,7 +233,8 @@ private:
     std::unique_ptr<perdure::work_pool> pool_;
     std::array<workflow_set, 2> sets_;
     std::uint64_t generation_ = 0;
-    bool is_closing_ = false, has_left_ = false;
+    bool is_closing_ = false, is_closed_ = false, is_leaving_ = false, has_left_ = false;
+    std::function<void(error_code)> after_leaving_;
 };
 
 /// A process with one worker for each entry of `options`.

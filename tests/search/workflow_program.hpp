@@ -214,8 +214,8 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
                             } catch (std::exception const&) {
                                 if (!i.insists)
                                     throw;
-                                require(++tries < 1000, "a workflow never gives the thread back; ",
-                                        j.id);
+                                j.saw_cancellation = true;
+                                require(++tries == 1, "a workflow is cancelled twice; ", j.id);
                             }
                         }
                         require(out.unix_time() >= end, "a sleep ends early; ", j.id);
