@@ -43,9 +43,14 @@ public:
         return std::binary_search(hashes_.begin(), hashes_.end(), hash(id)) || id == journal_id();
     }
 
-    /// Learns what is new in the journal.
-    void read(workflow_journal const& j)
+    /// Reads the new entries of its journal.
+    ended_ids& updated(workflow_journals const& all)
     {
+        auto const at = all.living().find(journal_id());
+        if (at == all.living().end() ||
+            (at->second.round == round_ && at->second.entries.size() == read_))
+            return *this;
+        auto const& j = at->second;
         if (std::exchange(round_, j.round) != j.round || read_ > j.entries.size()) {
             hashes_.clear();
             read_ = 0;
@@ -57,6 +62,7 @@ public:
         std::sort(hashes_.begin() + old, hashes_.end());
         std::inplace_merge(hashes_.begin(), hashes_.begin() + old, hashes_.end());
         PERDURE_COSTLY_ASSERT(std::ranges::is_sorted(hashes_));
+        return *this;
     }
 
     /// How many of those that ended first are written down.

@@ -99,7 +99,8 @@ protected:
         if (s.place != 0 || (s.phase != step_phase::idle && s.phase != step_phase::held))
             return never;
         if (auto const sleep = run.sleep_of(s)) {
-            timers_.add({sleep->until, run.id(), run.round(), *s.name, s.number}, sleep->length);
+            timers_.add({sleep->until, run.id(), run.journal().seed, *s.name, s.number},
+                        sleep->length);
             return never;
         }
         if (!s.work)
@@ -144,7 +145,7 @@ protected:
                std::chrono::nanoseconds longest)
     {
         s.phase = step_phase::pausing;
-        timers_.add({until, run.id(), run.round(), *s.name, s.number}, longest.count());
+        timers_.add({until, run.id(), run.journal().seed, *s.name, s.number}, longest.count());
     }
 
     /// The workflow no longer wants this step.

@@ -334,7 +334,7 @@ private:
             answer_signals(id, j, nullptr);
             return cost_of_visit;
         }
-        if (timer && timer->round != j->round)
+        if (timer && timer->seed != j->seed)
             timer = nullptr;
         auto const [at, is_new] = loaded_.try_emplace(id);
         auto& w = at->second;
@@ -365,7 +365,7 @@ private:
         w.run->park("the process died each time that its steps began; they begin again " +
                     std::to_string(wait / std::chrono::seconds(1)) +
                     " s after that, or at a signal");
-        timers_.add({j.last_death + wait.count(), id, j.round}, wait.count());
+        timers_.add({j.last_death + wait.count(), id, j.seed}, wait.count());
     }
 
     void act(loaded_workflow& w, workflow_timers::timer const* timer)
@@ -388,7 +388,8 @@ private:
         for (auto const& p : std::exchange(w.pending, {}))
             look_at(p);
         run.begin_steps([&](asked_step& s) {
-            s.is_inherited = w.is_inherited;
+            s.is_inherited =
+                w.is_inherited && !(s.work && s.work->once); // Its marker would say so.
             look_at({&s});
         });
         w.is_inherited = false;

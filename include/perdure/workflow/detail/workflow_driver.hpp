@@ -8,6 +8,7 @@
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/workflow/detail/ended_ids.hpp>
 #include <perdure/workflow/detail/journal_store.hpp>
+#include <perdure/workflow/detail/result_waiters.hpp>
 #include <perdure/workflow/detail/runner_election.hpp>
 #include <perdure/workflow/detail/workflow_core.hpp>
 #include <perdure/workflow/detail/workflow_engine.hpp>
@@ -74,19 +75,14 @@ public:
     }
     void const* own_state(std::type_index type) const override
     {
-        for (auto const& own : home().own_states)
-            if (own.type == type && journals_)
-                return journals_->state().own(own.name).value();
-        throw std::logic_error("the workflows keep no state of type " + std::string(type.name()));
+        if (!journals_)
+            throw std::logic_error("the workflows are closed, so they keep no state");
+        return journals_->state().own(program_->name_of(type)).value();
     }
     std::vector<workflow_status> list() const override
     {
-        std::vector<workflow_status> all;
-        if (core_ && core_->runs_workflows())
-            for (auto const& [id, journal] : state().living())
-                if (id != ended_ids_journal)
-                    all.push_back(status_of(*core_, *program_, id, journal));
-        return all;
+        return has_core() && core_->runs_workflows() ? list_of(*core_, journals_->state())
+                                                     : std::vector<workflow_status>();
     }
 
     // -- the life cycle
@@ -148,7 +144,7 @@ public:
         auto journal = program_->new_journal(first, world_.entropy(), wall_clock());
         if (!journal)
             return who->complete_all(asio::error::invalid_argument, false);
-        if (!refusal() && state().format() == 1 && old_ids().contains(id))
+        if (!refusal() && state().format() == 1 && old_ids_.updated(state()).contains(id))
             return who->complete_all({}, false);
         request({.what = kind::begin, .id = std::move(id), .journal = std::move(*journal)},
                 [this, who](error_code ec, workflow_applied const& a) {
@@ -183,18 +179,8 @@ public:
     {
         if (auto const ec = refusal())
             return who->complete_all(ec, false);
-        if (auto const* const j = journal_of(state(), id))
-            for (auto const& tried : j->attempts)
-                if (tried.name == step && !tried.error.empty())
-                    return request({.id = std::move(id),
-                                    .entry = {.name = step,
-                                              .number = tried.number,
-                                              .time = wall_clock(),
-                                              .failed = true,
-                                              .error = tried.error},
-                                    .epoch = state().epoch(), // In the name of its runner.
-                                    .round = j->round},
-                                   answer(who));
+        if (auto c = give_up_command(state(), id, step, wall_clock()))
+            return request(std::move(*c), answer(who));
         who->complete_all({}, false);
     }
 
@@ -227,7 +213,7 @@ public:
             schedule();
         }
         if (opening_ && core_ && !is_asking_ && (!has_core() || core_->has_recovered()))
-            report_opening(refusal());
+            this->call_last([this] { report_opening(refusal()); }); // After its steps have begun.
         if (life_.is(phase::closing) && (!has_core() || core_->is_drained()))
             close_journals();
         return false;
@@ -237,13 +223,7 @@ private:
     workflow_journals const& state() const { return journals_->state().journals; }
     bool has_core() const noexcept { return core_ && !is_halted_; }
 
-    std::int64_t wall_clock() const
-    {
-        using namespace std::chrono;
-        return options_.wall_clock
-                   ? options_.wall_clock()
-                   : duration_cast<nanoseconds>(system_clock::now().time_since_epoch()).count();
-    }
+    std::int64_t wall_clock() const { return wall_time(options_); }
     workflow_time now() const { return {world_.now(), wall_clock()}; }
 
     template <class F>
@@ -268,7 +248,7 @@ private:
     {
         if (ec) {
             life_.not_opened();
-            end_waits(errc::closed);
+            results_.fail_all(errc::closed);
             if (closing_)
                 closing_->complete_all({});
             return report_opening(ec);
@@ -276,7 +256,7 @@ private:
         life_.opened();
         core_.emplace(journals_->state(), observer_, options_, world_.entropy());
         is_halted_ = life_.failure().failed();
-        check_results(); // A caller may wait for a workflow whose end was not replayed yet.
+        results_.check_all(state()); // Callers may have asked during the replay.
         if (life_.is(phase::open) && journals_->alone()) {
             ask_to_lead(kind::lead);
         } else if (life_.is(phase::open)) {
@@ -288,13 +268,10 @@ private:
 
     void report_opening(error_code ec)
     {
-        if (!ec) {
-            for (auto const& [id, w] : core_->loaded())
-                if (!w.run->parked().empty())
-                    report_.parked.push_back(status_of(*core_, *program_, id, w.run->journal()));
-            report_.going_on = state().living().size() - report_.parked.size() -
-                               state().living().count(ended_ids::journal_id());
-        }
+        if (!opening_)
+            return;
+        if (!ec)
+            count_workflows(report_, *core_, journals_->state());
         std::exchange(opening_, nullptr)->complete_all(ec, std::exchange(report_, {}));
     }
 
@@ -317,8 +294,9 @@ private:
             return;
         halt(ec == errc::closed);
         life_.fail(ec);
-        end_waits(ec);
-        run_later();
+        results_.fail_all(ec);
+        if (loop_->attached())
+            run_later();
     }
 
     /// Stops all attempts without waiting for them.
@@ -354,8 +332,7 @@ private:
         refused_.clear();
         opening_.reset();
         closing_.reset();
-        for (auto const& [id, who] : std::exchange(results_, {}))
-            who->cancel_all();
+        results_.cancel_all();
     }
 
     // -- the right to run the workflows
@@ -417,7 +394,8 @@ private:
         bool const is_end = c.what == kind::end;
         ending_ += is_end;
         if (is_end && c.format == 1) // It may forget only the results whose ids are written.
-            c.kept = state().order().size() + ending_ - old_ids().written(state().order());
+            c.kept = state().order().size() + ending_ -
+                     old_ids_.updated(state()).written(state().order());
         journals_->execute(std::move(c), [self = this->shared_from_this(), f = std::move(f),
                                           is_end](error_code ec, workflow_applied a) {
             self->ending_ -= is_end;
@@ -457,20 +435,14 @@ private:
         });
     }
 
-    ended_ids& old_ids()
-    {
-        if (auto const* const j = journal_of(state(), ended_ids::journal_id()))
-            old_ids_.read(*j);
-        return old_ids_;
-    }
-
     void write_old_ids()
     {
         if (!has_core() || !core_->runs_workflows() || state().format() != 1 || writes_ids_)
             return;
         workflow_command c{.epoch = state().epoch()};
-        writes_ids_ = old_ids().next(c, journal_of(state(), ended_ids::journal_id()),
-                                     state().order(), options_.results_kept, options_.ids_kept);
+        writes_ids_ = old_ids_.updated(state()).next(
+            c, journal_of(state(), ended_ids::journal_id()), state().order(), options_.results_kept,
+            options_.ids_kept);
         if (writes_ids_)
             submit(std::move(c), [this](error_code ec, workflow_applied const&) {
                 writes_ids_ = false;
@@ -490,9 +462,9 @@ private:
             if (auto const who = signals_.extract(number))
                 who.mapped()->complete_all({}, is_taken);
         for (auto const& id : out.ended)
-            tell_result(id);
+            results_.check(state(), id);
         if (out.any_may_have_ended)
-            check_results();
+            results_.check_all(state());
         if (!out.calls.empty())
             this->call_last([this, calls = std::move(out.calls)] {
                 for (auto const& c : calls)
@@ -577,8 +549,6 @@ private:
                   });
     }
 
-    // -- results
-
     static write_handler answer(waiting<bool> const& who)
     {
         return [who](error_code ec, workflow_applied const& a) {
@@ -592,32 +562,7 @@ private:
         if (auto const ec = life_.is(phase::closed) ? error_code(errc::closed) : life_.failure();
             ec && (life_.is(phase::closed) || !state().ended().contains(id)))
             return who->complete_all(ec, {});
-        results_.emplace(id, who);
-        tell_result(id);
-    }
-
-    void tell_result(std::string const& id)
-    {
-        if (!results_.contains(id) || journal_of(state(), id))
-            return;
-        auto const end = state().ended().find(id);
-        while (auto const who = results_.extract(id))
-            if (end == state().ended().end())
-                who.mapped()->complete_all(errc::result_forgotten, {});
-            else
-                who.mapped()->complete_all({}, workflow_result(end->second));
-    }
-
-    void check_results()
-    {
-        for (auto const& [id, who] : std::exchange(results_, {}))
-            wait_for_end(id, who);
-    }
-
-    void end_waits(error_code ec)
-    {
-        for (auto const& [id, who] : std::exchange(results_, {}))
-            who->complete_all(ec, {});
+        results_.add(state(), id, who);
     }
 
     workflow_options options_;
@@ -634,7 +579,7 @@ private:
     waiting<workflow_report> opening_;
     workflow_report report_;
     waiting<> closing_;
-    std::multimap<std::string, waiting<workflow_result>> results_;
+    result_waiters results_;
     std::map<std::uint64_t, waiting<bool>> signals_; ///< See workflow_core::check_signal.
     std::uint64_t last_signal_ = 0;
     std::vector<journal_write> refused_; ///< By a group that was overloaded.

@@ -8,11 +8,13 @@
 #include <perdure/workflow/options.hpp>
 
 #include <chrono>
+#include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
-// Describes workflows for people.
+// The operator's view of workflows.
 namespace perdure::detail {
 
 inline std::vector<std::string> obstacles_of(workflow_core const& core, loaded_workflow const& w)
@@ -55,6 +57,44 @@ inline workflow_status status_of(workflow_core const& core, workflow_program con
     for (auto const& [name, count] : run->misfits())
         s.failing.push_back({name, count, "a signal of another type came"});
     return s;
+}
+
+inline std::vector<workflow_status> list_of(workflow_core const& core, workflow_state const& state)
+{
+    std::vector<workflow_status> all;
+    for (auto const& [id, journal] : state.journals.living())
+        if (id != ended_ids_journal)
+            all.push_back(status_of(core, state.program(), id, journal));
+    return all;
+}
+
+inline void count_workflows(workflow_report& r, workflow_core const& core,
+                            workflow_state const& state)
+{
+    auto const& living = state.journals.living();
+    for (auto const& [id, w] : core.loaded())
+        if (!w.run->parked().empty())
+            r.parked.push_back(status_of(core, state.program(), id, w.run->journal()));
+    r.going_on = living.size() - r.parked.size() - living.count(std::string(ended_ids_journal));
+}
+
+/// Fails a step with its last error, in the name of the present epoch. Nothing if it is not failing.
+inline std::optional<workflow_command> give_up_command(workflow_journals const& all,
+                                                       std::string const& id,
+                                                       std::string const& step, std::int64_t now)
+{
+    if (auto const* const j = journal_of(all, id))
+        for (auto const& tried : j->attempts)
+            if (tried.name == step && !tried.error.empty())
+                return workflow_command{.id = id,
+                                        .entry = {.name = step,
+                                                  .number = tried.number,
+                                                  .time = now,
+                                                  .failed = true,
+                                                  .error = tried.error},
+                                        .epoch = all.epoch(),
+                                        .round = j->round};
+    return std::nullopt;
 }
 
 } // namespace perdure::detail

@@ -19,6 +19,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <typeindex>
 #include <utility>
 #include <vector>
 
@@ -40,6 +41,15 @@ struct workflow_program {
                 throw std::invalid_argument("workflows::keep: '" + t.name +
                                             "' or a state of its type is kept already");
         home->own_states.push_back(std::move(t));
+    }
+
+    /// The name of a state that it keeps.
+    std::string const& name_of(std::type_index type) const
+    {
+        for (auto const& own : home->own_states)
+            if (own.type == type)
+                return own.name;
+        throw std::logic_error("the workflows keep no state of type " + std::string(type.name()));
     }
 
     workflow_maker maker_for(workflow_journal const& journal) const

@@ -5,6 +5,7 @@
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_TIMERS_HPP
 
 #include <perdure/time.hpp>
+#include <perdure/workflow/options.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -17,6 +18,15 @@
 #include <utility>
 
 namespace perdure::detail {
+
+/// For drivers: nanoseconds since 1970.
+inline std::int64_t wall_time(workflow_options const& o)
+{
+    using namespace std::chrono;
+    return o.wall_clock
+               ? o.wall_clock()
+               : duration_cast<nanoseconds>(system_clock::now().time_since_epoch()).count();
+}
 
 /// One reading of both clocks.
 struct workflow_time {
@@ -33,7 +43,7 @@ public:
     struct timer {
         std::int64_t until = 0;
         std::string id{};
-        std::uint32_t round = 0;
+        std::uint64_t seed = 0; ///< Of its journal.
         std::string name{};
         std::uint32_t number = no_step;
         auto operator<=>(timer const&) const = default;

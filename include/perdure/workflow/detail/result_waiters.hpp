@@ -1,0 +1,62 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORKFLOW_DETAIL_RESULT_WAITERS_HPP
+#define PERDURE_WORKFLOW_DETAIL_RESULT_WAITERS_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/result.hpp>
+#include <perdure/world/detail/ask.hpp>
+
+#include <map>
+#include <string>
+#include <utility>
+
+namespace perdure::detail {
+
+/// The callers of async_result. A result is reported only for a workflow that no longer lives.
+class result_waiters {
+public:
+    void add(workflow_journals const& journals, std::string const& id, waiting<workflow_result> who)
+    {
+        waiters_.emplace(id, std::move(who));
+        check(journals, id);
+    }
+
+    /// The workflow may have ended.
+    void check(workflow_journals const& journals, std::string const& id)
+    {
+        if (!waiters_.contains(id) || journals.living().contains(id))
+            return;
+        auto const end = journals.ended().find(id);
+        while (auto const who = waiters_.extract(id))
+            if (end == journals.ended().end())
+                who.mapped()->complete_all(errc::result_forgotten, {});
+            else
+                who.mapped()->complete_all({}, workflow_result(end->second));
+    }
+    void check_all(workflow_journals const& journals)
+    {
+        for (auto const& [id, who] : std::exchange(waiters_, {}))
+            add(journals, id, who);
+    }
+
+    void fail_all(error_code const& ec)
+    {
+        for (auto const& [id, who] : std::exchange(waiters_, {}))
+            who->complete_all(ec, {});
+    }
+    void cancel_all()
+    {
+        for (auto const& [id, who] : std::exchange(waiters_, {}))
+            who->cancel_all();
+    }
+
+private:
+    std::multimap<std::string, waiting<workflow_result>> waiters_;
+};
+
+} // namespace perdure::detail
+
+#endif
