@@ -11,8 +11,8 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
-#include <exception>
 #include <optional>
+#include <stdexcept>
 #include <tuple>
 #include <type_traits>
 #include <utility>
@@ -27,13 +27,13 @@ namespace perdure::detail {
 /// The fingerprint of a type whose layout is not known. It matches every other one.
 inline constexpr std::uint64_t any_type = 0;
 
-/// Walks through a type. It acts as a loading archive that leaves all values as they are.
+/// Walks through a type. It acts as a loading archive that loads zeros, and throws at an unknown part.
 class type_walk {
 public:
     using is_loading = std::true_type;
     using is_saving = std::false_type;
 
-    std::uint64_t fingerprint() const noexcept { return is_known_ ? hash_ | 1 : any_type; }
+    std::uint64_t fingerprint() const noexcept { return hash_ | 1; }
 
     template <class T>
     void add_type()
@@ -46,18 +46,19 @@ public:
     // -- the interface of an archive
 
     template <class T>
-    type_walk& operator&(T const&)
+    type_walk& operator&(T&& value)
     {
-        add_type<T>();
+        add_type<std::remove_reference_t<T>>();
+        clear(value);
         return *this;
     }
     template <class T>
-    type_walk& operator>>(T const& value)
+    type_walk& operator>>(T&& value)
     {
         return *this & value;
     }
     template <class T>
-    type_walk& operator<<(T const& value)
+    type_walk& operator<<(T&& value)
     {
         return *this & value;
     }
@@ -65,12 +66,25 @@ public:
     void register_type(T const* = nullptr)
     {
     }
-    void load_binary(void*, std::size_t) { is_known_ = false; }
+    void load_binary(void*, std::size_t) { give_up(); }
     void reset_object_address(void const*, void const*) {}
     unsigned get_library_version() const { return 19; }
 
 private:
     static constexpr int depth_max = 8; ///< Types may contain themselves.
+
+    /// Ends the walk, because a `serialize` function may rely on the part that was not loaded.
+    static void give_up() { throw std::domain_error("the layout of a type is not known"); }
+
+    /// A `serialize` function may load into a variable without a value, and then use it.
+    template <class T>
+    static void clear([[maybe_unused]] T& value)
+    {
+        if constexpr (!std::is_const_v<T> && (std::is_arithmetic_v<T> || std::is_enum_v<T>))
+            value = T{};
+        else if constexpr (requires { value.const_value(); }) // A name-value pair.
+            clear(value.value());
+    }
 
     void add(std::uint64_t word) { hash_ = (hash_ ^ word) * 0x100000001b3; }
     template <class... T>
@@ -135,7 +149,7 @@ private:
                              }) {
             add_list<typename T::value_type>('s');
         } else {
-            is_known_ = false;
+            give_up();
         }
     }
 
@@ -144,7 +158,7 @@ private:
     {
         // Platforms disagree about the sign of `char`, and about the size of `long` and `wchar_t`.
         if constexpr (std::same_as<T, wchar_t>) {
-            is_known_ = false;
+            give_up();
         } else {
             constexpr bool is_long = std::same_as<T, long> || std::same_as<T, unsigned long>;
             add(std::same_as<T, bool>                  ? 'b'
@@ -162,21 +176,16 @@ private:
         if constexpr (std::is_aggregate_v<T> && std::is_default_constructible_v<T> &&
                       sizeof(T) <= 4096) {
             add('c');
-            try {
-                T value{};
-                value.serialize(*this, 0U);
-            } catch (std::exception const&) { // It refuses that version, or its default values.
-                is_known_ = false;
-            }
+            T value{};
+            value.serialize(*this, 0U);
             add(')');
         } else {
-            is_known_ = false;
+            give_up();
         }
     }
 
     std::uint64_t hash_ = 0xcbf29ce484222325;
     int depth_ = 0;
-    bool is_known_ = true;
 };
 
 template <class T>
@@ -186,9 +195,13 @@ std::uint64_t fingerprint_of()
         return any_type;
     } else {
         static std::uint64_t const fingerprint = [] {
-            type_walk walk;
-            walk.add_type<T>();
-            return walk.fingerprint();
+            try {
+                type_walk walk;
+                walk.add_type<T>();
+                return walk.fingerprint();
+            } catch (...) { // A `serialize` function may also refuse the version or the zeros.
+                return any_type;
+            }
         }();
         return fingerprint;
     }
