@@ -10,6 +10,7 @@
 #include <perdure/retry/verdict.hpp>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <limits>
@@ -144,6 +145,28 @@ TEST_CASE("circuit_breaker: it stays closed while the service still answers some
     CHECK(b.now_is() == circuit_breaker::state::closed);
     fail(1);
     CHECK(b.now_is() == circuit_breaker::state::open);
+}
+
+TEST_CASE("circuit_breaker: the order in which calls end does not open it", "[retry][core]")
+{
+    circuit_breaker b;
+    std::array<circuit_breaker::permit, 200> burst;
+    for (auto& permit : burst)
+        permit = b.allow(start);
+    bool const failures_first = GENERATE(false, true);
+    for (bool const fail : {failures_first, !failures_first})
+        for (std::size_t i = fail ? 0 : 1; i < burst.size(); i += 2)
+            fail ? b.failed(burst[i], start, 0) : b.succeeded(burst[i], start);
+    CHECK(b.now_is() == circuit_breaker::state::closed);
+}
+
+TEST_CASE("circuit_breaker: calls that never end delay it by one window", "[retry][core]")
+{
+    circuit_breaker b;
+    auto now = start;
+    for (; b.allow(now) && now < start + 1min; now += 100ms)
+        b.failed(b.allow(now), now, 0);
+    CHECK(now == start + 10100ms);
 }
 
 TEST_CASE("circuit_breaker: R28 R29 R30 R31 R34 the way back", "[retry][core]")

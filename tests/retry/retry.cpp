@@ -779,3 +779,48 @@ TEST_CASE("retry_options: what cannot be is refused by name", "[retry][sim]")
     CHECK(refused({.hedge_after = 0.9}).find("unless idempotent") != std::string::npos);
     CHECK(refused({}).empty());
 }
+
+TEST_CASE("retry: timeouts that end together open the breaker only if the service is down",
+          "[retry][sim]")
+{
+    // Each second, a burst of calls starts. Every second attempt hangs.
+    auto const answered = [](circuit_breaker_options const& breaker) {
+        service s;
+        s.replies.resize(2000, {10ms});
+        for (std::size_t i = 0; i < s.replies.size(); i += 2)
+            s.replies[i] = {1h};
+        sim_retry bank(*s.here, {.attempt_longest = 500ms, .breaker = breaker});
+        std::vector<std::shared_ptr<result>> all;
+        while (all.size() != 2000) {
+            all.push_back(call(s, bank));
+            if (all.size() % 100 == 0)
+                s.machines.run_for(1s);
+        }
+        return std::ranges::count_if(all, [](auto const& r) { return r->ec == error_code(); });
+    };
+    CHECK(answered({.failures = 2}) == 1000);
+    CHECK(answered({}) == 1000);
+
+    service down;
+    down.replies = {{1h}};
+    sim_retry bank(*down.here, {.attempt_longest = 500ms});
+    for (int i = 0; i != 100; ++i)
+        call(down, bank);
+    down.machines.run_for(501ms);
+    CHECK(bank.status().breaker == circuit_breaker::state::open);
+}
+
+TEST_CASE("retry: a few slow timeouts do not cut off a service that answers", "[retry][sim]")
+{
+    service s;
+    s.replies.resize(2001, {10ms});
+    for (std::size_t i = 0; i < 2000; i += 100)
+        s.replies[i] = {1h};
+    sim_retry bank(*s.here, {.attempt_longest = 15s});
+    for (int i = 0; i != 2000; ++i)
+        call(s, bank);
+    s.machines.run_for(15100ms); // The window has forgotten the 1,980 successes.
+    auto const next = call(s, bank);
+    s.machines.run_for(1s);
+    CHECK(next->ec == error_code());
+}

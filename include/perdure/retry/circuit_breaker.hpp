@@ -39,6 +39,10 @@ struct circuit_breaker_options {
  *  none of the last `calls`, or none since the window's first failure. So a service whose successes
  *  and failures alternate still gets its calls, and answers as many as it can.
  *
+ *  "Last" counts by the start of the calls, because timeouts end after the successes around them,
+ *  and refusals before. Running calls between the failures may still succeed, so the breaker waits
+ *  for them, at most for a `window`.
+ *
  *  Equal inputs give equal outputs. If a permitted call shows nothing about the service's health,
  *  return its permit with forget().
  *
@@ -56,6 +60,7 @@ public:
     /// The permission to make one call.
     struct permit {
         std::uint32_t period = 0; ///< 0 means that the call is refused.
+        std::uint64_t number = 0; ///< Counts the calls in the order of their start.
         explicit operator bool() const noexcept { return period != 0; }
     };
 
@@ -66,7 +71,7 @@ public:
     permit allow(time_point now) noexcept
     {
         if (state_ == state::closed) [[likely]]
-            return {period_};
+            return {period_, ++started_};
         return probe(now);
     }
 
@@ -77,11 +82,12 @@ public:
             return; // The permit predates the last change of state.
         if (state_ == state::closed) {
             ++bucket(now).good;
-            in_a_row_ = 0;
+            if (p.number > row_.after)
+                row_ = {.after = p.number};
         } else if (++good_ == o_.probes) {
             begin(state::closed);
             buckets_ = {};
-            in_a_row_ = 0;
+            row_ = {.after = started_};
             pause_ = o_.open_first;
         }
     }
@@ -94,13 +100,14 @@ public:
         if (state_ == state::half_open)
             return open(now, random, pause_ > o_.open_longest / 2 ? o_.open_longest : 2 * pause_);
         ++bucket(now).bad;
-        in_a_row_ += in_a_row_ < o_.calls;
+        if (p.number > row_.after)
+            row_.add(p.number, now);
         std::uint32_t good = 0, bad = 0;
         for (auto const& b : buckets_) {
             good += b.good;
             bad += b.bad;
         }
-        bool const still_answers = in_a_row_ < (std::min)(o_.calls, bad);
+        bool const still_answers = row_.failed < (std::min)(o_.calls, bad) || may_still_answer(now);
         if (good + bad >= o_.calls && bad >= o_.failures * (good + bad) && !still_answers)
             open(now, random, pause_);
     }
@@ -111,6 +118,7 @@ public:
         // Probes that took too long are not counted any more.
         if (p.period == period_ && state_ == state::half_open && out_ != 0)
             --out_;
+        row_.forgotten += p.period == period_ && p.number > row_.after;
     }
 
     /// The current state.
@@ -123,6 +131,32 @@ private:
         std::uint32_t good = 0, bad = 0;
     };
     static constexpr std::size_t buckets = 8;
+
+    /// The calls that started after every call that has succeeded.
+    struct row {
+        std::uint64_t after = 0;           ///< The number of the last of those successes.
+        std::uint64_t first = 0, last = 0; ///< The lowest and highest number of a failed call.
+        std::uint64_t failed = 0, forgotten = 0;
+        time_point since{}; ///< The time of the first failure.
+
+        void add(std::uint64_t number, time_point now) noexcept
+        {
+            if (failed++ == 0) {
+                first = number;
+                since = now;
+            }
+            first = (std::min)(first, number);
+            last = (std::max)(last, number);
+        }
+    };
+
+    /// Whether one in `calls` of the calls between the failures is still running.
+    bool may_still_answer(time_point now) const noexcept
+    {
+        auto const all = row_.last - row_.first + 1, ended = row_.failed + row_.forgotten;
+        return all > ended && (all - ended) * o_.calls > row_.failed &&
+               now - row_.since < o_.window;
+    }
 
     void begin(state s) noexcept
     {
@@ -150,7 +184,7 @@ private:
             out_ = 0; // The earlier probes have timed out.
         ++out_;
         until_ = detail::after(now, o_.probe_longest);
-        return {period_};
+        return {period_, ++started_};
     }
 
     count& bucket(time_point now) noexcept
@@ -167,10 +201,11 @@ private:
 
     circuit_breaker_options o_;
     state state_ = state::closed;
-    std::uint32_t period_ = 1;   ///< Grows with each change of state.
-    std::uint32_t out_ = 0;      ///< The number of probes allowed.
-    std::uint32_t good_ = 0;     ///< The number of probes that succeeded.
-    std::uint32_t in_a_row_ = 0; ///< Failures since the last success, up to `calls`.
+    std::uint32_t period_ = 1;  ///< Grows with each change of state.
+    std::uint32_t out_ = 0;     ///< The number of probes allowed.
+    std::uint32_t good_ = 0;    ///< The number of probes that succeeded.
+    std::uint64_t started_ = 0; ///< The number of the last permit.
+    row row_{};
     time_point until_{};
     std::chrono::nanoseconds pause_;
     std::array<count, buckets> buckets_{};
