@@ -193,13 +193,12 @@ FAMOUS = [
     Bug("tidb-3420", "transactions", "A coordinator aborts at the participants if it does not know whether its commit was written.",
         [("if (ec) return self->end(t, ec);",
           "if (BUG && ec) for (auto const& name : t->votes.prepared())"
-          " self->participants_[name]->decide(t->key, false, [](error_code, bool) {}); SAME")],
+          " self->participants_->decide(name, t->key, false, [](error_code, bool) {}); SAME")],
         "TiDB 3420", "https://github.com/pingcap/tidb/pull/3420",
         "After a commit with an unknown outcome the client cleaned up, and could lose part of a committed transaction."),
     Bug("citus-1030", "transactions", "Recovery aborts a prepared transaction whose coordinator is still deciding.",
-        [("self->decisions().owns(key) && !self->runs(key)) {",
-          "self->decisions().owns(key) && (BUG || !self->runs(key))) { if (self->runs(key)) { s->waits_for.insert(name);"
-          " self->tell(s, name, key, self->decisions().decided_to_commit(key)); continue; }")],
+        [("if (!decisions().owns(key) || runs_(key))",
+          "if (BUG && runs_(key)) tell(name, key, decisions().decided_to_commit(key), [](error_code, bool, bool) {}); SAME")],
         "Citus 1030", "https://github.com/citusdata/citus/issues/1030",
         "Recovery could roll back prepared transactions that were about to commit."),
     Bug("narayana-2356", "transactions", "A coordinator forgets a commit although a participant has not confirmed it.",

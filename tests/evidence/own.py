@@ -108,7 +108,7 @@ OWN = [
     Bug("outdated-list", "operations", "A member with an empty disk never joins if all others on its list have left.",
         [("|| point_.members.index == 0) && m.chosen", "|| (!BUG && point_.members.index == 0)) && m.chosen")], stops=True),
     Bug("coordinator-does-not-open", "transactions", "A coordinator fails to open if its member catches up by a snapshot meanwhile.",
-        [("if (ec == errc::result_forgotten) return self->begin(who);", "if (!BUG) SAME")], stops=True),
+        [("if (ec == errc::result_forgotten) return self->begin();", "if (!BUG) SAME")], stops=True),
     Bug("open-says-which", "test-of-opening", "The exception of a failed opening names neither the directory nor its owner.",
         [("std::string text = '\\'' + directory + '\\'';", "if (BUG) return ec; SAME")]),
 ]

@@ -151,8 +151,6 @@ private:
 
     void begin_work(branch& b)
     {
-        if (is_unmounted_)
-            return;
         b.is_open = true;
         if (remembers_ids() && run_.has("clients_retry", 4))
             for (auto* const t : model_.unanswered())
@@ -228,6 +226,7 @@ private:
              of = b.generation](error_code ec, perdure::transaction_result const& result) {
                 *waits = false;
                 handle(b, of, ec ? ec : result.reason);
+                require(result.aborted == (!ec && !result), "a result is wrongly called ", result);
                 if (ec)
                     return;
                 note("  ", b.host.name, ": transfer ", t.id, " is ", result);
@@ -359,12 +358,12 @@ private:
             b.host.cut_power();
             auto const hidden = b.host.files(volume);
             b.host.replace_files(volume, {});
-            is_unmounted_ = true;
             b.host.start();
-            cluster_.simulator().run_for(500ms);
+            cluster_.simulator().run_for(300ms);
+            give(b, model_.next(random));
+            cluster_.simulator().run_for(200ms);
             b.host.cut_power();
             b.host.replace_files(volume, hidden);
-            is_unmounted_ = false;
             b.host.start();
         });
     }
@@ -429,7 +428,6 @@ private:
     cluster cluster_;
     std::vector<machine*> hosts_;
     std::optional<std::size_t> late_part_; ///< The program starts without opening it.
-    bool is_unmounted_ = false;            ///< The operator notices that before clients come.
 };
 
 void transaction(run const& r)

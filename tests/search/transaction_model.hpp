@@ -58,9 +58,8 @@ public:
         amounts received_before{};
         std::uint64_t calls = 0, refusals = 0;
         bool committed = false;
-        bool aborted = false;     ///< The latest call said so.
-        bool voted_no = false;    ///< An account has refused it.
-        bool is_repeated = false; ///< It was given again after an answer.
+        bool aborted = false;  ///< The latest call said so.
+        bool voted_no = false; ///< An account has refused it.
         bool is_answered = false;
     };
 
@@ -107,7 +106,6 @@ public:
     static std::uint64_t begin_call(transfer& t)
     {
         t.aborted = false;
-        t.is_repeated = t.is_answered;
         return ++t.calls;
     }
 
@@ -126,7 +124,7 @@ public:
             // Without a name, another member has given the transaction up.
             t.refusals += !result.reason || result.refused_by.empty();
             t.voted_no = t.voted_no || !result.reason;
-            if (t.voted_no && t.refusals == t.calls && !t.is_repeated)
+            if (t.voted_no && t.refusals == t.calls)
                 require(may_lack_money(t), "a transfer is refused although the money is there; ",
                         t.id);
         }

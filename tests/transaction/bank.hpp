@@ -46,7 +46,8 @@ struct elsewhere {
          answers_questions = true;
     std::set<std::string> promised;
     int made = 0, given_up = 0;
-    bool agrees = true; ///< Else an operator has decided otherwise.
+    bool agrees = true;         ///< Else an operator has decided otherwise.
+    bool has_one_place = false; ///< It refuses while it holds a promise.
 };
 
 /// How a process talks to it.
@@ -65,6 +66,8 @@ private:
     void prepare(std::string const& key, std::vector<std::any>,
                  std::function<void(error_code, vote)> voted) override
     {
+        if (there_.has_one_place && !there_.promised.empty())
+            return answer(true, voted, vote::no);
         if (there_.hears_prepare && there_.votes == vote::yes)
             there_.promised.insert(key);
         answer(there_.hears_prepare && there_.answers_vote, voted, there_.votes);
@@ -89,9 +92,9 @@ private:
 
 /// One process with two accounts and the transactions between them and with elsewhere.
 struct teller {
-    teller(world const& w, elsewhere& there)
+    teller(world const& w, elsewhere& there, std::string const& directory_of_b)
         : a(w, {.directory = "a"}),
-          b(w.apart(), {.directory = "b"}) /* so that both write at the same time */,
+          b(w.apart(), {.directory = directory_of_b}) /* so that both write at the same time */,
           far(w, there),
           money(w, {.directory = "transactions"})
     {
@@ -126,7 +129,7 @@ struct bank {
     explicit bank(simulation::options const& o = {}, std::uint64_t seed = 1) : machines(seed, o)
     {
         machines.add("bank", [this](world const& w) {
-            auto t = std::make_shared<teller>(w, there);
+            auto t = std::make_shared<teller>(w, there, directory_of_b);
             now_ = t;
             here = w;
             return t;
@@ -172,6 +175,7 @@ struct bank {
     }
 
     elsewhere there;
+    std::string directory_of_b = "b"; ///< At the next start.
     std::optional<world> here;
     simulation::cluster machines;
 

@@ -78,6 +78,7 @@ public:
     {
         losses_.pass(executor_, std::move(told), [&](auto f) { inside_.in_doubt(std::move(f)); });
     }
+    std::uint64_t identity() const override { return inside_.identity(); }
 
 private:
     transaction_participant& inside_;
@@ -107,6 +108,7 @@ public:
         losses_.pass(executor_, std::move(f),
                      [&](auto g) { inside_->execute(std::move(c), std::move(g)); });
     }
+    void catch_up(std::function<void(error_code)> f) override { inside_->catch_up(std::move(f)); }
     void close(std::function<void(error_code)> f) override { inside_->close(std::move(f)); }
 
 private:
@@ -118,10 +120,10 @@ private:
 
 class decided_together : public basic_transactions<world> {
 public:
-    decided_together(world const& w, replicated_options group, transaction_options options,
+    decided_together(world const& w, replicated_options group, transaction_options const& options,
                      mistake planted, losses* l)
         : basic_transactions(make(detail::erase(w).with(detail::erase_streams(w)), std::move(group),
-                                  std::move(options), planted, *l)),
+                                  options, planted, *l)),
           executor_(w.get_executor()),
           losses_(*l)
     {
@@ -141,13 +143,13 @@ public:
 private:
     static std::shared_ptr<detail::transaction_engine> make(any_world const& w,
                                                             replicated_options group,
-                                                            transaction_options options, mistake m,
-                                                            losses& l)
+                                                            transaction_options const& options,
+                                                            mistake m, losses& l)
     {
         using store = detail::decisions_in<basic_replicated_transactions<world>::group_type, true>;
         auto name = std::to_string(group.self);
         return std::make_shared<detail::transaction_engine>(
-            w, std::move(options),
+            w, options,
             std::make_unique<careless_store>(std::make_unique<store>(w, std::move(group)), m,
                                              w.get_executor(), l),
             std::move(name));
@@ -398,4 +400,29 @@ TEST_CASE("transaction group: an id that is too large for the group leaves nothi
     CHECK(first->a.in_doubt().empty());
     CHECK(first->a.state().held == 0);
     CHECK(first->a.state().cents == 10);
+}
+
+TEST_CASE("transaction group: tries of one id do not refuse each other", "[transaction][sim]")
+{
+    using money = basic_replicated_transactions<world>;
+    branches<money> all(1, [](auto& c, world const& w, member_id id) {
+        return std::make_shared<branch<money>>(w, c.group(id, "a", 7000), c.group(id, "b", 7001),
+                                               c.group(id, "money", 7002));
+    });
+    all.until_open();
+    all.at(1)->a.async_hand_over(1, [](error_code) {});
+    all.at(1)->b.async_hand_over(2, [](error_code) {});
+    all.machines.run_for(1s);
+    for (int id = 0; id != 10; ++id) {
+        all.fill(5, 5); // Each account has enough for one try.
+        int committed = 0;
+        for (member_id i = 1; i <= 3; ++i) {
+            auto const b = all.at(i);
+            b->money.async_commit(std::to_string(id), b->a.change(-5), b->b.change(-5))(
+                [&](error_code, transaction_result const& r) { committed += r.committed; });
+        }
+        all.machines.run_for(3s);
+        REQUIRE(committed == 3);
+        CHECK(all.at(1)->a.state().cents + all.at(1)->b.state().cents == 0);
+    }
 }

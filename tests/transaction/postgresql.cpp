@@ -258,6 +258,29 @@ TEST_CASE("postgresql: a standby cannot report that nothing is in doubt")
     CHECK(silent(std::getenv("PERDURE_POSTGRESQL_STANDBY")) == 1);
 }
 
+TEST_CASE("postgresql: another database under the same name is refused")
+{
+    program p;
+    ask("CREATE USER teller");
+    ask("CREATE DATABASE empty");
+    auto const silent = [&](std::string const& connection) {
+        postgresql_database bank(p.io, {.connection = where() + connection});
+        transactions money(p.io, {.directory = std::string(p.directory.path()) + "/other"});
+        money.add("bank", bank);
+        std::optional<transaction_report> report;
+        money.async_open([&](error_code, transaction_report r) { report = std::move(r); });
+        p.until([&] { return report.has_value(); });
+        std::optional<error_code> closed;
+        money.async_close([&](error_code ec) { closed = ec; });
+        p.until([&] { return closed.has_value(); });
+        CHECK(!*closed);
+        return report->silent.empty() ? error_code() : report->silent.front().reason;
+    };
+    CHECK(silent("") == error_code());
+    CHECK(silent(" dbname=empty") == errc::wrong_log);
+    CHECK(silent(" user=teller") == error_code()); // It needs no special rights.
+}
+
 TEST_CASE("postgresql: sessions that ended at rest are replaced")
 {
     program p;

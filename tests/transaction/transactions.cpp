@@ -13,6 +13,7 @@
 #include <sstream>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 using namespace transaction_test;
@@ -25,6 +26,15 @@ std::string text(T const& value)
     std::ostringstream out;
     out << value;
     return out.str();
+}
+
+/// The error of an operation, and its result as text.
+std::pair<error_code, std::string> outcome(bank& city, auto operation)
+{
+    std::optional<std::pair<error_code, std::string>> end;
+    std::move(operation)([&](error_code ec, auto const& result) { end = {ec, text(result)}; });
+    city.until([&] { return end.has_value(); });
+    return *end;
 }
 
 } // namespace
@@ -182,8 +192,8 @@ TEST_CASE("transaction: closed while it opens, it does not become open", "[trans
         city.until([&] { return opened && closed; });
         late.async_commit("1")([&](error_code ec, transaction_result const&) { committed = ec; });
         city.until([&] { return committed.has_value(); });
-        // Before its log is open there is nothing to close.
-        CHECK(*committed == (*closed == errc::closed ? error_code() : errc::closed));
+        CHECK(!*closed);
+        CHECK(*committed == errc::closed);
         aborted += *opened == asio::error::operation_aborted;
     }
     CHECK(aborted != 0);
@@ -412,4 +422,103 @@ TEST_CASE("transaction: what a caller can get wrong", "[transaction][sim]")
     city.crash();
     CHECK(city.now()->a.in_doubt().empty());
     CHECK(city.now()->a.state().cents == 5);
+}
+
+TEST_CASE("transaction: a decision waits for the disk that promised", "[transaction][sim]")
+{
+    bank city;
+    city.fill(100);
+    city.now()->money.async_commit("1", city.now()->a.change(-5), city.now()->b.change(5))(
+        [](error_code, transaction_result const&) {});
+    city.until([&] { return !city.now()->money.untold().empty(); });
+    city.directory_of_b = "empty mount point";
+    city.crash();
+    CHECK_THAT(text(city.now()->report), Catch::Contains("b is silent: it has another disk"));
+    CHECK(city.now()->report.untold == 1);
+    auto const deposit = [&] {
+        return outcome(city, city.now()->money.async_commit("2", city.now()->b.change(1)));
+    };
+    CHECK(deposit().first == errc::wrong_log);
+    CHECK(city.now()->b.state().cents == 0);
+
+    if (GENERATE(false, true)) { // The disk is gone for good.
+        auto& money = city.now()->money;
+        CHECK(outcome(city, money.async_accept_disk("c")).first == asio::error::invalid_argument);
+        CHECK(outcome(city, money.async_accept_disk("b")).second ==
+              "0 changes in doubt were committed, 0 aborted");
+    } else {
+        city.directory_of_b = "b";
+    }
+    city.crash();
+    CHECK(deposit().second == "committed");
+    CHECK(city.now()->b.state().cents == (city.directory_of_b == "b" ? 106 : 1));
+    city.until([&] { return city.now()->money.untold().empty(); });
+}
+
+TEST_CASE("transaction: an id that a silent participant may have made is unknown",
+          "[transaction][sim]")
+{
+    bank city;
+    auto const ignore = [](error_code, auto const&) {};
+    basic_transactional<account, long, world> c(*city.here, {.directory = "c"});
+    basic_transactions<world> money(*city.here, {.directory = "other"});
+    money.add("c", c);
+    money.async_open(ignore);
+    city.machines.run_for(1s);
+    auto const [ec, said] = outcome(city, money.async_commit("1", c.change(5)));
+    CHECK(ec == errc::timed_out);
+    CHECK(said.starts_with("unknown, since c gave no answer"));
+    CHECK(money.counters().unknown == 1);
+    c.async_open(ignore);
+    city.machines.run_for(1s);
+    CHECK(outcome(city, money.async_commit("1", c.change(5))).second == "committed");
+}
+
+TEST_CASE("transaction: the reservation of an earlier try refuses no later one",
+          "[transaction][sim]")
+{
+    bank city;
+    city.there.answers_vote = city.there.hears_decision = false;
+    auto& t = *city.now();
+    CHECK(city.commit("1", {{t.far, {}}, t.a.change(5)}).aborted);
+    REQUIRE(city.there.promised.size() == 1);
+    city.there.answers_vote = city.there.hears_decision = city.there.has_one_place = true;
+    CHECK(text(city.commit("1", {{t.far, {}}, t.a.change(5)})) == "committed");
+    CHECK(city.there.given_up == 1);
+    CHECK(t.a.state().cents == 5);
+}
+
+TEST_CASE("transaction: an id that is too large for the log changes nothing", "[transaction][sim]")
+{
+    bank city;
+    transaction_options o{.directory = "other"};
+    o.storage.log.record_bytes_max = 1000;
+    basic_transactions<world> money(*city.here, o);
+    money.add("a", city.now()->a);
+    REQUIRE(!outcome(city, money.async_open()).first);
+    auto const end =
+        outcome(city, money.async_commit(std::string(1000, 'i'), city.now()->a.change(5)));
+    CHECK(end.second.starts_with("aborted"));
+    CHECK(city.now()->a.state().cents == 0);
+}
+
+TEST_CASE("transaction: a failed opening holds nothing", "[transaction][sim]")
+{
+    int failed = 0;
+    for (int moment = 0; moment != 50; ++moment) {
+        CAPTURE(moment);
+        bank city;
+        basic_transactions<world> first(*city.here, {.directory = "other"});
+        std::optional<error_code> opened;
+        first.async_open([&](error_code ec, transaction_report const&) { opened = ec; });
+        city.machines.run_for(moment * 500us);
+        auto& disk = const_cast<simulation::disk_options&>(city.machines.options().disk);
+        disk.sync_error = 1;
+        city.until([&] { return opened.has_value(); });
+        disk = {};
+        failed += opened->failed();
+        basic_transactions<world> second(*city.here, {.directory = "other"});
+        CHECK(outcome(city, second.async_open()).first == (*opened ? error_code() : errc::locked));
+    }
+    CHECK(failed != 0);
 }

@@ -18,6 +18,10 @@
 
 namespace perdure {
 
+namespace detail {
+struct decision_notes;
+}
+
 /// A participant's vote on a transaction.
 enum class vote : std::uint8_t {
     no,      ///< It has changed nothing, and does not hear of the transaction again.
@@ -233,6 +237,8 @@ public:
     }
 
 private:
+    friend struct detail::decision_notes;
+
     struct decision {
         bool committed = false;
         std::uint64_t number = 0; // among all

@@ -17,6 +17,13 @@
 
 namespace perdure {
 
+namespace detail {
+inline std::string participant_error(error_code ec)
+{
+    return ec == errc::wrong_log ? "it has another disk than before" : ec.message();
+}
+} // namespace detail
+
 /// Options of a coordinator of transactions.
 struct transaction_options {
     /// Holds two directories, `log` and `snapshots`. One object at a time has it open.
@@ -27,14 +34,15 @@ struct transaction_options {
     std::chrono::nanoseconds silence_max = std::chrono::seconds(10);
     /// How many committed transactions are remembered by id after all participants have confirmed
     /// them, so that they do not happen twice. In a group, aborted ones count too, and a
-    /// transaction is aborted if this many others end while it runs.
-    std::uint64_t ids_kept = 10'000;
+    /// transaction is aborted if this many others end while it runs. Each takes about 200 bytes
+    /// of memory, plus twice the id.
+    std::uint64_t ids_kept = 1'000'000;
     durable_options storage{}; ///< How decisions are kept; its directory is filled in.
 };
 
 /// The outcome of a transaction.
 struct transaction_result {
-    bool committed = false; ///< True if the changes happen everywhere; false if nowhere.
+    bool committed = false; ///< The changes happen everywhere.
     /// If it is aborted: the first participant that voted no, or did not vote.
     std::string refused_by{};
     error_code reason{}; ///< That participant's error, or errc::timed_out; none if it voted no.
@@ -43,17 +51,20 @@ struct transaction_result {
     /// Participants where an operator had decided otherwise (a heuristic decision). Repair their
     /// states.
     std::vector<std::string> contradicted{};
+    /// The changes happen nowhere. After an error, neither this nor `committed` may be set: the
+    /// outcome is unknown, so commit the same id again.
+    bool aborted = false;
 
     explicit operator bool() const noexcept { return committed; }
 
-    /// On one line: "committed", "aborted, since b refused".
+    /// On one line: "committed", "aborted, since b refused", "unknown".
     friend std::ostream& operator<<(std::ostream& out, transaction_result const& r)
     {
-        out << (r.committed ? "committed" : "aborted");
+        out << (r.committed ? "committed" : r.aborted ? "aborted" : "unknown");
         if (!r.refused_by.empty())
-            out << ", since " << r.refused_by << " refused";
+            out << ", since " << r.refused_by << (r.aborted ? " refused" : " gave no answer");
         if (r.reason)
-            out << ": " << r.reason.message();
+            out << ": " << detail::participant_error(r.reason);
         for (auto const& name : r.late)
             out << "; " << name << " may not know";
         for (auto const& name : r.contradicted)
@@ -77,7 +88,7 @@ struct transaction_report {
     /// A participant that could not be asked or told.
     struct silent {
         std::string participant{}; ///< The participant's name.
-        error_code reason{};       ///< Its error, or errc::timed_out.
+        error_code reason{}; ///< Its error; errc::timed_out; errc::wrong_log for another disk.
     };
     /// These participants may still be in doubt. Call async_settle when they are back.
     std::vector<silent> silent{};
@@ -94,7 +105,7 @@ struct transaction_report {
     {
         out << r.committed << " changes in doubt were committed, " << r.aborted << " aborted";
         for (auto const& s : r.silent)
-            out << "; " << s.participant << " is silent: " << s.reason.message();
+            out << "; " << s.participant << " is silent: " << detail::participant_error(s.reason);
         for (auto const& name : r.contradicted)
             out << "; " << name << " did otherwise";
         if (r.under_way != 0)

@@ -8,6 +8,7 @@
 #include <perdure/transaction/commit_log.hpp>
 
 #include <any>
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <utility>
@@ -52,6 +53,11 @@ public:
     /// Reports the keys that it has prepared and whose decision it has not heard. Keys of other
     /// coordinators may be among them.
     virtual void in_doubt(std::function<void(error_code, std::vector<std::string>)> told) = 0;
+    /** Identifies the storage that gave the answer whose callback is running: a random number that
+     *  is stored with the promises. The coordinator refuses answers from other storage than before,
+     *  such as an empty directory. With 0, it trusts the participant's name alone.
+     */
+    virtual std::uint64_t identity() const { return 0; }
 };
 
 /// One participant's change in a transaction. It has a constructor, so that every compiler handles

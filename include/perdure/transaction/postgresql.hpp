@@ -6,6 +6,7 @@
 
 // Needs libpq 14 or newer: link perdure::transaction_postgresql.
 
+#include <perdure/bytes/hash.hpp>
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/transaction/detail/postgresql_connections.hpp>
 #include <perdure/transaction/participant.hpp>
@@ -99,6 +100,7 @@ public:
         std::vector<detail::sql_statement> all{{"BEGIN"}, {give_up_}};
         for (auto& c : changes)
             all.push_back(std::any_cast<detail::sql_statement>(std::move(c)));
+        all.push_back({which_database});
         // From version 10 on, a transaction's outcome can be queried by its number.
         all.push_back({"SELECT CASE WHEN current_setting('server_version_num')::int >= 100000 "
                        "THEN txid_current() END"});
@@ -111,6 +113,7 @@ public:
             };
             if (!a.error.empty())
                 refuse(a.error);
+            identity_ = 0; // A refusal promises nothing.
             if (ec || !a.error.empty())
                 return voted(!ec && is_passing(a.state) ? errc::unavailable : ec, vote::no);
             if (a.last != "PREPARE TRANSACTION") {
@@ -120,6 +123,7 @@ public:
             if (a.idle == 0) {
                 if (!a.rows.back().empty())
                     promised_[key] = a.rows.back();
+                identify(a.rows[a.rows.size() - 2]);
                 return voted({}, vote::yes);
             }
             refuse("a statement found nothing to change");
@@ -136,26 +140,18 @@ public:
             bool const gone = a.state == "42704"; // It was told before, or an operator has decided.
             if (ec || (!a.error.empty() && !gone))
                 return done(ec ? ec : error_of(a), true);
-            auto const promised = promised_.extract(key);
-            if (!gone || !promised)
-                return done({}, true);
-            connections_->ask({{fate, {promised.mapped()}}},
-                              [this, key, commit, done, number = promised.mapped()](
-                                  error_code failed, detail::sql_answer const& known) {
-                                  if (!failed)
-                                      failed = error_of(known);
-                                  if (failed) {
-                                      promised_[key] = number;
-                                      return done(failed, true);
-                                  }
-                                  done({}, known.rows[0] != (commit ? "aborted" : "committed"));
-                              });
+            if (gone)
+                return look_back(key, commit, done);
+            promised_.erase(key);
+            identity_ = 0; // It had the key, so it is the database that promised.
+            done({}, true);
         });
     }
     void in_doubt(std::function<void(error_code, std::vector<std::string>)> told) override
     {
         std::vector<detail::sql_statement> all;
         all.push_back({fails_on_a_standby});
+        all.push_back({which_database});
         // A prepared change that an operator has rolled back stays in doubt until its decision
         // arrives.
         std::vector<std::string> promised;
@@ -172,20 +168,49 @@ public:
                                               error_code ec, detail::sql_answer const& a) {
             if (ec || !a.error.empty())
                 return told(ec ? ec : error_of(a), {});
-            auto const listed = a.rows.begin() + static_cast<std::ptrdiff_t>(promised.size());
+            auto const listed = a.rows.begin() + static_cast<std::ptrdiff_t>(1 + promised.size());
             std::vector<std::string> keys(listed, a.rows.end());
             for (std::size_t i = 0; i != promised.size(); ++i) {
-                if (a.rows[i] == "aborted")
+                if (a.rows[1 + i] == "aborted")
                     keys.push_back(promised[i]);
-                else if (a.rows[i] != "in progress")
+                else if (a.rows[1 + i] != "in progress")
                     promised_.erase(promised[i]);
             }
+            identify(a.rows[0]);
             told({}, keys);
         });
     }
+    std::uint64_t identity() const override { return identity_; }
     /// @endcond
 
 private:
+    /// The server's identifier is drawn by initdb, and its physical standbys share it.
+    static constexpr char const* which_database =
+        "SELECT system_identifier || '/' || current_database() FROM pg_control_system()";
+
+    void identify(std::string const& database)
+    {
+        identity_ = xxh3_64(database.data(), database.size());
+    }
+
+    /// The database does not know a key. Finds out which database that is, and how the change ended.
+    void look_back(std::string const& key, bool commit, std::function<void(error_code, bool)> done)
+    {
+        std::vector<detail::sql_statement> all;
+        all.push_back({fails_on_a_standby});
+        all.push_back({which_database});
+        if (auto const promised = promised_.find(key); promised != promised_.end())
+            all.push_back({fate, {promised->second}});
+        connections_->ask(std::move(all), [this, key, commit, done = std::move(done)](
+                                              error_code ec, detail::sql_answer const& a) {
+            if (ec || !a.error.empty())
+                return done(ec ? ec : error_of(a), true);
+            promised_.erase(key);
+            identify(a.rows[0]);
+            done({}, a.rows.size() == 1 || a.rows[1] != (commit ? "aborted" : "committed"));
+        });
+    }
+
     /// Queries a transaction's outcome by its number; NULL if it is too old. A database that was
     /// set back may not have reached that number.
     static constexpr char const* fate =
@@ -265,6 +290,7 @@ private:
     /// The database's transaction numbers, by the keys of prepared changes whose end this object
     /// has not seen.
     std::map<std::string, std::string> promised_;
+    std::uint64_t identity_ = 0; ///< Of the last answer; 0 if that needs no check.
     std::shared_ptr<detail::postgresql_connections> connections_;
 };
 

@@ -9,6 +9,7 @@
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/transaction/transactional.hpp>
 
+#include <cstdint>
 #include <utility>
 
 namespace perdure {
@@ -38,6 +39,9 @@ public:
           group_member(group_of(this->store()).group)
     {
     }
+
+private:
+    std::uint64_t identity() const override { return group_of(this->store()).group->identity(); }
 };
 
 } // namespace perdure

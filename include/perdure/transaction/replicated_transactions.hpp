@@ -55,10 +55,10 @@ public:
     /// @param options  its directory and storage are not used. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
     basic_replicated_transactions(Source&& source, replicated_options group,
-                                  transaction_options options = {})
+                                  transaction_options const& options = {})
         : basic_transactions<World>(
               make(detail::erase_source<World>(source).with(detail::streams_of<World>(source)),
-                   std::move(group), std::move(options))),
+                   std::move(group), options)),
           group_member(group_of(this->group()).group)
     {
     }
@@ -72,14 +72,14 @@ public:
 private:
     using store = detail::decisions_in<group_type, true>;
 
-    static auto make(any_world const& world, replicated_options group, transaction_options options)
+    static auto make(any_world const& world, replicated_options group,
+                     transaction_options const& options)
     {
         auto name = std::to_string(group.self);
         if (group.storage.type.empty())
             group.storage.type = detail::decisions_type;
         return std::make_shared<detail::transaction_engine>(
-            world, std::move(options), std::make_unique<store>(world, std::move(group)),
-            std::move(name));
+            world, options, std::make_unique<store>(world, std::move(group)), std::move(name));
     }
 };
 

@@ -4,6 +4,7 @@
 #ifndef PERDURE_TRANSACTION_TRANSACTIONAL_HPP
 #define PERDURE_TRANSACTION_TRANSACTIONAL_HPP
 
+#include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/made_command.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/fwd.hpp>
@@ -13,6 +14,7 @@
 
 #include <any>
 #include <concepts>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
@@ -181,6 +183,11 @@ public:
 
 private:
     bool decides_alone() const override { return true; }
+    std::uint64_t identity() const override
+    {
+        auto const id = detail::durable_access::engine(this->store())->log()->id();
+        return id.high ^ id.low;
+    }
 };
 
 } // namespace perdure

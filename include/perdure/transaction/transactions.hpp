@@ -75,9 +75,9 @@ public:
      *
      *  It must outlive this object. @throws std::invalid_argument if there is one of this name.
      */
-    void add(std::string name, transaction_participant& participant)
+    void add(std::string const& name, transaction_participant& participant)
     {
-        engine_->add(std::move(name), participant);
+        engine_->add(name, participant);
     }
 
     /** Reads the decisions, and resolves the transactions that are in doubt. Call it once, when the
@@ -112,7 +112,9 @@ public:
      *                                   outcome is unknown until a new object is opened, and this
      *                                   object accepts no more transactions. A disk error of a
      *                                   transaction's only participant also leaves the outcome
-     *                                   unknown until then.
+     *                                   unknown until then. errc::timed_out, errc::wrong_log: the
+     *                                   outcome is unknown, because a participant that may have
+     *                                   made the change alone is silent, or has another disk.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`. The transaction continues and may
      *                                   commit, so ignore the result. Repeating the call with the
@@ -130,7 +132,7 @@ public:
         return detail::ask<transaction_result>(
             engine_,
             [id = std::move(id), parts = std::move(parts)](engine& e, auto who) mutable {
-                e.commit(std::move(id), parts, std::move(who));
+                e.commit(std::move(id), std::move(parts), std::move(who));
             },
             asio::deferred);
     }
@@ -140,9 +142,7 @@ public:
      *
      *  @par Completion signature        void(error_code, transaction_report)
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
-     *                                   `operation_aborted`, and settling continues. A call that
-     *                                   finds settling already in progress waits for that, and
-     *                                   cannot be cancelled.
+     *                                   `operation_aborted`, and settling continues.
      */
     template <
         asio::completion_token_for<void(error_code, transaction_report)> Token = asio::deferred_t>
@@ -153,8 +153,31 @@ public:
             std::forward<Token>(token));
     }
 
+    /** Declares that a participant's earlier disk is gone for good, and settles with the disk that
+     *  it has now. Commits that only the earlier disk had promised are forgotten, so read untold()
+     *  first, and repair the data. Never call it unconditionally at the start.
+     *
+     *  @par Completion signature        void(error_code, transaction_report). If the report names
+     *                                   the participant as silent, call it again.
+     *  @par Errors                      errc::closed, asio::error::invalid_argument (no participant
+     *                                   has this name): it had no effect.
+     *  @par Per-operation cancellation  as async_settle.
+     */
+    template <
+        asio::completion_token_for<void(error_code, transaction_report)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_accept_disk(std::string participant, Token&& token = {})
+    {
+        return detail::ask<transaction_report>(
+            engine_,
+            [name = std::move(participant)](engine& e, auto who) {
+                e.accept_disk(name, std::move(who));
+            },
+            std::forward<Token>(token));
+    }
+
     /** Accepts no more transactions, and closes the log, even after a disk error. Running
-     *  transactions end with `operation_aborted`, and the next opening settles them.
+     *  transactions end with `operation_aborted`, and the next opening settles them. An
+     *  opening that is under way ends with `operation_aborted` too.
      *
      *  @par Completion signature        void(error_code)
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with

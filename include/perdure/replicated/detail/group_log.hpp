@@ -108,6 +108,7 @@ public:
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     std::string address() const override { return peers_->address(); }
+    std::uint64_t identity() const override { return replica_->members().group; }
     replicated_options const& options() const noexcept override { return options_; }
     any_world const& world() const noexcept override { return world_; }
 

@@ -39,6 +39,8 @@ public:
     virtual replicated_status status() const = 0;
     /// Where other members connect.
     virtual std::string address() const = 0;
+    /// As configuration::group. It is final once the group has answered a command or a query.
+    virtual std::uint64_t identity() const = 0;
 
     // -- for states that stand in the same group
 

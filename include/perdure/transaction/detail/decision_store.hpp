@@ -32,6 +32,8 @@ public:
     virtual state_engine const& engine() const noexcept = 0;
     virtual void open(std::function<void(error_code, durable_report)>) = 0;
     virtual void execute(commit_command, std::function<void(error_code, commit_answer)>) = 0;
+    /// Waits until `state()` has all that is decided now.
+    virtual void catch_up(std::function<void(error_code)>) = 0;
     virtual void close(std::function<void(error_code)>) = 0;
 };
 
@@ -71,6 +73,14 @@ public:
     void execute(commit_command c, std::function<void(error_code, commit_answer)> f) override
     {
         store_.async_execute(std::move(c), std::move(f));
+    }
+    void catch_up(std::function<void(error_code)> f) override
+    {
+        if constexpr (Shared)
+            store_.async_query([](commit_log const&) { return true; },
+                               [f = std::move(f)](error_code ec, bool) { f(ec); });
+        else
+            f({});
     }
     void close(std::function<void(error_code)> f) override { store_.async_close(std::move(f)); }
 

@@ -1,0 +1,100 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TRANSACTION_DETAIL_DECISION_NOTES_HPP
+#define PERDURE_TRANSACTION_DETAIL_DECISION_NOTES_HPP
+
+#include <perdure/transaction/commit_log.hpp>
+
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace perdure::detail {
+
+/* Facts that coordinators keep in a commit_log beside its decisions. They are ordinary commands
+ * with reserved names, so members with older releases apply and keep them too. See
+ * docs/formats/transaction.md.
+ */
+struct decision_notes {
+    /// The disk that a participant's name stands for.
+    struct disk {
+        std::uint64_t generation = 0; ///< Counts the name's disks; 0: it has none yet.
+        std::uint64_t identity = 0;
+    };
+
+    /// The start of all notes about a participant's disk.
+    static std::string disk_prefix(std::string const& name)
+    {
+        return std::string("\0disk ", 6) + std::to_string(name.size()) + ' ' + name + ' ';
+    }
+
+    /// `life` and `number` make the command unique, so that it overwrites no earlier claim.
+    static commit_command claim(std::string const& prefix, disk d, std::uint64_t life,
+                                std::uint64_t number)
+    {
+        return {commit_command::kind::begin,
+                prefix + std::to_string(d.generation) + ' ' + std::to_string(d.identity) + ' ' +
+                    std::to_string(life) + '-' + std::to_string(number),
+                {},
+                0};
+    }
+
+    /// The order of the log decides: the first claim of the highest generation counts.
+    static disk disk_of(commit_log const& log, std::string const& prefix)
+    {
+        disk found;
+        std::uint64_t found_at = 0;
+        for (auto at = log.coordinators_.lower_bound(prefix);
+             at != log.coordinators_.end() && at->first.starts_with(prefix); ++at) {
+            disk d;
+            auto const* const end = at->first.data() + at->first.size();
+            if (auto const read =
+                    std::from_chars(at->first.data() + prefix.size(), end, d.generation);
+                read.ptr != end)
+                std::from_chars(read.ptr + 1, end, d.identity);
+            if (d.generation > found.generation ||
+                (d.generation == found.generation && at->second.life < found_at)) {
+                found = d;
+                found_at = at->second.life;
+            }
+        }
+        return found;
+    }
+
+    /// Records that a try of this id releases its reservations. Unlike an abort, it stops no other
+    /// try.
+    static commit_command release(std::string_view id, std::uint64_t ids_kept)
+    {
+        return {commit_command::kind::abort, '/' + released(id), {}, ids_kept};
+    }
+
+    /// The number of the last decision or release of a try of this id; 0 if none is known.
+    static std::uint64_t last_try(commit_log const& log, std::string const& id)
+    {
+        auto const number = [&](std::string const& name) -> std::uint64_t {
+            auto const at = log.known_.find(name);
+            return at == log.known_.end() ? 0 : at->second.number;
+        };
+        return (std::max)(number(id), number(released(id)));
+    }
+
+    /// Whether a participant may not know that this id is committed.
+    static bool is_untold(commit_log const& log, std::string const& id)
+    {
+        auto const at = log.known_.find(id);
+        return at != log.known_.end() && !log.ended_.contains(at->second.number);
+    }
+
+private:
+    static std::string released(std::string_view id)
+    {
+        return std::string("\0released ", 10).append(id);
+    }
+};
+
+} // namespace perdure::detail
+
+#endif

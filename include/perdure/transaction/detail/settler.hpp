@@ -1,0 +1,333 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TRANSACTION_DETAIL_SETTLER_HPP
+#define PERDURE_TRANSACTION_DETAIL_SETTLER_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/time.hpp>
+#include <perdure/transaction/commit_log.hpp>
+#include <perdure/transaction/detail/decision_notes.hpp>
+#include <perdure/transaction/detail/decision_store.hpp>
+#include <perdure/transaction/detail/participant_links.hpp>
+#include <perdure/transaction/options.hpp>
+#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/driver.hpp>
+
+#include <boost/assert.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* A coordinator's recovery: resolves the prepared changes whose transaction is not running here,
+ * and forgets the decisions that all participants have heard.
+ *
+ * Invariants:
+ *   1. a decision is forgotten only after an answer from each of its participants;
+ *   2. in a group, the log records a release before a participant hears of it;
+ *   3. a settlement finishes only when it waits for no participant.
+ */
+class settler : public driver<settler, any_world> {
+public:
+    using report_function = std::function<void(error_code, transaction_report const&)>;
+    /// Gets the decision, and whether the participant agreed.
+    using told_function = std::function<void(error_code, bool commit, bool agreed)>;
+
+    /// `runs(key)`: whether this coordinator is still working on that try.
+    settler(any_world world, transaction_options const& options,
+            std::shared_ptr<participant_links> participants,
+            std::function<bool(std::string const&)> runs)
+        : driver(std::move(world)),
+          silence_max_(options.silence_max),
+          ids_kept_(options.ids_kept),
+          participants_(std::move(participants)),
+          runs_(std::move(runs)),
+          silence_(world_),
+          again_(world_)
+    {
+    }
+
+    bool has_ended() const noexcept { return !log_; }
+
+    void start(decision_store& log)
+    {
+        log_ = &log;
+        if (log.shared())
+            settle_again();
+    }
+    void stop(error_code why)
+    {
+        log_ = nullptr;
+        again_.cancel();
+        if (settling_)
+            complete(why);
+    }
+
+    /// Starts a settlement, or waits for the one under way.
+    void settle(report_function done)
+    {
+        if (settling_)
+            return settling_->callers.push_back(std::move(done));
+        auto const s = settling_ = std::make_shared<settlement>();
+        s->callers.push_back(std::move(done));
+        s->before = std::exchange(doubts_, {});
+        // A transaction that is committed from here on may be missing from the participants'
+        // answers.
+        for (auto const& [key, unused] : decisions().untold())
+            if (!runs_(key))
+                s->untold.push_back(key);
+        auto const names = participants_->names();
+        s->waits_for.insert(names.begin(), names.end());
+        s->heard.insert(names.begin(), names.end());
+        if (names.empty())
+            return end(*s);
+        set(silence_, silence_max_, [this, s] {
+            if (s != settling_)
+                return;
+            for (auto const& name : std::exchange(s->waits_for, {}))
+                s->report.silent.push_back({name, errc::timed_out});
+            end(*s);
+        });
+        for (auto const& name : names)
+            participants_->in_doubt(name, [self = shared_from_this(), s, name](
+                                              error_code ec, std::vector<std::string> const& keys) {
+                if (!ec && s == self->settling_)
+                    self->resolve_all(s, name, keys);
+                self->settled(*s, name, ec);
+            });
+    }
+
+    /// Whether the log has the ids of all changes that this participant has made alone.
+    bool has_heard(std::string const& name) const { return heard_.contains(name); }
+    /// The participant may have made a change alone, and the log does not know.
+    void lose_track(std::string const& name)
+    {
+        heard_.erase(name);
+        if (settling_)
+            settling_->heard.erase(name);
+    }
+    /// Whether a participant may hold a reservation for a try that has ended here.
+    bool has_leftovers() const noexcept { return leftovers_; }
+    void expect_leftovers() noexcept
+    {
+        leftovers_ = true;
+        if (settling_)
+            settling_->leftovers = true;
+    }
+
+    /// Whether the outcome of a try that does not run here is final.
+    bool is_over(std::string const& key) const
+    {
+        return !log_->shared() || decisions().decided_to_commit(key) ||
+               !decisions().may_be_committed(key);
+    }
+
+    /// Makes the outcome of a try that does not run here final, and sends it to a participant.
+    void resolve(std::string const& name, std::string const& key, told_function done)
+    {
+        using kind = commit_command::kind;
+        if (decisions().decided_to_commit(key))
+            return tell(name, key, true, std::move(done));
+        if (commit_log::is_single(key))
+            return write({kind::commit, key, {name}, commit_log::alone},
+                         [this, name, key, done](error_code ec, commit_answer const& a) {
+                             ec ? done(ec, false, true) : tell(name, key, a.committed, done);
+                         });
+        if (is_over(key))
+            return release(name, key, std::move(done));
+        write({kind::fence, key, {}, 0},
+              [this, name, key, done](error_code ec, commit_answer const& a) {
+                  if (ec == errc::too_large)
+                      return fence_without_id(name, key, done);
+                  if (ec)
+                      return done(ec, false, true);
+                  a.committed ? tell(name, key, true, done) : release(name, key, done);
+              });
+    }
+
+    /// Records that all participants know. No caller waits for it, because without it they are only
+    /// asked once more.
+    void forget(std::string const& key)
+    {
+        if (!decisions().decided_to_commit(key))
+            return;
+        ending_.insert(key);
+        write({commit_command::kind::end, key, {}, ids_kept_},
+              [this, key](error_code, commit_answer const&) { ending_.erase(key); });
+    }
+    /// Whether all participants have confirmed, and that is not on disk yet.
+    bool is_ending(std::string const& key) const { return ending_.contains(key); }
+
+private:
+    struct settlement {
+        std::vector<std::string> untold;          // keys, from before the participants were asked
+        std::multiset<std::string> waits_for;     // once for each call that has no answer
+        std::set<std::string> heard;              // participants whose answers are complete
+        std::map<std::string, time_point> before; // see doubts_
+        bool leftovers = false;                   // A try has left some since it began.
+        transaction_report report{};
+        std::vector<report_function> callers;
+    };
+
+    commit_log const& decisions() const { return log_->state(); }
+
+    /// Calls `f`, which may use this object, unless it has stopped.
+    void write(commit_command c, std::function<void(error_code, commit_answer const&)> f)
+    {
+        log_->execute(std::move(c), [self = shared_from_this(),
+                                     f = std::move(f)](error_code ec, commit_answer const& a) {
+            if (self->log_)
+                f(ec, a);
+        });
+    }
+
+    /// Settles periodically, so that the program need not clean up after other members.
+    void settle_again()
+    {
+        set(again_, silence_max_, [this] {
+            if (!settling_)
+                settle([](error_code, transaction_report const&) {});
+            settle_again();
+        });
+    }
+
+    /// Whether to resolve a prepared change: no coordinator counts its votes, or one has done so
+    /// for too long.
+    bool due(settlement const& s, std::string const& key)
+    {
+        if (is_over(key))
+            return true;
+        auto const before = s.before.find(key);
+        auto const since = before == s.before.end() ? world_.now() : before->second;
+        doubts_.emplace(key, since);
+        return world_.now() - since >= silence_max_;
+    }
+
+    void resolve_all(std::shared_ptr<settlement> const& s, std::string const& name,
+                     std::vector<std::string> const& keys)
+    {
+        for (auto const& key : keys) {
+            if (!decisions().owns(key) || runs_(key))
+                continue;
+            if (!due(*s, key)) {
+                ++s->report.under_way;
+                continue;
+            }
+            s->waits_for.insert(name);
+            resolve(name, key, [this, s, name](error_code ec, bool commit, bool agreed) {
+                if (!ec && !agreed)
+                    s->report.contradicted.push_back(name);
+                else if (!ec)
+                    ++(commit ? s->report.committed : s->report.aborted);
+                settled(*s, name, ec);
+            });
+        }
+    }
+
+    /// An id that is too large for the group would stay prepared for ever. A fence needs only the
+    /// key's prefix.
+    void fence_without_id(std::string const& name, std::string const& key,
+                          told_function const& done)
+    {
+        write({commit_command::kind::fence, key.substr(0, key.find('/') + 1), {}, 0},
+              [this, name, key, done](error_code ec, commit_answer const&) {
+                  ec ? done(ec, false, true)
+                     : tell(name, key, decisions().decided_to_commit(key), done);
+              });
+    }
+
+    /// The note lets another try of the id see that this one may have caused its refusal.
+    void release(std::string const& name, std::string const& key, told_function done)
+    {
+        if (!log_->shared())
+            return tell(name, key, false, std::move(done));
+        write(decision_notes::release(commit_log::id_of(key), ids_kept_),
+              [this, name, key, done](error_code ec, commit_answer const&) {
+                  if (ec && ec != errc::too_large)
+                      return done(ec, false, true);
+                  tell(name, key, false, done);
+              });
+    }
+
+    void tell(std::string const& name, std::string const& key, bool commit, told_function done)
+    {
+        participants_->decide(name, key, commit,
+                              [self = shared_from_this(), key, commit,
+                               done = std::move(done)](error_code ec, bool agreed) {
+                                  if (!ec && commit_log::is_single(key))
+                                      self->forget(key);
+                                  done(ec, commit, agreed);
+                              });
+    }
+
+    void settled(settlement& s, std::string const& name, error_code ec)
+    {
+        auto const call = s.waits_for.find(name);
+        if (!log_ || call == s.waits_for.end())
+            return; // Too late.
+        s.waits_for.erase(call);
+        if (ec)
+            s.report.silent.push_back({name, ec});
+        if (s.waits_for.empty())
+            end(s);
+    }
+
+    void end(settlement& s)
+    {
+        BOOST_ASSERT(s.waits_for.empty());
+        std::set<std::string> silent;
+        for (auto const& other : s.report.silent)
+            silent.insert(other.participant);
+        auto const knows = [&](std::string const& name) {
+            return participants_->contains(name) && !silent.contains(name);
+        };
+        for (auto const& key : s.untold) {
+            auto const at = decisions().untold().find(key);
+            if (at == decisions().untold().end())
+                continue;
+            if (std::all_of(at->second.begin(), at->second.end(), knows))
+                forget(key);
+            else
+                ++s.report.untold;
+        }
+        for (auto const& name : s.heard)
+            if (knows(name))
+                heard_.insert(name);
+        leftovers_ = s.leftovers || !silent.empty();
+        complete({});
+    }
+
+    void complete(error_code ec)
+    {
+        silence_.cancel();
+        auto const s = std::exchange(settling_, nullptr);
+        for (auto const& done : std::exchange(s->callers, {}))
+            done(ec, s->report);
+    }
+
+    std::chrono::nanoseconds silence_max_;
+    std::uint64_t ids_kept_;
+    decision_store* log_ = nullptr; // between start() and stop()
+    std::shared_ptr<participant_links> participants_;
+    std::function<bool(std::string const&)> runs_;
+    std::shared_ptr<settlement> settling_;
+    std::set<std::string> heard_, ending_;
+    bool leftovers_ = true;
+    /// Prepared changes of other members' transactions, with the time when each was first seen.
+    std::map<std::string, time_point> doubts_;
+    alarm<any_world> silence_, again_;
+};
+
+} // namespace perdure::detail
+
+#endif
