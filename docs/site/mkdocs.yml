@@ -94,6 +94,7 @@ nav:
       - Archive: docs/formats/archive.md
       - Durable state: docs/formats/durable.md
       - Workflow journal: docs/formats/workflow.md
+      - Transactions: docs/formats/transaction.md
       - Object store: docs/formats/object_store.md
       - Backup: docs/formats/backup.md
       - Hashes: docs/formats/hashes.md

@@ -175,3 +175,29 @@ TEST_CASE("transaction: G13 a decision is kept until everybody knows, and its id
     CHECK(log.committed("2"));
     CHECK(log.untold().size() == 1);
 }
+
+TEST_CASE("transaction: old ids are remembered as hashes, even in a snapshot",
+          "[transaction][core]")
+{
+    using codec = archive_command_codec<commit_log>;
+    commit_log log;
+    for (int id = 0; id != 5000; ++id) {
+        auto const key = log.key(std::to_string(id), 1, 1);
+        log.apply({commit_command::kind::commit, key, {"a"}, commit_log::alone});
+        log.apply({commit_command::kind::end, key, {"2000"}, 10});
+    }
+    auto const bytes = codec::encode(log);
+    CHECK(bytes.size() < 3000 * 8 + 1000);
+    auto loaded = codec::decode(bytes);
+    REQUIRE(loaded);
+    int wrong = 0;
+    for (int id = 0; id != 6000; ++id)
+        wrong += loaded->committed(std::to_string(id)) != (id >= 2000 && id < 5000);
+    CHECK(wrong == 0);
+
+    // A member that lags far behind tries an old id, and must not report "aborted".
+    auto const late =
+        loaded->apply({commit_command::kind::commit, log.key("2500", 1, 2), {"a"}, 0});
+    CHECK_FALSE(late.committed);
+    CHECK(late.id_committed);
+}

@@ -516,9 +516,11 @@ TEST_CASE("transaction: a failed opening holds nothing", "[transaction][sim]")
         disk.sync_error = 1;
         city.until([&] { return opened.has_value(); });
         disk = {};
-        failed += opened->failed();
+        if (*opened != errc::log_failed) // Only this comes after the log has opened.
+            continue;
+        ++failed;
         basic_transactions<world> second(*city.here, {.directory = "other"});
-        CHECK(outcome(city, second.async_open()).first == (*opened ? error_code() : errc::locked));
+        CHECK(outcome(city, second.async_open()).first == error_code());
     }
     CHECK(failed != 0);
 }

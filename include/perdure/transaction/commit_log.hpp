@@ -5,6 +5,7 @@
 #define PERDURE_TRANSACTION_COMMIT_LOG_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/transaction/detail/id_hashes.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -96,7 +97,9 @@ struct commit_command {
     kind what = kind::begin; ///< The operation.
     /// The transaction's key; see commit_log::key. For begin: the coordinator's name.
     std::string key{};
-    std::vector<std::string> participants{}; ///< For commit: the participants that must hear of it.
+    /// For commit: the participants that must hear of it. For end and abort: nothing, or one decimal
+    /// number, which says how many more committed ids to remember as hashes.
+    std::vector<std::string> participants{};
     /// For begin: 64 random bits. For commit: `decisions()` when the transaction began, or commit_log::alone. For end and abort: how many ids to remember.
     std::uint64_t number = 0;
 
@@ -155,16 +158,16 @@ public:
             coordinators_[c.key] = {++last_life_, 0};
             return {.life = last_life_};
         case kind::commit:
-            if (!committed(id) &&
+            if (!has_commit(id) &&
                 (c.number == alone || (may_be_committed(c.key) && c.number >= last_decision(id)))) {
                 decide(id, true);
                 untold_[c.key] = c.participants;
             }
             break;
         case kind::abort:
-            if (!committed(id)) {
+            if (!has_commit(id)) {
                 decide(id, false);
-                forget(id, c.number);
+                forget(id, c);
             }
             break;
         case kind::fence:
@@ -174,7 +177,7 @@ public:
             break;
         case kind::end:
             if (untold_.erase(c.key) != 0)
-                forget(id, c.number);
+                forget(id, c);
             break;
         }
         PERDURE_COSTLY_ASSERT(check_invariants(c.key) == 0);
@@ -222,18 +225,33 @@ public:
     /// Committed transactions by their keys, with the participants that may not know.
     std::map<std::string, std::vector<std::string>> const& untold() const { return untold_; }
     /// Whether a transaction with this id was committed, as far as is remembered.
-    bool committed(std::string const& id) const
-    {
-        auto const at = known_.find(id);
-        return at != known_.end() && at->second.committed;
-    }
+    bool committed(std::string const& id) const { return has_commit(id) || hashes_.contains(id); }
     /// The number of decisions so far.
     std::uint64_t decisions() const { return decisions_; }
 
     template <class Archive>
     void serialize(Archive& ar, unsigned /*version*/)
     {
-        ar& name_& last_life_& coordinators_& untold_& known_& ended_& decisions_& forgotten_;
+        // The hashes travel as coordinators that never lived, which older releases keep unread.
+        auto coordinators = coordinators_;
+        for (std::size_t g = 0; g != detail::id_hashes::generations && !hashes_.empty(); ++g) {
+            auto name = hashes_name(g);
+            hashes_.save(g, name);
+            coordinators.try_emplace(std::move(name));
+        }
+        ar& name_& last_life_& coordinators& untold_& known_& ended_& decisions_& forgotten_;
+        if constexpr (requires { requires Archive::is_loading::value; }) {
+            hashes_ = {};
+            for (std::size_t g = 0; g != detail::id_hashes::generations; ++g) {
+                auto const name = hashes_name(g);
+                auto const at = coordinators.lower_bound(name);
+                if (at == coordinators.end() || !at->first.starts_with(name))
+                    continue;
+                hashes_.load(g, std::string_view(at->first).substr(name.size()));
+                coordinators.erase(at);
+            }
+            coordinators_ = std::move(coordinators);
+        }
     }
 
 private:
@@ -271,6 +289,19 @@ private:
         return hex + '-';
     }
 
+    static std::string hashes_name(std::size_t generation)
+    {
+        return std::string("\0ids ", 5) + std::to_string(generation) + ' ';
+    }
+
+    /// Decisions must not depend on the hashes, because members with older releases lack them. They
+    /// need not: a try that began before its id was forgotten is refused, see last_decision.
+    bool has_commit(std::string const& id) const
+    {
+        auto const at = known_.find(id);
+        return at != known_.end() && at->second.committed;
+    }
+
     void decide(std::string const& id, bool commit)
     {
         auto& d = known_[id];
@@ -284,14 +315,20 @@ private:
         auto const at = known_.find(id);
         return at != known_.end() ? at->second.number : forgotten_;
     }
-    /// Marks an id's decision as finished. The id is remembered until `ids_kept` later ones have
-    /// finished.
-    void forget(std::string const& id, std::uint64_t ids_kept)
+    /// Marks an id's decision as finished. The command says for how long ids are remembered.
+    void forget(std::string const& id, commit_command const& c)
     {
         ended_.emplace(known_.at(id).number, id);
-        for (; ended_.size() > ids_kept; ended_.erase(ended_.begin())) {
-            forgotten_ = (std::max)(forgotten_, ended_.begin()->first);
-            known_.erase(ended_.begin()->second);
+        for (; ended_.size() > c.number; ended_.erase(ended_.begin())) {
+            auto const& [number, oldest] = *ended_.begin();
+            forgotten_ = (std::max)(forgotten_, number);
+            if (!c.participants.empty() && has_commit(oldest)) {
+                auto const& text = c.participants.front();
+                std::uint64_t limit = 0;
+                std::from_chars(text.data(), text.data() + text.size(), limit);
+                hashes_.add(oldest, limit);
+            }
+            known_.erase(oldest);
         }
     }
 
@@ -313,6 +350,7 @@ private:
     std::map<std::uint64_t, std::string> ended_; // ids that can be forgotten, by their decisions
     std::uint64_t decisions_ = 0;
     std::uint64_t forgotten_ = 0; // the last of those decisions
+    detail::id_hashes hashes_;    // the ids of forgotten commits
 };
 
 } // namespace perdure

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace perdure::detail {
 
@@ -64,11 +65,19 @@ struct decision_notes {
         return found;
     }
 
+    /// An `end` or `abort`. The log keeps the newest ids as texts, and the others as hashes.
+    static commit_command finishing(commit_command::kind what, std::string key,
+                                    std::uint64_t ids_kept)
+    {
+        auto const texts = (std::min<std::uint64_t>)(ids_kept, 10'000);
+        return {what, std::move(key), {std::to_string(ids_kept - texts)}, texts};
+    }
+
     /// Records that a try of this id releases its reservations. Unlike an abort, it stops no other
     /// try.
     static commit_command release(std::string_view id, std::uint64_t ids_kept)
     {
-        return {commit_command::kind::abort, '/' + released(id), {}, ids_kept};
+        return finishing(commit_command::kind::abort, '/' + released(id), ids_kept);
     }
 
     /// The number of the last decision or release of a try of this id; 0 if none is known.

@@ -162,7 +162,7 @@ public:
         if (!decisions().decided_to_commit(key))
             return;
         ending_.insert(key);
-        write({commit_command::kind::end, key, {}, ids_kept_},
+        write(decision_notes::finishing(commit_command::kind::end, key, ids_kept_),
               [this, key](error_code, commit_answer const&) { ending_.erase(key); });
     }
     /// Whether all participants have confirmed, and that is not on disk yet.

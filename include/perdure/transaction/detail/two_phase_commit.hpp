@@ -429,7 +429,8 @@ private:
             t->result.reason = reason;
         t->votes.give_up();
         if (log_->shared()) // A single coordinator presumes abort, and writes nothing.
-            return write(t, {commit_command::kind::abort, t->key, {}, ids_kept_});
+            return write(t,
+                         decision_notes::finishing(commit_command::kind::abort, t->key, ids_kept_));
         tell(t);
     }
 
