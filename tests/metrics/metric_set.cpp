@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include <perdure/detail/svg_text.hpp>
+#include <perdure/detail/valid_text.hpp>
 #include <perdure/world/metrics.hpp>
 
 #include <chrono>
@@ -102,4 +104,40 @@ TEST_CASE("metric_set: the default name is the last part of the directory", "[me
         CHECK(detail::name_or_directory("", directory) == "shop");
     CHECK(detail::name_or_directory("given", "shop") == "given");
     CHECK(detail::name_or_directory("", "/").empty());
+}
+
+TEST_CASE("metric_set: any bytes become UTF-8, and different labels stay different", "[metrics]")
+{
+    metric_set m;
+    for (auto const* item :
+         {"gr\xfcn", "gr\xf6n", "gr\u00fcn", "gr\ufffdfcn", "\xed\xa0\x80", "\xe2\x82"})
+        m.gauge("stock",
+                "St\xfc"
+                "ck.",
+                1, {{"item", item}});
+    CHECK(text_of(m) == "# HELP stock St\ufffdfcck.\n# TYPE stock gauge\n"
+                        "stock{item=\"gr\ufffdfcn\"} 1\n"
+                        "stock{item=\"gr\ufffdf6n\"} 1\n"
+                        "stock{item=\"gr\u00fcn\"} 1\n"
+                        "stock{item=\"gr\ufffdef\ufffdbf\ufffdbdfcn\"} 1\n"
+                        "stock{item=\"\ufffded\ufffda0\ufffd80\"} 1\n"
+                        "stock{item=\"\ufffde2\ufffd82\"} 1\n");
+
+    // Prometheus would drop the scrape or the sample.
+    m.gauge("g", "", 1, {{"a", "1"}, {"b", "2"}});
+    CHECK_THROWS_AS(m.gauge("g", "", 1, {{"b", "2"}, {"a", "1"}}), std::invalid_argument);
+    CHECK_THROWS_AS(m.gauge("g", "", 1, {{"a", "1"}, {"a", "2"}}), std::invalid_argument);
+    CHECK_THROWS_AS(m.gauge("g", "", 1, {{"__name__", "h"}}), std::invalid_argument);
+}
+
+TEST_CASE("valid_text: JSON and SVG are valid, whatever a name contains", "[metrics]")
+{
+    CHECK(detail::json_text("\"\\\n\u00fc\xfc") == "\"\\\"\\\\\\u000a\u00fc\ufffdfc\"");
+    CHECK(detail::xml_text("<&\x01\xef\xbf\xbf") == "&lt;&amp;?\ufffdef\ufffdbf\ufffdbf");
+    CHECK(detail::first_bytes("a\u20acb", 3) == "a");
+    CHECK(detail::first_bytes("a\u20acb", 4) == "a\u20ac");
+    detail::svg_text out;
+    std::string const name(600, 'x');
+    out("%.1f%% %s %zu %g", 1.25e1, name.c_str(), name.size(), 1e-20);
+    CHECK(out.take() == "12.5% " + name + " 600 1e-20");
 }

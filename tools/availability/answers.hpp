@@ -11,6 +11,7 @@
 #include <perdure/availability/structure/importance.hpp>
 #include <perdure/availability/structure/system_times.hpp>
 #include <perdure/availability/text.hpp>
+#include <perdure/detail/valid_text.hpp>
 
 #include <algorithm>
 #include <cmath>
@@ -42,9 +43,10 @@ struct answers {
     std::string title;
     double down = 0;
     std::optional<availability::estimate<availability::unavailability>> interval;
-    std::optional<availability::long_run_times> times; ///< where every component that matters has rates
-    std::string sets;                            ///< how many minimal cut sets
-    std::vector<availability::cut_set> worst;    ///< the most probable ones
+    std::optional<availability::long_run_times>
+        times;                                ///< where every component that matters has rates
+    std::string sets;                         ///< how many minimal cut sets
+    std::vector<availability::cut_set> worst; ///< the most probable ones
     std::vector<std::string> worst_names;
     std::vector<ranked_event> events; ///< most critical first
     std::vector<point> curve;         ///< from everything up
@@ -138,33 +140,18 @@ inline std::string short_number(double x, char const* format = "%.4g")
     return text;
 }
 
-/// For JSON, which has no infinity and no bytes below 32 in strings.
+/// For JSON, which has no infinity.
 inline std::string json_number(double x)
 {
     return std::isfinite(x) ? short_number(x, "%.17g") : "null";
 }
-inline std::string json_text(std::string_view text)
-{
-    std::string out = "\"";
-    for (char const c : text) {
-        auto const code = static_cast<unsigned char>(c);
-        if (c == '"' || c == '\\') {
-            out += '\\';
-            out += c;
-        } else if (code < 32 || code == 127) {
-            out += "\\u00" + std::string(1, "0123456789abcdef"[code >> 4]) +
-                   "0123456789abcdef"[code & 15];
-        } else {
-            out += c;
-        }
-    }
-    return out + '"';
-}
+using perdure::detail::json_text;
+
 /// What a terminal may show of a name.
 inline std::string plain(std::string_view text)
 {
     std::string out;
-    for (char const c : text) {
+    for (char const c : perdure::detail::valid_text(text)) {
         out += static_cast<unsigned char>(c) < 32 || c == 127 ? '?' : c;
     }
     return out;
@@ -218,7 +205,8 @@ inline void print_table(answers const& a, std::ostream& out)
         for (auto const& e : a.events) {
             width = std::max(width, std::min<std::size_t>(e.name.size(), 40));
         }
-        out << "\n" << std::string("component") + std::string(width - 9, ' ')
+        out << "\n"
+            << std::string("component") + std::string(width - 9, ' ')
             << "  down        share of U  Birnbaum    if down (x U)  if never down (U / x)\n";
         for (std::size_t i = 0; i < a.events.size() && i < 20; ++i) {
             auto const& e = a.events[i];

@@ -5,6 +5,7 @@
 #define PERDURE_TOOLS_AVAILABILITY_CANVAS_HPP
 
 #include "answers.hpp"
+#include <perdure/detail/valid_text.hpp>
 
 #include <cstddef>
 #include <ostream>
@@ -21,20 +22,7 @@ inline constexpr char const* block_colour = "#e6f0fa";
 inline constexpr char const* gate_colour = "#fdf3d8";
 inline constexpr char const* accent = "#c0392b";
 
-inline std::string escaped(std::string_view text)
-{
-    std::string out;
-    for (char const c : text) {
-        switch (c) {
-        case '<': out += "&lt;"; break;
-        case '>': out += "&gt;"; break;
-        case '&': out += "&amp;"; break;
-        case '"': out += "&quot;"; break;
-        default: out += static_cast<unsigned char>(c) < 32 || c == 127 ? '?' : c;
-        }
-    }
-    return out;
-}
+using perdure::detail::xml_text;
 
 /// At most `most` characters, whole UTF-8 sequences.
 inline std::string shortened(std::string_view text, std::size_t most)
@@ -42,11 +30,7 @@ inline std::string shortened(std::string_view text, std::size_t most)
     if (text.size() <= most) {
         return std::string(text);
     }
-    auto end = most - 1;
-    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xc0) == 0x80) {
-        --end;
-    }
-    return std::string(text.substr(0, end)) + "…";
+    return std::string(perdure::detail::first_bytes(text, most - 1)) + "…";
 }
 
 class canvas {
@@ -71,7 +55,7 @@ public:
               double size = 13, char const* colour = ink, char const* more = "")
     {
         body_ << "<text x='" << x << "' y='" << y << "' text-anchor='" << anchor << "' font-size='"
-              << size << "' fill='" << colour << "' " << more << ">" << escaped(words)
+              << size << "' fill='" << colour << "' " << more << ">" << xml_text(words)
               << "</text>\n";
     }
     void raw(std::string const& svg) { body_ << svg << "\n"; }
@@ -79,7 +63,7 @@ public:
     {
         out << "<svg xmlns='http://www.w3.org/2000/svg' width='" << width << "' height='" << height
             << "' viewBox='0 0 " << width << " " << height
-            << "' font-family='Helvetica, Arial, sans-serif'>\n<title>" << escaped(title)
+            << "' font-family='Helvetica, Arial, sans-serif'>\n<title>" << xml_text(title)
             << "</title>\n<rect width='100%' height='100%' fill='white'/>\n"
             << body_.str() << "</svg>\n";
     }

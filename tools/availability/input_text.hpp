@@ -5,6 +5,7 @@
 #define PERDURE_TOOLS_AVAILABILITY_INPUT_TEXT_HPP
 
 #include "text_error.hpp"
+#include <perdure/detail/valid_text.hpp>
 
 #include <algorithm>
 #include <array>
@@ -105,27 +106,7 @@ inline std::string from_windows_1252(std::string_view bytes)
     return out;
 }
 
-/// How many bytes the UTF-8 character at `at` has; 0: none is there.
-inline std::size_t utf8_length(std::string_view text, std::size_t at)
-{
-    auto const byte = [&](std::size_t i) {
-        return at + i < text.size() ? static_cast<unsigned char>(text[at + i]) : 0U;
-    };
-    auto const first = byte(0);
-    std::size_t const length = first < 0x80                     ? 1
-                               : first >= 0xc2 && first < 0xe0  ? 2
-                               : first >= 0xe0 && first < 0xf0  ? 3
-                               : first >= 0xf0 && first <= 0xf4 ? 4
-                                                                : 0;
-    for (std::size_t i = 1; i < length; ++i) {
-        if ((byte(i) & 0xc0U) != 0x80) {
-            return 0;
-        }
-    }
-    bool const wrong = (first == 0xe0 && byte(1) < 0xa0) || (first == 0xed && byte(1) >= 0xa0) ||
-                       (first == 0xf0 && byte(1) < 0x90) || (first == 0xf4 && byte(1) >= 0x90);
-    return wrong ? 0 : length;
-}
+using perdure::detail::utf8_length;
 
 inline void check_utf8(std::string_view text)
 {

@@ -3,6 +3,7 @@
 
 /* Watches hosts and ports: who is up, who is late, and what the verdicts rest on. */
 
+#include <perdure/detail/valid_text.hpp>
 #include <perdure/detector/check.hpp>
 #include <perdure/detector/detector.hpp>
 #include <perdure/detector/prober.hpp>
@@ -28,6 +29,7 @@
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
+using perdure::detail::json_text;
 
 namespace {
 
@@ -86,18 +88,6 @@ std::string clock_text()
     return out.str();
 }
 
-std::string quoted(std::string const& text)
-{
-    std::string result = "\"";
-    for (char const c : text) {
-        if (c == '"' || c == '\\')
-            result += '\\';
-        if (static_cast<unsigned char>(c) >= ' ')
-            result += c;
-    }
-    return result + '"';
-}
-
 template <class T>
 std::string text_of(T const& value)
 {
@@ -110,8 +100,9 @@ void tell(arguments const& a, std::string const& target, std::string const& what
           std::string const& why)
 {
     if (a.json)
-        std::cout << "{\"time\":" << quoted(clock_text()) << ",\"target\":" << quoted(target)
-                  << ",\"status\":" << quoted(what) << ",\"because\":" << quoted(why) << "}\n";
+        std::cout << "{\"time\":" << json_text(clock_text()) << ",\"target\":" << json_text(target)
+                  << ",\"status\":" << json_text(what) << ",\"because\":" << json_text(why)
+                  << "}\n";
     else
         std::cout << clock_text() << "  " << target << "  " << what << ": " << why << '\n';
     std::cout.flush();

@@ -52,8 +52,10 @@ public:
     /// Records one heartbeat. Pass heartbeats in the order of their arrival.
     void operator()(heartbeat const& h, time_point at)
     {
-        *out_ << std::chrono::nanoseconds(at.time_since_epoch()).count() << ' ' << h.node << ' '
-              << h.boot << ' ' << h.sequence << ' ' << h.interval.count()
+        // The stream's locale may group digits, and its flags may change their base.
+        *out_ << std::to_string(std::chrono::nanoseconds(at.time_since_epoch()).count()) << ' '
+              << std::to_string(h.node) << ' ' << std::to_string(h.boot) << ' '
+              << std::to_string(h.sequence) << ' ' << std::to_string(h.interval.count())
               << (h.leaving ? " leaving\n" : "\n");
     }
 

@@ -5,6 +5,7 @@
 #define PERDURE_PLACEMENT_MOVEMENT_SVG_HPP
 
 #include <perdure/detail/svg_text.hpp>
+#include <perdure/detail/valid_text.hpp>
 #include <perdure/placement/movement_plan.hpp>
 
 #include <algorithm>
@@ -131,9 +132,9 @@ inline std::string movement_svg(movement_plan const& plan)
         auto const wide = [&](std::uint32_t copies) { return bar * copies / most; };
         auto const text_y = y[i] + 15;
         out("<text x=\"%.1f\" y=\"%.1f\" text-anchor=\"end\">", left - 8, text_y);
-        out.raw(detail::escaped(n.name.substr(0, 30)) + "</text>");
+        out.raw(detail::xml_text(detail::first_bytes(n.name, 30)) + "</text>");
         out("<text x=\"%.1f\" y=\"%.1f\">", right + bar + 8, text_y);
-        out.raw(detail::escaped(n.name.substr(0, 30)) + "</text>\n");
+        out.raw(detail::xml_text(detail::first_bytes(n.name, 30)) + "</text>\n");
         for (auto [at, copies] : {std::pair{left, n.before}, std::pair{right, n.after}}) {
             out("<rect x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"%.1f\" fill=\"#f0f0f0\"/>", at,
                 y[i], bar, thick);

@@ -5,6 +5,7 @@
 #define PERDURE_WORLD_METRICS_HPP
 
 #include <perdure/config.hpp>
+#include <perdure/detail/valid_text.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -13,6 +14,7 @@
 #include <cstdint>
 #include <ios>
 #include <locale>
+#include <map>
 #include <ostream>
 #include <set>
 #include <sstream>
@@ -30,7 +32,7 @@ namespace perdure {
  */
 struct metric_label {
     std::string_view name{}; ///< Letters, digits and `_`; it does not start with a digit.
-    std::string value{};     ///< Any text in UTF-8.
+    std::string value{}; ///< Any text. A byte that is not UTF-8 appears as U+FFFD and its number.
 };
 
 /** The value of a sample. It converts from a number, a `bool`, or a duration, which becomes seconds.
@@ -88,7 +90,8 @@ public:
 
     /** Adds a sample of a number that only grows. By convention, its name ends in `_total`.
      *
-     *  @throws std::invalid_argument, without effect, if a name is malformed, the metric has another type, or it already has a sample with these labels.
+     *  @throws std::invalid_argument, without effect, if a name is malformed, two labels have one name, the metric has another type, or it
+     *          already has a sample with these labels.
      */
     void counter(std::string_view name, std::string_view help, metric_value const& value,
                  labels const& l = {})
@@ -143,17 +146,27 @@ private:
     {
         auto series = checked(name);
         char separator = '{';
-        for (auto const& l : all)
-            if (!l.value.empty())
-                series += std::exchange(separator, ',') + checked(l.name) + "=\"" +
-                          escaped(l.value, true) + '"';
+        std::map<std::string_view, std::string> sorted;
+        for (auto const& l : all) {
+            if (l.value.empty())
+                continue;
+            auto const label = checked(l.name) + "=\"" + escaped(l.value, true) + '"';
+            if (l.name == "__name__" || !sorted.emplace(l.name, label).second)
+                throw std::invalid_argument("the metric " + std::string(name) +
+                                            " already has the label " + std::string(l.name));
+            series += std::exchange(separator, ',') + label;
+        }
         if (separator == ',')
             series += '}';
+
+        std::string identity(name); // Prometheus ignores the order of labels.
+        for (auto const& label : sorted)
+            identity += ',' + label.second;
 
         auto f = std::ranges::find(families_, name, &family::name);
         if (f != families_.end() && f->type != type)
             throw std::invalid_argument("the metric " + f->name + " is both a counter and a gauge");
-        if (!series_.insert(series).second)
+        if (!series_.insert(std::move(identity)).second)
             throw std::invalid_argument(
                 "two samples are called " + series +
                 "; give each object its own name with perdure::with_name(\"name\", object)");
@@ -181,7 +194,7 @@ private:
     static std::string escaped(std::string_view text, bool in_quotes)
     {
         std::string result;
-        for (char const c : text) {
+        for (char const c : detail::valid_text(text)) {
             if (c == '\\' || c == '\n' || (c == '"' && in_quotes))
                 result += '\\';
             result += c == '\n' ? 'n' : c;
