@@ -328,3 +328,25 @@ TEST_CASE("peer_link_options: an address is a host and a port", "[replicated][co
     CHECK(!refused([](auto& o) { o.silence_max = std::chrono::milliseconds(1); }).empty());
     CHECK(!refused([](auto& o) { o.retry_max = std::chrono::hours(1000); }).empty());
 }
+
+TEST_CASE("peer format: memory grows with the bytes that arrive", "[replicated][core]")
+{
+    constexpr std::uint32_t size = 1'000'000;
+    peer_inbox in(size);
+    std::span<std::byte const> message;
+    error_code ec;
+    bytes part(4 + 1000);
+    store_little(part.data(), size);
+    auto kind = format::kind::first;
+    for (std::size_t arrived = 1000; arrived <= size; arrived += 1000) {
+        REQUIRE(in.take({static_cast<std::uint8_t>(kind), 0, part}, message, ec) ==
+                (arrived == size));
+        REQUIRE(in.held() >= arrived);
+        REQUIRE(in.held() <= 4 * arrived);
+        kind = format::kind::more;
+        part.resize(1000);
+    }
+    CHECK(message.size() == size);
+    in.release();
+    CHECK(in.held() == 0);
+}

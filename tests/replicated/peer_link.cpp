@@ -4,6 +4,7 @@
 #include "support/driver_contract.hpp"
 #include "support/seeds.hpp"
 #include <perdure/bytes/codec.hpp>
+#include <perdure/replicated/detail/peer_outbox.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/simulation/cluster.hpp>
 
@@ -22,6 +23,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <sstream>
 #include <string>
 #include <tuple>
@@ -544,6 +546,99 @@ TEST_CASE("peer_link: it may be destroyed by who is told of an event", "[replica
 
 namespace {
 
+/// Greets member 1, sends the first `bytes` of a message of 8 MiB on each channel, and stays.
+asio::awaitable<void> begin_messages(world w, tcp::endpoint to, member_id self, std::size_t bytes)
+{
+    namespace format = perdure::detail::peer_format;
+    perdure::detail::peer_outbox out(4096);
+    out.put_greeting({.from = self, .to = 1, .message_bytes_max = 1, .boot = 7, .cluster = "test"});
+    out.put_beat();
+    world::stream s(w);
+    co_await s.async_connect(to, asio::use_awaitable);
+    std::array<std::span<std::byte const>, 1> next;
+    for (std::size_t sent = 0; sent <= format::channels * bytes && out.gather(next) != 0;) {
+        if (sent == 0 &&
+            bytes != 0) { // Only now, because other channels would overtake the greeting.
+            std::vector<std::byte> const message(8 << 20);
+            for (std::uint8_t channel = 0; channel != format::channels; ++channel)
+                out.put_message(channel, message);
+        }
+        sent += co_await asio::async_write(s, asio::buffer(next[0].data(), next[0].size()),
+                                           asio::use_awaitable);
+        out.written(next[0].size());
+    }
+    for (char ignored = 0;;)
+        co_await s.async_read_some(asio::buffer(&ignored, 1), asio::use_awaitable);
+}
+
+void add_caller(group& g, std::string const& process, member_id id, std::size_t bytes)
+{
+    g.c.add(process, [to = tcp::endpoint(g.c.address("m1"), 7000), id, bytes](world const& w) {
+        asio::co_spawn(w.get_executor(), begin_messages(w, to, id, bytes), asio::detached);
+    });
+}
+
+} // namespace
+
+TEST_CASE("peer_link: incomplete messages share one budget, and others still pass",
+          "[replicated][sim]")
+{
+    group g(2);
+    auto o = g.options(1);
+    o.welcomes_strangers = true;
+    o.message_bytes_max = 8 << 20;
+    o.silence_max = 1min;
+    g.start("m1", o);
+    o.self = 2;
+    g.start("m2", o);
+    // Each takes 16 of the 64 MiB.
+    for (member_id id = 3; id != 9; ++id)
+        add_caller(g, name(id), id, 600'000);
+    g.c.run_for(5s);
+    auto const dropped = g.count(1, event::disconnected, errc::overloaded);
+    CHECK(dropped >= 2);
+    CHECK(dropped <= 3);
+    CHECK_FALSE(g[2].try_send(1, text(100'000)));
+    g.c.run_for(20s); // Long enough for the link to check its invariants.
+    CHECK(g.read(1).size() == 1);
+    CHECK(g.all_connected());
+}
+
+TEST_CASE("peer_link: a peer may be removed while its new connection replaces the old one",
+          "[replicated][sim]")
+{
+    group g(1);
+    auto o = g.options(1);
+    o.welcomes_strangers = true;
+    o.on_event = [&g, record = o.on_event](perdure::peer_link_event const& e) {
+        record(e);
+        if (e.kind == event::disconnected)
+            g[1].remove_peer(e.peer);
+    };
+    g.start("m1", o);
+    for (auto const* process : {"old", "new"}) {
+        add_caller(g, process, 2, 0);
+        g.c.run_for(100ms);
+    }
+    CHECK(g.count(1, event::connected) == 1);
+    CHECK(g.count(1, event::disconnected, asio::error::connection_reset) == 1);
+    CHECK(g[1].status().empty());
+}
+
+TEST_CASE("peer_link: a star listens on IPv4 where the World has no IPv6", "[replicated][sim]")
+{
+    group g(2);
+    auto o = g.options(1);
+    o.listen = "*:7000";
+    o.peers = {{2, ""}};
+    g.start("m1", o);
+    g.start(2);
+    g.c.run_for(1s);
+    CHECK(g.all_connected());
+}
+
+namespace {
+
 /// Passes bytes on and changes one now and then.
 asio::awaitable<void> pass(std::shared_ptr<world::stream> from, std::shared_ptr<world::stream> to,
                            world w, int& changed)
@@ -938,4 +1033,31 @@ TEST_CASE("peer_link: in the real world, by name", "[replicated][asio]")
     CHECK(ec == asio::error::address_in_use);
     CHECK_THROWS_AS(perdure::peer_link(io, {.self = 1, .listen = "localhost:1"}),
                     std::invalid_argument);
+}
+
+TEST_CASE("peer_link: a star listens on IPv4 and IPv6", "[replicated][asio]")
+{
+    asio::io_context io;
+    perdure::peer_link one(io, {.self = 1, .listen = "*:0", .welcomes_strangers = true});
+    one.open();
+    if (one.address().starts_with("0.0.0.0"))
+        SKIP("no socket has both families here");
+    auto const port = one.address().substr(one.address().rfind(':'));
+    auto const reaches = [&](member_id self, std::string const& host) {
+        std::optional<event> heard;
+        perdure::peer_link other(io, {.self = self,
+                                      .peers = {{1, host + port}},
+                                      .on_event = [&](auto const& e) { heard = e.kind; }});
+        other.open();
+        while (!heard || (heard == event::connected &&
+                          (one.status().size() < self - 1 || !one.status().back().connected)))
+            io.run_one();
+        return heard == event::connected;
+    };
+    REQUIRE(reaches(2, "127.0.0.1"));
+    CHECK(one.status().back().address.starts_with("127.0.0.1:"));
+    error_code ec;
+    tcp::acceptor(io, tcp::v6()).bind({asio::ip::address_v6::loopback(), 0}, ec);
+    if (!ec)
+        CHECK(reaches(3, "[::1]"));
 }

@@ -47,8 +47,8 @@ public:
 struct peer_link_options {
     member_id self = 0; ///< This member's id.
     /// The address at which others connect: an address of this machine with a port, such as
-    /// "0.0.0.0:7001". Port 0 lets the system choose. Empty: the link does not listen, and dials
-    /// all others.
+    /// "0.0.0.0:7001", or "*:7001" for all addresses of IPv4 and IPv6. Port 0 lets the system
+    /// choose. Empty: the link does not listen, and dials all others.
     std::string listen{};
     /// The group's name. Members of other groups are refused. At most 255 bytes.
     std::string cluster{};
@@ -61,7 +61,9 @@ struct peer_link_options {
     /// Empty: plain connections.
     std::shared_ptr<stream_security const> security{};
 
-    /// Longer messages are neither sent nor received. At most 1 GiB.
+    /// Longer messages are neither sent nor received. At most 1 GiB. The incomplete messages of all
+    /// peers together may take eight times this much memory, or 64 MiB if that is more. Beyond that,
+    /// the link drops connections that hold much, with errc::overloaded.
     std::uint32_t message_bytes_max = 64U * 1024 * 1024;
     /// The size of the send queue for each peer and channel. A longer message waits alone. At least
     /// 4 KiB.

@@ -8,6 +8,7 @@
 #include <perdure/replicated/detail/peer_inbox.hpp>
 #include <perdure/replicated/detail/peer_outbox.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -44,17 +45,17 @@ struct peer_connection {
     }
 
     std::span<std::byte const> unread() const { return {read.data() + begin, end - begin}; }
-    /// Where the next bytes go: room for the rest of a frame at least.
+    /// Where the next bytes go. The buffer grows only when a read has filled it, so a quiet peer
+    /// costs little memory.
     std::span<std::byte> room()
     {
-        // A caller gets little memory until it is welcomed.
-        auto const size =
-            stage < peer_stage::welcomed ? peer_format::greeting_bytes_max : read_bytes;
         BOOST_ASSERT(begin <= end && end <= read.size());
+        if (read.empty())
+            read.resize(peer_format::greeting_bytes_max);
+        else if (end == read.size() && stage >= peer_stage::welcomed)
+            read.resize((std::min)(4 * read.size(), read_bytes));
         if (begin == end)
             begin = end = 0;
-        if (read.size() < size)
-            read.resize(size);
         if (begin != 0 && read.size() - end < peer_format::frame_bytes_max) {
             std::memmove(read.data(), read.data() + begin, end - begin);
             end -= std::exchange(begin, 0);
@@ -77,6 +78,7 @@ struct peer_connection {
     std::size_t begin = 0; ///< The first unused byte in `read`.
     std::size_t end = 0;   ///< The end of the bytes in `read`.
     peer_inbox inbox;
+    std::uint64_t counted = 0; ///< The part of the link's budget that `inbox` has.
     peer_outbox outbox;
 };
 

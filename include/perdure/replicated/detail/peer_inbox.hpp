@@ -10,6 +10,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <new>
 #include <span>
 #include <utility>
 #include <vector>
@@ -18,7 +19,8 @@ namespace perdure::detail {
 
 /// Makes messages of the frames of one connection. Holds the begun message of each channel, and nothing else.
 ///
-/// Invariant: a begun message is incomplete, and within the limit.
+/// Invariant: a begun message is incomplete, and within the limit. Its memory is at most four times
+/// the bytes that have arrived, whatever length the peer has announced.
 class peer_inbox {
 public:
     explicit peer_inbox(std::uint32_t message_bytes_max) : message_bytes_max_(message_bytes_max) {}
@@ -27,13 +29,11 @@ public:
      *
      *  @param message  is set if one is complete now; it views the frame or *this, until the next call.
      *  @returns        whether one is.
-     *  @par Errors     malformed: the parts do not fit together; too_large. Nothing was taken; the connection is at its end.
+     *  @par Errors     malformed: the parts do not fit together; too_large; overloaded: there is no memory. Nothing was taken; the connection is at its end.
      */
     bool take(peer_format::frame const& f, std::span<std::byte const>& message, error_code& ec)
     {
-        // A large message is not kept longer than its reader needs it.
-        if (read_)
-            *std::exchange(read_, nullptr) = {};
+        release();
         ec = {};
         auto const kind = static_cast<peer_format::kind>(f.kind);
         if (kind == peer_format::kind::beat || kind > peer_format::kind::more)
@@ -67,10 +67,13 @@ public:
                 return false;
             part = in.bytes(in.remaining());
             large.size = size;
-            large.bytes.reserve(size);
         }
         if (part.size() > large.size - large.bytes.size()) {
             ec = errc::malformed;
+            return false;
+        }
+        if (!make_room(large, large.bytes.size() + part.size())) {
+            ec = errc::overloaded;
             return false;
         }
         large.bytes.insert(large.bytes.end(), part.begin(), part.end());
@@ -81,13 +84,45 @@ public:
         return true;
     }
 
+    /// Frees the message that take() has returned.
+    void release() noexcept
+    {
+        if (!read_)
+            return;
+        held_ -= read_->bytes.capacity();
+        *std::exchange(read_, nullptr) = {};
+    }
+    /// Frees all messages. The connection must not take more frames.
+    void clear() noexcept { *this = peer_inbox(message_bytes_max_); }
+    /// The bytes of memory that the begun messages take.
+    std::uint64_t held() const noexcept { return held_; }
+
 private:
     struct begun {
         std::size_t size = 0; ///< When it is complete; 0 while there is none.
         std::vector<std::byte> bytes;
     };
 
+    // The steps end at the message's size, so growing copies at most a third of it.
+    bool make_room(begun& large, std::size_t needed)
+    {
+        auto const before = large.bytes.capacity();
+        if (needed <= before)
+            return true;
+        auto room = large.size;
+        while (room / 4 >= needed)
+            room /= 4;
+        try {
+            large.bytes.reserve(room);
+        } catch (std::bad_alloc const&) {
+            return false;
+        }
+        held_ += large.bytes.capacity() - before;
+        return true;
+    }
+
     std::uint32_t message_bytes_max_;
+    std::uint64_t held_ = 0;
     std::array<begun, peer_format::channels> begun_{};
     begun* read_ = nullptr; ///< Its message was handed out.
 };

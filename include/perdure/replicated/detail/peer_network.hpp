@@ -9,6 +9,7 @@
 #include <perdure/replicated/detail/peer_engine.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/any_streams.hpp>
+#include <perdure/world/detail/any_address.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/buffer.hpp>
@@ -46,6 +47,7 @@ namespace perdure::detail {
  *  2. A link is established and a call is not. Both belong to their peer.
  *  3. Strangers are few, and neither established nor closed.
  *  4. A connection has at most one read and one write in flight.
+ *  5. The incomplete messages of all connections fit into one budget.
  */
 template <class World>
 class peer_network final : public peer_engine,
@@ -88,13 +90,15 @@ public:
           acceptor_(world_),
           boot_(world_.entropy())
     {
-        if (!options_.listen.empty()) {
+        if (host_port at; at.parse(options_.listen) && at.host == "*") {
+            listen_ = {any_address<typename World::acceptor>(world_), at.port};
+        } else if (!options_.listen.empty()) {
             error_code ec;
             listen_ = number(options_.listen, ec);
             if (ec)
-                throw std::invalid_argument(
-                    "peer_link_options::listen is '" + options_.listen +
-                    "'; an IP address of this machine with a port, such as 0.0.0.0:7001");
+                throw std::invalid_argument("peer_link_options::listen is '" + options_.listen +
+                                            "'; an IP address of this machine with a port, such as "
+                                            "0.0.0.0:7001, or *:7001");
         }
         for (auto const& p : options_.peers)
             put_peer(p);
@@ -251,7 +255,10 @@ private:
         for (auto const& c : strangers_)
             if (c->stage == stage::open || c->stage > stage::refused)
                 return 3;
-        return 0;
+        std::uint64_t counted = 0;
+        for (auto const& c : connections())
+            counted += c->counted;
+        return counted == held_ && held_ <= budget() ? 0 : 5;
     }
 
     // -- calling and being called
@@ -454,11 +461,13 @@ private:
     {
         BOOST_ASSERT(c->stage == stage::greeting || c->stage == stage::welcomed);
         BOOST_ASSERT(peers_.contains(c->peer));
-        std::erase(strangers_, c);
+        // It stays among the strangers meanwhile, so that remove_peer(), close() and stop() find it.
         if (auto const old = peers_.find(c->peer)->second.link)
             lose(old, asio::error::connection_reset);
         if (c->stage == stage::closed)
             return; // The listener has closed it.
+        std::erase(strangers_, c);
+        accept();
         peer& p = peers_.find(c->peer)->second;
         if (p.call != c)
             give_up_call(p);
@@ -521,13 +530,48 @@ private:
             if (c->stage == stage::open && c->inbox.take(f, message, ec)) {
                 any = true;
                 listener_->message_received(c->peer, message);
+                c->inbox.release();
             }
             if (ec)
                 lose(c, ec);
+            if (c->stage == stage::open && c->inbox.held() != c->counted)
+                keep_budget(*c);
         }
         if (any && listener_)
             listener_->messages_end();
         read(c);
+    }
+
+    /// One peer alone never exceeds it, even with the longest message on every channel.
+    std::uint64_t budget() const
+    {
+        return std::uint64_t{peer_format::channels} *
+               (std::max)(options_.message_bytes_max, std::uint32_t{8} << 20);
+    }
+
+    /// Counts a connection's incomplete messages, and drops large holders until all fit. Waiting
+    /// would not help, because incomplete messages free nothing.
+    void keep_budget(connection& changed)
+    {
+        held_ += changed.inbox.held();
+        held_ -= std::exchange(changed.counted, changed.inbox.held());
+        while (held_ > budget()) {
+            auto all = connections();
+            auto const take_largest = [&all] {
+                auto const at = std::ranges::max_element(all, {}, &connection::counted);
+                auto largest = std::move(*at);
+                all.erase(at);
+                return largest;
+            };
+            auto dropped = take_largest();
+            // The largest one may finish. Otherwise many senders could displace each other for ever.
+            if (dropped->counted <= budget() / 2)
+                dropped = take_largest();
+            dropped->inbox.clear();
+            lose(dropped, errc::overloaded,
+                 "the incomplete messages of all peers exceed " + std::to_string(budget()) +
+                     " bytes");
+        }
     }
 
     void write(connection_ptr const& c)
@@ -575,6 +619,7 @@ private:
     {
         error_code ignored;
         c.stage = stage::closed;
+        held_ -= std::exchange(c.counted, 0);
         c.stream.close(ignored);
     }
 
@@ -756,7 +801,10 @@ private:
     }
     static std::string text(endpoint const& e)
     {
-        return to_string(host_port{e.address().to_string(), e.port()});
+        auto address = e.address();
+        if (address.is_v6() && address.to_v6().is_v4_mapped())
+            address = asio::ip::make_address_v4(asio::ip::v4_mapped, address.to_v6());
+        return to_string(host_port{address.to_string(), e.port()});
     }
 
     World world_;
@@ -772,6 +820,7 @@ private:
     bool accepting_ = false;
     bool deaf_ = false; ///< The last accept failed.
     unsigned turn_ = 1;
+    std::uint64_t held_ = 0; ///< The memory of all incomplete messages.
 
     std::map<member_id, peer> peers_;
     std::vector<connection_ptr> strangers_; ///< Incoming connections that are not established yet.

@@ -1,0 +1,37 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORLD_DETAIL_ANY_ADDRESS_HPP
+#define PERDURE_WORLD_DETAIL_ANY_ADDRESS_HPP
+
+#include <perdure/error.hpp>
+
+#include <boost/asio/error.hpp>
+#include <boost/asio/ip/address.hpp>
+
+namespace perdure::detail {
+
+/** The address at which a `Socket` of this World listens on all addresses of the machine.
+ *
+ *  That is "::" if it includes IPv4, and "0.0.0.0" otherwise. It includes IPv4 if it takes the port
+ *  away from a socket of IPv4.
+ */
+template <class Socket, class World>
+asio::ip::address any_address(World const& world)
+{
+    asio::ip::address const v4 = asio::ip::address_v4::any();
+    asio::ip::address const v6 = asio::ip::address_v6::any();
+    Socket first(world);
+    Socket second(world);
+    error_code ec;
+    first.open({v6, 0}, ec);
+    if (ec)
+        return v4;
+    auto const port = first.local_endpoint(ec).port();
+    second.open({v4, port}, ec);
+    return ec == asio::error::address_in_use ? v6 : v4;
+}
+
+} // namespace perdure::detail
+
+#endif
