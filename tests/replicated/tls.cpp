@@ -19,6 +19,7 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/x509.h>
+#include <openssl/x509v3.h>
 #include <optional>
 #include <string>
 #include <vector>
@@ -41,12 +42,23 @@ using certificate_ptr = std::unique_ptr<X509, freed<X509, X509_free>>;
 /// Signs certificates, and writes them to files.
 class authority {
 public:
-    authority(std::string directory, std::string name)
+    /// With a `root`, it is an intermediate authority.
+    authority(std::string directory, std::string name, authority const* root = nullptr)
         : directory_(std::move(directory)),
           name_(std::move(name)),
           key_(EVP_EC_gen("P-256")),
           certificate_(sign(key_.get()))
     {
+        if (root) {
+            auto* const may_sign =
+                X509V3_EXT_conf_nid(nullptr, nullptr, NID_basic_constraints, "critical,CA:TRUE");
+            X509_set_version(certificate_.get(), 2);
+            X509_add_ext(certificate_.get(), may_sign, -1);
+            X509_EXTENSION_free(may_sign);
+            X509_set_issuer_name(certificate_.get(),
+                                 X509_get_subject_name(root->certificate_.get()));
+            CHECK(X509_sign(certificate_.get(), root->key_.get(), EVP_sha256()) > 0);
+        }
         write(file(".pem"), [&](FILE* f) { return PEM_write_X509(f, certificate_.get()); });
     }
 
@@ -176,6 +188,24 @@ TEST_CASE("tls: peers with certificates of one authority talk", "[replicated][as
     both.one.async_close([&](error_code ec) { closed = ec; });
     CHECK(both.run_until([&] { return closed.has_value(); }));
     CHECK(closed == error_code());
+}
+
+TEST_CASE("tls: an intermediate authority admits its own members, and no others of its root",
+          "[replicated][asio]")
+{
+    temporary_directory const files;
+    authority company(files.path(), "company");
+    authority orders(files.path(), "orders", &company);
+    auto const member = orders.member("1");
+    pair_of_peers both(perdure::tls(member), perdure::tls(orders.member("2")));
+    CHECK(both.run_until([&] { return both.connected(); }));
+
+    auto stranger = company.member("1");
+    stranger.authorities = member.authorities;
+    pair_of_peers apart(perdure::tls(stranger), perdure::tls(member));
+    CHECK(apart.run_until(
+        [&] { return apart.said.find("certificate verify failed") != std::string::npos; }));
+    CHECK_FALSE(apart.connected());
 }
 
 TEST_CASE("tls: who has no certificate of the authority is kept out", "[replicated][asio]")

@@ -490,10 +490,13 @@ TEST_CASE("S3: over TLS, only with a server whose certificate is right",
         std::unique_ptr<X509, void (*)(X509*)> const c(X509_new(), X509_free);
         X509_gmtime_adj(X509_getm_notBefore(c.get()), -60);
         X509_gmtime_adj(X509_getm_notAfter(c.get()), 3600);
-        for (auto* const name : {X509_get_subject_name(c.get()), X509_get_issuer_name(c.get())})
+        auto const call = [](X509_NAME* name, char const* text) {
             X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC,
-                                       reinterpret_cast<unsigned char const*>("localhost"), -1, -1,
-                                       0);
+                                       reinterpret_cast<unsigned char const*>(text), -1, -1, 0);
+        };
+        call(X509_get_subject_name(c.get()), "localhost");
+        // As with an intermediate authority, the client does not know the trusted one's issuer.
+        call(X509_get_issuer_name(c.get()), "company");
         X509_set_pubkey(c.get(), key.get());
         REQUIRE(X509_sign(c.get(), key.get(), EVP_sha256()) > 0);
         auto* const f = std::fopen(certificate_file.c_str(), "w");

@@ -21,6 +21,7 @@
 
 #include <memory>
 #include <openssl/ssl.h>
+#include <openssl/x509_vfy.h>
 #include <string>
 #include <utility>
 
@@ -199,7 +200,8 @@ struct tls_files {
     /// they must include both server and client. Empty: none, which clients of an etcd may use.
     std::string certificate{};
     std::string key{}; ///< The certificate's private key, not encrypted.
-    /// The certificates of the authorities whose signature admits a member.
+    /// The certificates of the authorities whose signature admits a member. For an intermediate
+    /// authority, leave out its root, which would admit everybody else below that root.
     std::string authorities{};
 };
 
@@ -222,6 +224,9 @@ inline std::shared_ptr<stream_security const> tls(std::shared_ptr<asio::ssl::con
 {
     context->set_verify_mode(asio::ssl::verify_peer | asio::ssl::verify_fail_if_no_peer_cert);
     SSL_CTX_set_min_proto_version(context->native_handle(), TLS1_3_VERSION);
+    // By default, OpenSSL trusts an authority only if it has signed itself.
+    X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context->native_handle()),
+                                X509_V_FLAG_PARTIAL_CHAIN);
     return std::make_shared<detail::tls_security>(std::move(context));
 }
 

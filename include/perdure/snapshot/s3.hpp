@@ -318,6 +318,8 @@ private:
         SSL_CTX_set_min_proto_version(context.get(), TLS1_2_VERSION);
         SSL_CTX_set_verify(context.get(), o.verify_certificate ? SSL_VERIFY_PEER : SSL_VERIFY_NONE,
                            nullptr);
+        // By default, OpenSSL trusts an authority only if it has signed itself.
+        X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.get()), X509_V_FLAG_PARTIAL_CHAIN);
         auto const read =
             o.authorities.empty()
                 ? SSL_CTX_set_default_verify_paths(context.get())
