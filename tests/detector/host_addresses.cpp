@@ -8,6 +8,7 @@
 #include <perdure/simulation/cluster.hpp>
 
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/v6_only.hpp>
 
 #include <chrono>
 #include <map>
@@ -44,7 +45,7 @@ struct names : detail::streams_inside {
 
 } // namespace
 
-TEST_CASE("host_addresses: looks again until the node is well, and when it has restarted",
+TEST_CASE("host_addresses: follows a name, even if it changes while its node is up",
           "[detector][sim]")
 {
     auto const dns = std::make_shared<names>();
@@ -77,7 +78,10 @@ TEST_CASE("host_addresses: looks again until the node is well, and when it has r
     machines.run_for(5s);
     auto const lookups = dns->lookups;
     machines.run_for(60s);
-    CHECK(dns->lookups == lookups);
+    CHECK(dns->lookups == lookups + 8);
+    dns->known["b"] = {"10.0.0.8"}; // The name follows long after the node has moved.
+    machines.run_for(15s);
+    CHECK(sent_to == std::set<std::string>{"10.0.0.8:71", "10.0.0.3:72"});
 
     dns->known["b"] = {"10.0.0.9",
                        "fd00::2"}; // It comes back elsewhere, sooner than anybody looks.
@@ -179,4 +183,31 @@ TEST_CASE("heartbeats: peers by name", "[detector][asio]")
               other.add_peer({.node = 7, .at = other.local_endpoint(), .host = "db:1"});
           }) == "heartbeat_peer::host of node 7 is 'db:1'; with it, `at` has to be left out");
     CHECK(other.peers() == std::vector<node_id>{1});
+}
+
+TEST_CASE("heartbeats: a node that is listed by name hears IPv4 and IPv6", "[detector][asio]")
+{
+    asio::io_context io;
+    udp::socket taken(io);
+    error_code ec;
+    taken.open(udp::v6(), ec);
+    taken.bind({asio::ip::address_v6::loopback(), 0}, ec);
+    asio::ip::v6_only only_v6;
+    udp::socket fresh(io);
+    fresh.open(udp::v6(), ec);
+    if (ec || taken.local_endpoint().port() == 0 || (fresh.get_option(only_v6), only_v6.value()))
+        SKIP("no socket has both families here");
+    auto const port = taken.local_endpoint().port();
+    taken.close();
+
+    heartbeats one(io, {.node = 1, .peers = {{.node = 1, .host = "one:" + std::to_string(port)}}});
+    heartbeats two(io, {.node = 2, .peers = {{1, {asio::ip::address_v4::loopback(), port}}}});
+    heartbeats three(io, {.node = 3, .peers = {{1, {asio::ip::address_v6::loopback(), port}}}});
+    one.add_peer(2);
+    one.add_peer(3);
+    for (auto* node : {&one, &two, &three})
+        node->open();
+    REQUIRE(one.local_endpoint().address().is_v6());
+    while (one.status(2) != peer_status::up || one.status(3) != peer_status::up)
+        io.run_one();
 }

@@ -9,6 +9,8 @@
 #include <perdure/detector/heartbeat_sender.hpp>
 #include <perdure/detector/work_monitor.hpp>
 #include <perdure/fwd.hpp>
+#include <perdure/world/any_datagrams.hpp>
+#include <perdure/world/detail/any_address.hpp>
 
 #include <boost/asio/ip/udp.hpp>
 
@@ -39,9 +41,9 @@ concept looks_up_names = std::same_as<World, system_world> || has_streams<World>
 struct heartbeat_peer {
     node_id node = 0;             ///< The node's id.
     asio::ip::udp::endpoint at{}; ///< The address at which it listens.
-    /// A host name and port instead of `at`: "orders-3:7100". The name is resolved at once, and
-    /// again while the node is not up or has restarted. If this node's own entry has a name, it
-    /// listens at that port on all its IPv4 addresses.
+    /// A host name and port instead of `at`: "orders-3:7100". The name is resolved at once, then
+    /// every 5 s while the node is not up, and every 15 s while it is. If this node's own entry has a
+    /// name, it listens at that port on all its addresses, of IPv4 and IPv6.
     std::string host{};
 };
 
@@ -219,7 +221,7 @@ private:
 
     template <class Source>
     basic_heartbeats(Source& source, options_type const& o, std::shared_ptr<work_watch> const& work)
-        : detector(source, for_detector(o, work)),
+        : detector(source, for_detector(source, o, work)),
           sender_(std::make_shared<basic_heartbeat_sender<World>>(source, for_sender(o))),
           listeners_(std::make_shared<listener_list>(sender_)),
           hosts_(make_hosts(source)),
@@ -269,15 +271,19 @@ private:
             return nullptr;
     }
 
-    static auto for_detector(options_type const& o, std::shared_ptr<work_watch> const& work)
+    template <class Source>
+    static auto for_detector(Source& source, options_type const& o,
+                             std::shared_ptr<work_watch> const& work)
     {
         basic_detector_options<Estimator> d;
         for (auto const& p : o.peers)
             if (p.node == o.node) {
                 auto const [at, name] = place_of(p);
-                d.listener.listen = name.host.empty()
-                                        ? at
-                                        : asio::ip::udp::endpoint(asio::ip::udp::v4(), name.port);
+                d.listener.listen = at;
+                if (!name.host.empty())
+                    d.listener.listen = {detail::any_address<any_world::datagram_socket>(
+                                             detail::erase_source_with_datagrams<World>(source)),
+                                         name.port};
             }
         d.listener.cluster = o.cluster;
         d.listener.keys = o.keys;

@@ -26,13 +26,16 @@ namespace perdure::detail {
 /* The addresses of nodes that are known by name.
  *
  * A name is resolved at once, and again every `pause` until the node is up. The name may not exist
- * before the node starts, and the node may restart elsewhere. If a name has several addresses, all
- * count. While a name cannot be looked up, the old addresses stay.
+ * before the node starts, and the node may restart elsewhere. After that it is resolved every
+ * `pause_while_up`, because a name may follow its node late, and hearing a node does not prove that
+ * it hears us. If a name has several addresses, all count. While a name cannot be looked up, the old
+ * addresses stay.
  */
 class host_addresses : public driver<host_addresses, any_world> {
 public:
     using endpoint = asio::ip::udp::endpoint;
     static constexpr std::chrono::seconds pause{5};
+    static constexpr std::chrono::seconds pause_while_up{15};
 
     /** @param world  has its streams, which look up names
      *  @param boot   returns the boot id of a node that is up, else 0
@@ -81,6 +84,7 @@ private:
         std::uint64_t number = 0; // distinguishes repeated additions of one node
         std::vector<endpoint> found{};
         boot_id boot = 0; // the node's boot id at the last lookup
+        time_point looked_up{};
         bool resolving = false;
     };
 
@@ -88,8 +92,10 @@ private:
     {
         for (auto& [node, h] : hosts_) {
             auto const boot = boot_(node);
-            if (h.resolving || (!h.found.empty() && boot != 0 && boot == h.boot))
+            bool const is_settled = !h.found.empty() && boot != 0 && boot == h.boot;
+            if (h.resolving || (is_settled && world_.now() - h.looked_up < pause_while_up))
                 continue;
+            h.looked_up = world_.now();
             h.boot = boot;
             h.resolving = true;
             resolve(world_, h.name.host, std::to_string(h.name.port),
