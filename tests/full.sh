@@ -27,6 +27,7 @@ searches standby | backups, 500 seeds | PERDURE_SEEDS=500 tests/run.sh standby/b
 searches transaction | a coordinator without a fence does harm | PERDURE_SEEDS=20000 tests/run.sh transaction/group -- '*without a fence*'
 searches placement | placement, 20 000 random clusters | PERDURE_SEEDS=20000 tests/run.sh placement/{load_report,loss,movement_plan,placement_codec,placement_map,replica_ring}
 searches simulation | Porcupine, 2 000 histories | tests/evidence/porcupine.sh 1000
+programs simulation | RocksDB in the simulator | tests/programs/rocksdb.sh
 searches | soak, 30 minutes | tests/soak.sh 0.5
 services retry | retry with Redis and PostgreSQL | tests/run.sh retry/services
 services snapshot | snapshots in an S3 server | scripts/versitygw_install.sh && tests/run.sh snapshot/services snapshot_s3

@@ -237,6 +237,16 @@ void tcp_opening(observer& o)
     int const on = 1;
     SEE(::setsockopt(c, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on));
     SEE(option(c, TCP_NODELAY, IPPROTO_TCP));
+    int const none = 0;
+    SEE(::setsockopt(c, IPPROTO_TCP, TCP_KEEPCNT, &none, sizeof none));
+    SEE(::setsockopt(c, SOL_SOCKET, SO_KEEPALIVE, &on, 1));
+    owned const datagrams = ::socket(AF_INET, SOCK_DGRAM, 0);
+    SEE(::setsockopt(datagrams, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on));
+    SEE(connect_to(datagrams, address(s)));
+    SEE(::shutdown(datagrams, SHUT_RDWR));
+    SEE(events(datagrams));
+    SEE(take(datagrams));
+    SEE(put(datagrams, "x"));
 }
 
 void tcp_transfer(observer& o)
@@ -526,6 +536,8 @@ void file_contents(observer& o)
     mine[0] = 'j';
     ::pwrite(f, "later", 5, 4094);
     SEE(std::string(view, 5) + std::string(view + 4094, 5) + std::string(mine, 5));
+    SEE(::madvise(view, 5000, MADV_DONTNEED));
+    SEE(std::string(view, 5));
     SEE(::munmap(view, 5000) + ::munmap(mine, 10));
     SEE(::pwrite(f, "again", 5, 4094));
 

@@ -20,9 +20,11 @@
 #include <array>
 #include <atomic>
 #include <barrier>
+#include <bit>
 #include <chrono>
 #include <condition_variable>
 #include <csignal>
+#include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <err.h>
@@ -35,12 +37,15 @@
 #include <mutex>
 #include <netinet/tcp.h>
 #include <random>
+#include <sched.h>
 #include <semaphore>
 #include <set>
 #include <shared_mutex>
 #include <string>
+#include <sys/auxv.h>
 #include <sys/inotify.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/syscall.h>
 #include <thread>
 #include <unistd.h>
@@ -76,6 +81,10 @@ thrown failure_of(simulation::program const& main, simulation::program_options c
     thrown failure([&] { machines.run_for(1h); });
     CHECK_FALSE(machines.is_up("a"));
     return failure;
+}
+void set_option(int socket, int level, int name, int value)
+{
+    ::setsockopt(socket, level, name, &value, sizeof value);
 }
 tcp::socket connected(asio::io_context& io, char const* host, char const* port = "80")
 {
@@ -335,6 +344,29 @@ TEST_CASE("a call that is not simulated fails the run by its name, however it wa
     CHECK(
         failure_of([] { return !::mmap(nullptr, 1, PROT_WRITE, MAP_SHARED, ::creat("f", 0), 0); }) %
         "mmap");
+    CHECK(failure_of([] {
+              auto* const copy = ::mmap(nullptr, 1, PROT_WRITE, MAP_PRIVATE, ::creat("f", 0), 0);
+              ::madvise(copy, 1, MADV_DONTNEED);
+          }) %
+          "madvise");
+    CHECK(failure_of(
+              [] { set_option(::socket(AF_INET, SOCK_STREAM, 0), IPPROTO_TCP, TCP_CORK, 1); }) %
+          "TCP_CORK");
+    CHECK(failure_of([] {
+              tcp::endpoint const at(tcp::v4(), 80);
+              for (int i = 0; i != 2; ++i) {
+                  int const s = ::socket(AF_INET, SOCK_STREAM, 0);
+                  set_option(s, SOL_SOCKET, SO_REUSEPORT, 1);
+                  if (::bind(s, at.data(), sizeof(sockaddr_in)) == 0)
+                      ::listen(s, 1);
+              }
+          }) %
+          "SO_REUSEPORT");
+    CHECK(failure_of([] {
+              rlimit const small{100, 100};
+              ::setrlimit(RLIMIT_FSIZE, &small);
+          }) %
+          "setrlimit");
     CHECK(failure_of([] { ::fork(); }) % "called fork");
     CHECK(failure_of([] { return std::system("true"); }) % "called fork, system");
 }
@@ -612,6 +644,80 @@ TEST_CASE("a peer that lost power is silent, until keepalive asks it")
     machines.run_for(2min);
     CHECK(machines.output("asking") == "Connection reset by peer");
     CHECK(machines.is_up("patient"));
+}
+
+TEST_CASE("a socket's options decide when it gives up on a peer that is cut off")
+{
+    // The server is cut off after 100 s. Returns the second in which `use` has returned.
+    auto const end_of = [](void (*use)(tcp::socket&)) {
+        cluster machines(1);
+        machines.add_program("server", [] {
+            asio::io_context io;
+            auto const only = tcp::acceptor(io, {tcp::v4(), 80}).accept();
+            ::pause();
+        });
+        machines.add_program("client", [use] {
+            asio::io_context io;
+            auto s = connected(io, "server");
+            auto const begun = std::chrono::steady_clock::now();
+            use(s);
+            std::cout << ' ' << (std::chrono::steady_clock::now() - begun + 100ms) / 1s;
+        });
+        machines.run_for(100s);
+        machines.isolate("server");
+        machines.run_for(1h);
+        return machines.output("client");
+    };
+    static auto const keep_alive = [](tcp::socket& s) {
+        set_option(s.native_handle(), SOL_SOCKET, SO_KEEPALIVE, 1);
+        set_option(s.native_handle(), IPPROTO_TCP, TCP_KEEPIDLE, 15);
+        set_option(s.native_handle(), IPPROTO_TCP, TCP_KEEPINTVL, 5);
+        set_option(s.native_handle(), IPPROTO_TCP, TCP_KEEPCNT, 3);
+    };
+    // The last answered probe is at 90 s.
+    CHECK(end_of([](tcp::socket& s) {
+              keep_alive(s);
+              std::cout << read_some(s);
+          }) == "Connection timed out 120");
+    CHECK(end_of([](tcp::socket& s) {
+              keep_alive(s);
+              set_option(s.native_handle(), IPPROTO_TCP, TCP_USER_TIMEOUT, 49'000);
+              std::cout << read_some(s);
+          }) == "Connection timed out 140");
+    CHECK(end_of([](tcp::socket& s) {
+              set_option(s.native_handle(), IPPROTO_TCP, TCP_USER_TIMEOUT, 8000);
+              for (int i = 0; i != 2; ++i) {
+                  sleep_for(60s);
+                  s.send(asio::buffer("x", 1));
+              }
+              std::cout << read_some(s);
+          }) == "Connection timed out 128");
+    CHECK(end_of([](tcp::socket& s) {
+              s.set_option(tcp::socket::linger(true, 7));
+              sleep_for(120s);
+              s.send(asio::buffer("x", 1));
+              s.close();
+          }) == " 127");
+}
+
+TEST_CASE("a program sees its own settings, and nothing of the real processor")
+{
+    CHECK(output_of([] {
+              std::cout << ::sched_getcpu() << ' ' << ::sysconf(_SC_LEVEL2_CACHE_SIZE) << ' ';
+              cpu_set_t third{};
+              CPU_SET(2, &third);
+              ::sched_setaffinity(0, sizeof third, &third);
+              std::thread([] { std::cout << ::sched_getcpu() << ' '; }).join();
+              rlimit const few{4, 4};
+              ::setrlimit(RLIMIT_NOFILE, &few);
+              std::cout << ::dup(0) << ' ';
+              std::cout << ::dup(0);
+          }) == "0 1048576 2 3 -1");
+    auto const at_start = [] {
+        std::cout << *std::bit_cast<std::uint64_t*>(::getauxval(AT_RANDOM));
+    };
+    CHECK(output_of(at_start, 1) == output_of(at_start, 1));
+    CHECK(output_of(at_start, 1) != output_of(at_start, 2));
 }
 
 TEST_CASE("a search stops at the first seed that fails, however it fails")

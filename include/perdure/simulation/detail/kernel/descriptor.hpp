@@ -11,10 +11,12 @@
 #include <cstddef>
 #include <cstring>
 #include <fcntl.h>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
 #include <sys/epoll.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <utility>
@@ -108,13 +110,34 @@ public:
 
 constexpr std::size_t descriptors_max = 65536;
 
+/// The limits that the program has set with setrlimit().
+struct resource_limits {
+    explicit resource_limits(process&) {}
+
+    rlimit of(int what) const
+    {
+        if (auto const found = changed.find(what); found != changed.end())
+            return found->second;
+        if (what == RLIMIT_NOFILE)
+            return {descriptors_max, descriptors_max};
+        return {what == RLIMIT_STACK ? 8 << 20 : RLIM_INFINITY, RLIM_INFINITY};
+    }
+
+    std::map<int, rlimit> changed;
+};
+
+inline std::size_t descriptor_limit(process& p)
+{
+    return p.state<resource_limits>().of(RLIMIT_NOFILE).rlim_cur;
+}
+
 /// Gives `d` the lowest free number from `least` on. `flags` may have O_CLOEXEC and O_NONBLOCK.
 inline long add_descriptor(process& p, std::shared_ptr<descriptor> d, int flags = 0,
                            std::size_t least = 0)
 {
     while (least < p.descriptors.size() && p.descriptors[least].what)
         ++least;
-    if (least >= descriptors_max)
+    if (least >= descriptor_limit(p))
         throw call_error{EMFILE};
     p.descriptors.resize((std::max)(p.descriptors.size(), least + 1));
     d->flags |= flags & O_NONBLOCK;

@@ -159,7 +159,7 @@ inline long close(process& p, int number)
 inline long dup3(process& p, int number, int wanted, int flags)
 {
     auto d = get(p, number);
-    if (number == wanted || static_cast<std::size_t>(wanted) >= descriptors_max)
+    if (number == wanted || static_cast<std::size_t>(wanted) >= descriptor_limit(p))
         return number == wanted ? -EINVAL : -EBADF;
     if (find_descriptor(p, wanted))
         close(p, wanted);
@@ -187,6 +187,8 @@ inline long fcntl(process& p, int number, int what, long value)
     case F_GETFL:
         return d->flags;
     case F_SETFL:
+        if ((value & O_ASYNC) != 0)
+            p.refuse("fcntl with O_ASYNC");
         d->flags = (d->flags & ~changeable) | (static_cast<int>(value) & changeable);
         return 0;
     case F_GETLK: // These locks belong to the process, and a machine has no other.
@@ -194,6 +196,7 @@ inline long fcntl(process& p, int number, int what, long value)
         return 0;
     case F_SETLK:
     case F_SETLKW:
+    case F_SET_RW_HINT: // It only tells a disk where to put the bytes.
         return 0;
     default:
         p.refuse("fcntl with command " + std::to_string(what));
@@ -217,6 +220,7 @@ inline long ioctl(process& p, int number, unsigned what, int* value)
         return fcntl(p, number, F_SETFD, FD_CLOEXEC);
     case TCGETS:
     case TIOCGWINSZ:
+    case static_cast<unsigned>(_IOR('v', 1, long)): // FS_IOC_GETVERSION, which tmpfs lacks too.
         return -ENOTTY;
     default:
         p.refuse("ioctl with request " + std::to_string(what));

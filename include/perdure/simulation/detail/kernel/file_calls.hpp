@@ -282,7 +282,7 @@ inline void add_to(call_table& calls)
         calls.add(
             number,
             +[](process& p, name n, struct stat* s) { return fstatat(p, AT_FDCWD, n, s, 0); });
-    for (long const number : {SYS_faccessat, SYS_faccessat2, SYS_fchmodat, SYS_utimensat})
+    for (long const number : {SYS_faccessat, SYS_faccessat2, SYS_fchmodat})
         calls.add(number, exists_at);
     for (long const number : {SYS_access, SYS_chmod, SYS_chown})
         calls.add(

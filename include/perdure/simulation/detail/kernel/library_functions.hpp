@@ -8,6 +8,7 @@
 #include <perdure/simulation/detail/kernel/program_start.hpp>
 #include <perdure/simulation/detail/kernel/system_call.hpp>
 
+#include <array>
 #include <atomic>
 #include <bit>
 #include <cerrno>
@@ -21,7 +22,9 @@
 #include <netdb.h>
 #include <pthread.h>
 #include <random>
+#include <sys/auxv.h>
 #include <sys/syscall.h>
+#include <unistd.h>
 
 namespace perdure::simulation::detail::kernel {
 
@@ -89,6 +92,11 @@ PERDURE_REPLACES("clock_gettime", int, read_clock, clockid_t clock, timespec* t)
     return is_simulated() ? static_cast<int>(simulate(SYS_clock_gettime, clock, t))
                           : original<read_clock>("clock_gettime")(clock, t);
 }
+PERDURE_REPLACES("clock_getres", int, clock_resolution, clockid_t clock, timespec* t)
+{
+    return is_simulated() ? static_cast<int>(simulate(SYS_clock_getres, clock, t))
+                          : original<clock_resolution>("clock_getres")(clock, t);
+}
 PERDURE_REPLACES("gettimeofday", int, time_of_day, timeval* t, void* zone)
 {
     return is_simulated() ? static_cast<int>(simulate(SYS_gettimeofday, t))
@@ -150,6 +158,45 @@ PERDURE_REPLACES("getaddrinfo", int, address_info, char const* name, char const*
         return original<address_info>("getaddrinfo")(name, service, hints, found);
     trapping_scope const real(false);
     return look_up(caller(), name, service, hints ? *hints : addrinfo(), found);
+}
+
+// ---- facts about the real machine, which the C library knows without a system call
+
+PERDURE_REPLACES("getcpu", int, processor_and_node, unsigned* processor, unsigned* node)
+{
+    return is_simulated() ? static_cast<int>(simulate(SYS_getcpu, processor, node))
+                          : original<processor_and_node>("getcpu")(processor, node);
+}
+PERDURE_REPLACES("sched_getcpu", int, current_processor, void)
+{
+    if (!is_simulated())
+        return original<current_processor>("sched_getcpu")();
+    unsigned processor = 0;
+    processor_and_node(&processor, nullptr);
+    return static_cast<int>(processor);
+}
+PERDURE_REPLACES("sysconf", long, system_setting, int name)
+{
+    // The size, the ways and the line of each cache, from the first level's instructions to the fourth level.
+    static constexpr std::array<long, 15> caches{32 << 10, 8,  64, 32 << 10, 8, 64, 1 << 20, 16, 64,
+                                                 32 << 20, 16, 64, 0,        0, 0};
+    auto const cache = static_cast<std::size_t>(name - _SC_LEVEL1_ICACHE_SIZE);
+    if (is_simulated() && cache < caches.size())
+        return caches[cache];
+    if (is_simulated() && (name == _SC_NPROCESSORS_CONF || name == _SC_NPROCESSORS_ONLN))
+        return 4;
+    return original<system_setting>("sysconf")(name);
+}
+PERDURE_REPLACES("getauxval", unsigned long, start_value, unsigned long type)
+{
+    if (type != AT_RANDOM || !is_simulated())
+        return original<start_value>("getauxval")(type);
+    struct random_at_start {
+        explicit random_at_start(process& p) : words{p.life()->entropy(), p.life()->entropy()} {}
+        std::array<std::uint64_t, 2> words;
+    };
+    trapping_scope const real(false);
+    return std::bit_cast<unsigned long>(caller().state<random_at_start>().words.data());
 }
 
 // ---- places where another thread may come first

@@ -27,6 +27,8 @@ inline long mmap(process& p, void* at, std::size_t size, int protection, int fla
         return real_result(std::bit_cast<long>(
             ::mmap(at, size, real_protection, real_flags, real_number, real_offset)));
     };
+    if (auto* const mapped = p.find_state<mapped_files>(); mapped && (flags & MAP_FIXED) != 0)
+        mapped->forget({static_cast<std::byte*>(at), size});
     if ((flags & MAP_ANONYMOUS) != 0)
         return real(protection, flags, -1, 0);
     if (auto const* const system = dynamic_cast<system_file*>(find_descriptor(p, number)))
@@ -48,7 +50,8 @@ inline long mmap(process& p, void* at, std::size_t size, int protection, int fla
     auto& mapped = p.state<mapped_files>();
     mapped.forget(memory);
     std::erase_if(mapped.all, [](auto const& m) { return m.memory.empty(); });
-    mapped.all.push_back({memory, file->id, static_cast<std::uint64_t>(offset), is_shared});
+    mapped.all.push_back({memory, file->id, static_cast<std::uint64_t>(offset), is_shared,
+                          (protection & PROT_WRITE) != 0});
     return result;
 }
 inline long munmap(process& p, std::byte* at, std::size_t size)
@@ -58,17 +61,40 @@ inline long munmap(process& p, std::byte* at, std::size_t size)
     return real_result(::munmap(at, size));
 }
 
-inline mapped_files::mapping const* file_at(process& p, std::byte* at, std::size_t size)
+inline mapped_files::mapping* file_at(process& p, std::byte* at, std::size_t size)
 {
-    auto const* const mapped = p.find_state<mapped_files>();
+    auto* const mapped = p.find_state<mapped_files>();
     return mapped ? mapped->find({at, size}) : nullptr;
 }
 inline long mprotect(process& p, std::byte* at, std::size_t size, int protection)
 {
-    auto const* const file = file_at(p, at, size);
+    auto* const file = file_at(p, at, size);
     if (file && file->is_shared && (protection & PROT_WRITE) != 0)
         p.refuse("mprotect to write to a file");
+    if (file && (protection & PROT_WRITE) != 0)
+        file->may_differ = true;
     return real_result(::mprotect(at, size, protection));
+}
+/// A file's pages are a copy in anonymous memory, which Linux would replace by zeros.
+inline long madvise(process& p, std::byte* at, std::size_t size, int advice)
+{
+    constexpr int dont_need_locked = 24; // Older C libraries lack its name.
+    auto const* const file = file_at(p, at, size);
+    if (file && (advice == MADV_FREE || advice == MADV_REMOVE))
+        return -EINVAL;
+    if (!file || (advice != MADV_DONTNEED && advice != dont_need_locked))
+        return real_result(::madvise(at, size, advice));
+    auto const pages = (file->memory.size() + page_size - 1) / page_size * page_size;
+    if (file->may_differ || at < file->memory.data() || at + size > file->memory.data() + pages)
+        p.refuse("madvise with MADV_DONTNEED for pages that are writable, or not all of one file");
+    return 0;
+}
+inline long msync(process& p, std::byte* at, std::size_t size, int flags)
+{
+    auto const* const file = file_at(p, at, size);
+    if (file && file->is_shared && (flags & MS_SYNC) != 0)
+        p.refuse("msync to sync a file");
+    return real_result(::msync(at, size, flags));
 }
 inline long mremap(process& p, std::byte* at, std::size_t size, std::size_t new_size, int flags,
                    void* to)
@@ -84,6 +110,8 @@ inline void add_to(call_table& calls)
     calls.add(SYS_munmap, munmap);
     calls.add(SYS_mprotect, mprotect);
     calls.add(SYS_mremap, mremap);
+    calls.add(SYS_madvise, madvise);
+    calls.add(SYS_msync, msync);
 }
 
 } // namespace memory_calls

@@ -108,6 +108,7 @@ struct mapped_files {
         disk::file_id file;
         std::uint64_t offset;
         bool is_shared;
+        bool may_differ; ///< It was writable, so it may not have the file's bytes.
     };
 
     explicit mapped_files(process& p) : owner(p) {}
@@ -127,9 +128,9 @@ struct mapped_files {
         }
     }
     /// Null if no file is mapped there.
-    mapping const* find(std::span<std::byte> memory) const noexcept
+    mapping* find(std::span<std::byte> memory) noexcept
     {
-        for (auto const& m : all)
+        for (auto& m : all)
             if (!m.memory.empty() && memory.data() < m.memory.data() + m.memory.size() &&
                 m.memory.data() < memory.data() + memory.size())
                 return &m;

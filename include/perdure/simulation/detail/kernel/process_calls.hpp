@@ -12,6 +12,7 @@
 #include <cstddef>
 #include <cstring>
 #include <linux/futex.h>
+#include <map>
 #include <sched.h>
 #include <span>
 #include <string>
@@ -26,13 +27,34 @@ namespace perdure::simulation::detail::kernel {
 /// The calls for threads, and for information about a process and its machine.
 namespace process_calls {
 
+/// The settings of a process's threads, by their ids. A new thread inherits its creator's.
+struct thread_settings {
+    /// Every machine has four processors, so that a seed replays on any real one.
+    static constexpr unsigned char all_processors = 0xf;
+    struct entry {
+        unsigned char processors = all_processors;
+        std::string name{};
+    };
+
+    explicit thread_settings(process&) {}
+    static entry& of(process& p, int id = 0)
+    {
+        return p.state<thread_settings>().all[id != 0 ? id : p.current().id];
+    }
+
+    std::map<int, entry> all;
+};
+
 inline long clone(process& p, unsigned long flags, void* stack, int* id, int* id_word,
                   pthread_t handle)
 {
     constexpr unsigned long of_pthread_create =
         CLONE_THREAD | CLONE_SETTLS | CLONE_PARENT_SETTID | CLONE_CHILD_CLEARTID;
-    if ((flags & of_pthread_create) == of_pthread_create)
-        return *id = p.add_thread(stack, handle, id_word).id;
+    if ((flags & of_pthread_create) == of_pthread_create) {
+        *id = p.add_thread(stack, handle, id_word).id;
+        thread_settings::of(p, *id) = thread_settings::of(p);
+        return *id;
+    }
     // fork() holds the locks of the allocator, which all processes need. It must return first.
     p.note_failure("called fork, system or posix_spawn; a simulated machine has only one process");
     return -EPERM;
@@ -63,12 +85,31 @@ inline long sched_yield(process& p)
     return 0;
 }
 
-/// Every machine has four processors, so that a seed replays on any real one.
-inline long sched_getaffinity(process&, int, std::size_t size, unsigned char* processors)
+inline long sched_getaffinity(process& p, int id, std::size_t size, unsigned char* processors)
 {
     std::memset(processors, 0, size);
-    processors[0] = 0xf;
+    processors[0] = thread_settings::of(p, id).processors;
     return 8;
+}
+inline long sched_setaffinity(process& p, int id, std::size_t size, unsigned char const* processors)
+{
+    if (size == 0 || (processors[0] & thread_settings::all_processors) == 0)
+        return -EINVAL;
+    thread_settings::of(p, id).processors = processors[0] & thread_settings::all_processors;
+    return 0;
+}
+/// Each thread stays on one of its processors.
+inline long getcpu(process& p, unsigned* processor, unsigned* node)
+{
+    unsigned const allowed = thread_settings::of(p).processors;
+    auto chosen = static_cast<unsigned>(p.current().id - p.id()) % 4;
+    while ((allowed >> chosen & 1U) == 0)
+        chosen = (chosen + 1) % 4;
+    if (processor)
+        *processor = chosen;
+    if (node)
+        *node = 0;
+    return 0;
 }
 
 inline long getrandom(process& p, std::byte* to, std::size_t size)
@@ -93,23 +134,34 @@ inline long sysinfo(process& p, struct sysinfo* s)
     return 0;
 }
 
-inline long prlimit(process&, int, int what, rlimit const*, rlimit* old)
+inline long prlimit(process& p, int, int what, rlimit const* wanted, rlimit* old)
 {
-    auto const limit = what == RLIMIT_NOFILE  ? descriptors_max
-                       : what == RLIMIT_STACK ? 8 << 20
-                                              : RLIM_INFINITY;
+    auto& limits = p.state<resource_limits>();
+    auto const before = limits.of(what);
+    if (wanted) {
+        if (wanted->rlim_cur > wanted->rlim_max)
+            return -EINVAL;
+        if (what == RLIMIT_NOFILE && wanted->rlim_max > descriptors_max)
+            return -EPERM;
+        // No core is dumped anyway, and the C library itself applies the stack's limit to threads.
+        if (what != RLIMIT_NOFILE && what != RLIMIT_CORE && what != RLIMIT_STACK &&
+            wanted->rlim_cur != RLIM_INFINITY)
+            p.refuse("setrlimit (prlimit64) for resource " + std::to_string(what));
+        limits.changed[what] = *wanted;
+    }
     if (old)
-        *old = {limit, limit};
+        *old = before;
     return 0;
 }
 
 inline long prctl(process& p, int what, char* name)
 {
+    auto& own = thread_settings::of(p).name;
     if (what == PR_GET_NAME)
-        name[p.machine().name.copy(name, 15)] = '\0';
-    else if (what == PR_CAPBSET_READ)
-        return 0;
-    else if (what != PR_SET_NAME && what != PR_SET_DUMPABLE && what != PR_SET_TIMERSLACK)
+        name[(own.empty() ? p.machine().name : own).copy(name, 15)] = '\0';
+    else if (what == PR_SET_NAME)
+        own.assign(name, ::strnlen(name, 15));
+    else if (what != PR_CAPBSET_READ && what != PR_SET_DUMPABLE && what != PR_SET_TIMERSLACK)
         p.refuse("prctl with option " + std::to_string(what));
     return 0;
 }
@@ -119,12 +171,17 @@ inline void add_to(call_table& calls)
     calls.add(SYS_clone, clone);
     calls.answer<-ENOSYS>(SYS_clone3); // The C library then calls clone.
     calls.add(
-        SYS_exit, +[](process& p) -> long { p.end_thread(); });
+        SYS_exit, +[](process& p) -> long {
+            p.state<thread_settings>().all.erase(p.current().id);
+            p.end_thread();
+        });
     calls.add(
         SYS_exit_group, +[](process& p, int status) -> long { p.exit(status & 255); });
     calls.add(SYS_futex, futex);
     calls.add(SYS_sched_yield, sched_yield);
     calls.add(SYS_sched_getaffinity, sched_getaffinity);
+    calls.add(SYS_sched_setaffinity, sched_setaffinity);
+    calls.add(SYS_getcpu, getcpu);
     calls.add(
         SYS_getpid, +[](process& p) -> long { return p.id(); });
     calls.add(
@@ -138,9 +195,9 @@ inline void add_to(call_table& calls)
     calls.add(SYS_prctl, prctl);
     calls.add(
         SYS_getrusage, +[](process&, int, rusage* used) { return *used = {}, 0L; });
-    for (long const number : {SYS_getuid, SYS_geteuid, SYS_getgid, SYS_getegid, SYS_rseq,
-                              SYS_set_robust_list, SYS_sched_setaffinity, SYS_setpriority,
-                              SYS_membarrier, SYS_mlock, SYS_munlock, SYS_mlockall})
+    for (long const number :
+         {SYS_getuid, SYS_geteuid, SYS_getgid, SYS_getegid, SYS_rseq, SYS_set_robust_list,
+          SYS_setpriority, SYS_membarrier, SYS_mlock, SYS_munlock, SYS_mlockall})
         calls.answer<0>(number);
 }
 

@@ -15,11 +15,27 @@
 #include <map>
 #include <memory>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <span>
 #include <utility>
 #include <vector>
 
 namespace perdure::simulation::detail::kernel {
+
+/// Linux's value for an option that the program has not set.
+constexpr int default_option(int level, int name) noexcept
+{
+    if (level == IPPROTO_TCP && name == TCP_KEEPIDLE)
+        return 7200;
+    if (level == IPPROTO_TCP && name == TCP_KEEPINTVL)
+        return 75;
+    if (level == IPPROTO_TCP && name == TCP_KEEPCNT)
+        return 9;
+    if ((level == IPPROTO_IP && name == IP_TTL) ||
+        (level == IPPROTO_IPV6 && name == IPV6_UNICAST_HOPS))
+        return 64;
+    return 0;
+}
 
 /// The base of all sockets. The default functions answer like a socket that does not support the
 /// call.

@@ -55,9 +55,31 @@ inline long socketpair(process& p, int family, int type, int protocol, int* numb
     return 0;
 }
 
+/// Linux lets two sockets have one port if both ask for that. The simulated network does not.
+inline long unless_shared(process& p, socket const& s, long result)
+{
+    auto const shares = [](socket const& one) {
+        return one.family != AF_UNIX &&
+               (one.option(SOL_SOCKET, SO_REUSEPORT) != 0 ||
+                (one.type == SOCK_DGRAM && one.option(SOL_SOCKET, SO_REUSEADDR) != 0));
+    };
+    if (result != -EADDRINUSE || !shares(s))
+        return result;
+    for (auto const& entry : p.descriptors)
+        if (auto const* const other = dynamic_cast<socket const*>(entry.what.get());
+            other && other != &s && other->type == s.type && shares(*other))
+            p.refuse("bind to share a port by SO_REUSEPORT or SO_REUSEADDR");
+    return result;
+}
 inline long bind(process& p, int number, void const* address, socklen_t size)
 {
-    return socket_at(p, number)->bind({address, size});
+    auto const s = socket_at(p, number);
+    return unless_shared(p, *s, s->bind({address, size}));
+}
+inline long listen(process& p, int number)
+{
+    auto const s = socket_at(p, number);
+    return unless_shared(p, *s, s->listen());
 }
 inline long accept4(process& p, int number, void* address, socklen_t* room, int flags)
 {
@@ -160,7 +182,7 @@ long several(process& p, int number, mmsghdr* all, unsigned count, int flags)
     return count;
 }
 
-// Accepts the options that the sockets use, and those that have no effect in the simulation.
+// Accepts the options that the sockets use, and hints about speed and routes, which Linux may ignore too.
 inline void check_option(process& p, char const* call, int level, int name)
 {
     auto const among = [name](std::initializer_list<int> all) {
@@ -183,11 +205,45 @@ inline void check_option(process& p, char const* call, int level, int name)
     p.refuse(call + (" with level " + std::to_string(level)) + " and option " +
              std::to_string(name));
 }
+// Returns 0 or -errno. Refuses values whose effect a program would miss.
+inline long check_value(process& p, socket const& s, int level, int name, int value)
+{
+    if (level != SOL_SOCKET && s.family == AF_UNIX)
+        return -EOPNOTSUPP;
+    if (level != IPPROTO_TCP)
+        return 0;
+    if (!s.is_stream())
+        return -ENOPROTOOPT;
+    switch (name) {
+    case TCP_KEEPIDLE:
+    case TCP_KEEPINTVL:
+        return value >= 1 && value <= 32767 ? 0 : -EINVAL;
+    case TCP_KEEPCNT:
+        return value >= 1 && value <= 127 ? 0 : -EINVAL;
+    case TCP_USER_TIMEOUT:
+        return value >= 0 ? 0 : -EINVAL;
+    default:
+        break;
+    }
+    if (value != 0 && name == TCP_CORK)
+        p.refuse("setsockopt with TCP_CORK");
+    if (value != 0 && name == TCP_DEFER_ACCEPT)
+        p.refuse("setsockopt with TCP_DEFER_ACCEPT");
+    if (value != 0 && name == TCP_NOTSENT_LOWAT)
+        p.refuse("setsockopt with TCP_NOTSENT_LOWAT");
+    return 0;
+}
 inline long setsockopt(process& p, int number, int level, int name, std::byte const* value,
                        socklen_t size)
 {
     auto const s = socket_at(p, number);
     check_option(p, "setsockopt", level, name);
+    int first = 0;
+    if (copy_bytes({value, size}, std::as_writable_bytes(std::span(&first, 1))) < sizeof first &&
+        level != IPPROTO_IP)
+        return -EINVAL;
+    if (auto const result = check_value(p, *s, level, name, first); result != 0)
+        return result;
     s->options[{level, name}].assign(value, value + size);
     s->read_timeout = duration_of(s->option<timeval>(SOL_SOCKET, SO_RCVTIMEO));
     s->write_timeout = duration_of(s->option<timeval>(SOL_SOCKET, SO_SNDTIMEO));
@@ -222,7 +278,7 @@ inline long getsockopt(process& p, int number, int level, int name, std::byte* v
         return give(s->option(level, name, 65536));
     default:
         check_option(p, "getsockopt", level, name);
-        return give(s->option(level, name));
+        return give(s->option(level, name, default_option(level, name)));
     }
 }
 
@@ -231,8 +287,7 @@ inline void add_to(call_table& calls)
     calls.add(SYS_socket, make_socket);
     calls.add(SYS_socketpair, socketpair);
     calls.add(SYS_bind, bind);
-    calls.add(
-        SYS_listen, +[](process& p, int number) { return socket_at(p, number)->listen(); });
+    calls.add(SYS_listen, listen);
     calls.add(SYS_accept4, accept4);
     calls.add(
         SYS_accept, +[](process& p, int number, void* address, socklen_t* room) {

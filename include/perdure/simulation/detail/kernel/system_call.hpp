@@ -37,15 +37,11 @@ inline call_table const* make_call_table()
     return calls;
 }
 
-/// Linux executes these.
-constexpr bool is_real(long number) noexcept
-{
-    return number == SYS_brk || number == SYS_madvise || number == SYS_msync;
-}
 /// The allocator may be locked during these.
 constexpr bool manages_memory(long number) noexcept
 {
-    return is_real(number) || number == SYS_mmap || number == SYS_munmap || number == SYS_mremap ||
+    return number == SYS_brk || number == SYS_madvise || number == SYS_msync ||
+           number == SYS_mmap || number == SYS_munmap || number == SYS_mremap ||
            number == SYS_mprotect;
 }
 
@@ -59,7 +55,7 @@ inline void show_call(process& p, long number, call_arguments const& a, long res
 
 inline long execute(process& p, long number, call_arguments const& a)
 {
-    if (is_real(number))
+    if (number == SYS_brk)
         return real_result(::syscall(number, a[0], a[1], a[2], a[3], a[4], a[5]));
     if (p.has_failed() && !manages_memory(number))
         p.exit(1);

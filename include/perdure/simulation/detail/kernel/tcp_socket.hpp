@@ -8,6 +8,7 @@
 #include <perdure/simulation/detail/kernel/callback.hpp>
 #include <perdure/simulation/detail/kernel/socket.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <memory>
@@ -43,7 +44,7 @@ public:
             return waiting_port() ? unsigned(EPOLLIN) : 0;
         if (!link_)
             return EPOLLOUT | EPOLLHUP;
-        if (link_->failure(side_))
+        if (failure())
             return EPOLLIN | EPOLLOUT | EPOLLHUP | EPOLLRDHUP | (error_taken_ ? 0u : EPOLLERR);
         if (!link_->is_connected(side_))
             return 0;
@@ -58,7 +59,7 @@ public:
         if (!link_->has_received(side_)) {
             if (link_->has_ended(side_) || reads_ended_ || to.empty())
                 return 0;
-            return link_->failure(side_) ? -take_error() : -EAGAIN;
+            return failure() ? -take_error() : -EAGAIN;
         }
         if ((how.flags & MSG_PEEK) != 0)
             return static_cast<long>(copy_bytes(link_->received(side_), to));
@@ -74,18 +75,31 @@ public:
     {
         if (auto const error = take_error())
             return -error;
-        if (!link_ || link_->failure(side_) || writes_ended_)
+        if (!link_ || failure() || writes_ended_)
             return -EPIPE;
         if (!link_->is_connected(side_) || !has_room())
             return -EAGAIN;
         error_code ec;
         auto const n = link_->write(side_, from, ec);
+        written_ += n;
+        note_life();
+        watch_progress();
         if (has_room() && n < from.size())
             changed();
         return static_cast<long>(n);
     }
     long available() override { return link_ ? std::ssize(link_->received(side_)) : 0; }
     long unsent() override { return link_ ? static_cast<long>(link_->unsent(side_)) : 0; }
+
+    // With SO_LINGER, close() waits until the bytes have reached the peer's machine.
+    long close() override
+    {
+        auto const linger = option<::linger>(SOL_SOCKET, SO_LINGER);
+        auto const until = owner.now() + std::chrono::seconds(linger.l_linger);
+        while (linger.l_onoff != 0 && unsent() != 0 && !failure() && owner.now() < until)
+            owner.sleep(std::chrono::milliseconds(10));
+        return 0;
+    }
 
     long bind(socket_address const& a) override
     {
@@ -133,7 +147,7 @@ public:
         auto const target = target_of(a);
         if (link_ && link_->is_connected(side_))
             return std::exchange(connecting_, false) ? -take_error() : -EISCONN;
-        if (link_ && !link_->failure(side_))
+        if (link_ && !failure())
             return -EALREADY;
         if (auto const error = take_error())
             return -error;
@@ -171,27 +185,103 @@ public:
     }
     std::optional<socket_address> peer() const override
     {
-        if (!link_ || !link_->is_connected(side_) || link_->failure(side_))
+        if (!link_ || !link_->is_connected(side_) || failure())
             return std::nullopt;
         return address_of(link_->remote(side_), family);
     }
     int take_error() override
     {
-        if (!link_ || !link_->failure(side_) || std::exchange(error_taken_, true))
+        if (!link_ || !failure() || std::exchange(error_taken_, true))
             return 0;
-        auto const error = link_->failure(side_).value();
+        auto const error = failure().value();
         return error == ECONNRESET && link_->has_ended(side_) ? EPIPE : error;
     }
     void options_changed() override
     {
-        if (link_ && option(SOL_SOCKET, SO_KEEPALIVE) != 0)
-            keepalive_.set(owner.now() + std::chrono::seconds((std::max)(
-                                             1, option(IPPROTO_TCP, TCP_KEEPIDLE, 7200))));
-        else
+        if (!link_ || option(SOL_SOCKET, SO_KEEPALIVE) == 0)
             keepalive_.cancel();
+        else if (unanswered_ == 0 || !keepalive_.is_set())
+            keepalive_.set((std::max)(owner.now(), last_life_ + seconds_of(TCP_KEEPIDLE)));
+        watch_progress();
     }
 
 private:
+    error_code failure() const
+    {
+        return timed_out_ ? error_code(asio::error::timed_out) : link_->failure(side_);
+    }
+    duration seconds_of(int name) const
+    {
+        return std::chrono::seconds(option(IPPROTO_TCP, name, default_option(IPPROTO_TCP, name)));
+    }
+    duration user_timeout() const
+    {
+        return std::chrono::milliseconds(option(IPPROTO_TCP, TCP_USER_TIMEOUT));
+    }
+    void note_life()
+    {
+        last_life_ = owner.now();
+        unanswered_ = 0;
+    }
+    bool reaches_peer() const
+    {
+        auto& self = owner.machine();
+        auto const* const peer = network().find(link_->remote(side_).address(), self);
+        return peer && peer->powered && !peer->clock.is_suspended() &&
+               !network().links().is_cut(self.id, peer->id) &&
+               !network().links().is_cut(peer->id, self.id);
+    }
+    void time_out()
+    {
+        timed_out_ = true;
+        link_->abort(side_);
+        changed();
+    }
+
+    // As tcp(7) describes it. A connection with unsent bytes is not idle.
+    void keep_alive()
+    {
+        if (failure())
+            return;
+        if (!link_->is_connected(side_) || unsent() != 0)
+            note_life();
+        auto const idle = owner.now() - last_life_;
+        auto const count =
+            option(IPPROTO_TCP, TCP_KEEPCNT, default_option(IPPROTO_TCP, TCP_KEEPCNT));
+        if (idle < seconds_of(TCP_KEEPIDLE)) {
+            keepalive_.set(last_life_ + seconds_of(TCP_KEEPIDLE));
+        } else if (user_timeout() != duration() ? unanswered_ != 0 && idle >= user_timeout()
+                                                : unanswered_ >= count) {
+            time_out();
+        } else if (reaches_peer()) {
+            link_->probe(side_); // A peer that has lost the connection answers with a reset.
+            note_life();
+            keepalive_.set(owner.now() + seconds_of(TCP_KEEPIDLE));
+        } else {
+            ++unanswered_;
+            keepalive_.set(owner.now() + seconds_of(TCP_KEEPINTVL));
+        }
+    }
+
+    // For TCP_USER_TIMEOUT. The network reports no acknowledgements, so this looks 16 times in each timeout.
+    void watch_progress()
+    {
+        if (!link_ || failure() || user_timeout() == duration() || progress_check_.is_set())
+            return;
+        if (link_->is_connected(side_) && unsent() == 0 && link_->room(side_) != 0) {
+            stuck_since_.reset();
+            return;
+        }
+        // The bytes that have reached the peer's machine, and those that the peer has read.
+        auto const progress = (written_ - link_->unsent(side_)) + (written_ + link_->room(side_));
+        if (std::exchange(progress_, progress) != progress || !stuck_since_)
+            stuck_since_ = owner.now();
+        if (owner.now() - *stuck_since_ >= user_timeout())
+            time_out();
+        else
+            progress_check_.set(owner.now() + user_timeout() / 16);
+    }
+
     bool open_port(endpoint const& local, error_code& ec)
     {
         if (auto port = network().listen<listening>(owner.machine(), local, owner.lane(), ec))
@@ -214,7 +304,9 @@ private:
     {
         link_ = std::move(link);
         side_ = side;
-        error_taken_ = false;
+        error_taken_ = timed_out_ = false;
+        stuck_since_.reset();
+        note_life();
         link_->waits(side_).lane = &owner.lane();
         await_input();
         options_changed();
@@ -242,7 +334,13 @@ private:
     std::shared_ptr<connection> link_;
     int side_ = 0;
     bool connecting_ = false, error_taken_ = false, reads_ended_ = false, writes_ended_ = false;
+    bool timed_out_ = false;
+    int unanswered_ = 0; // probes
+    time_point last_life_{};
+    deadline stuck_since_{};
+    std::size_t written_ = 0, progress_ = 0;
     callback input_{owner, [this] {
+                        note_life();
                         await_input();
                         changed();
                     }};
@@ -250,11 +348,8 @@ private:
                        if (has_room())
                            changed();
                    }};
-    callback keepalive_{owner, [this] {
-                            link_->probe(side_);
-                            if (!link_->failure(side_))
-                                options_changed();
-                        }};
+    callback keepalive_{owner, [this] { keep_alive(); }};
+    callback progress_check_{owner, [this] { watch_progress(); }};
 };
 
 } // namespace perdure::simulation::detail::kernel

@@ -236,6 +236,12 @@ inline long alarm(process& p, unsigned seconds)
 
 inline void add_to(call_table& calls)
 {
+    calls.add(
+        SYS_clock_getres, +[](process&, int, timespec* resolution) {
+            if (resolution)
+                *resolution = {0, 1};
+            return 0L;
+        });
     calls.add(SYS_clock_gettime, clock_gettime);
     calls.add(SYS_gettimeofday, gettimeofday);
     calls.add(SYS_time, time);

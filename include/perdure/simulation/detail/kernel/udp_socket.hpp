@@ -28,12 +28,18 @@ public:
             close_ports();
     }
 
-    unsigned ready() override { return waiting_port() ? EPOLLIN | EPOLLOUT : EPOLLOUT; }
+    unsigned ready() override
+    {
+        return EPOLLOUT | (waiting_port() ? EPOLLIN : 0U) |
+               (reads_ended_ ? EPOLLIN | EPOLLRDHUP : 0U) |
+               (reads_ended_ && writes_ended_ ? EPOLLHUP : 0U);
+    }
     long read(std::span<std::byte> to, transfer& how) override
     {
         auto* const port = waiting_port();
+        bool const waits = (flags & O_NONBLOCK) == 0 && (how.flags & MSG_DONTWAIT) == 0;
         if (!port)
-            return -EAGAIN;
+            return reads_ended_ && waits ? 0 : -EAGAIN;
         auto const& first = port->received.front();
         auto const n = copy_bytes(first.bytes, to);
         how.peer = address_of(first.peer, family);
@@ -46,6 +52,10 @@ public:
     {
         if (!how.peer && !peer_)
             return -EDESTADDRREQ;
+        if (writes_ended_) {
+            how.flags |= MSG_NOSIGNAL; // Only streams raise SIGPIPE.
+            return -EPIPE;
+        }
         auto const target = how.peer ? target_of(*how.peer) : *peer_;
         if (target.address().is_multicast() ||
             target.address() == asio::ip::address_v4::broadcast())
@@ -75,7 +85,14 @@ public:
         peer_ = a.bytes.ss_family == AF_UNSPEC ? std::nullopt : std::optional(target_of(a));
         return ports_.empty() ? open_ports(local_) : 0;
     }
-    long shutdown(bool, bool) override { return peer_ ? 0 : -ENOTCONN; }
+    // As on Linux, it has its effect even without a peer. Programs use that to wake a reader.
+    long shutdown(bool reads, bool writes) override
+    {
+        reads_ended_ = reads_ended_ || reads;
+        writes_ended_ = writes_ended_ || writes;
+        changed();
+        return peer_ ? 0 : -ENOTCONN;
+    }
     socket_address local() const override
     {
         auto e = local_;
@@ -129,6 +146,7 @@ private:
 
     std::vector<std::shared_ptr<datagram_port>> ports_;
     std::optional<endpoint> peer_;
+    bool reads_ended_ = false, writes_ended_ = false;
     callback input_{owner, [this] {
                         await_input();
                         changed();
