@@ -294,6 +294,31 @@ TEST_CASE("open_psa: common cause groups", "[availability]")
     CHECK(message(model("phi-factor", factor("1", ".2"))).find("add up to") != std::string::npos);
 }
 
+TEST_CASE("open_psa: a group defines its members, even in another file", "[availability]")
+{
+    auto const fans = [](std::string const& role) {
+        return "<define-CCF-group name='fans' model='beta-factor' role='" + role +
+               "'><members><basic-event name='a'/><basic-event name='b'/></members><distribution>" +
+               number(".01") + "</distribution><factor>" + number(".1") + "</factor></define-CCF-group>";
+    };
+    std::string const gate = "<define-gate name='g'><and><basic-event name='a'/><event name='b'/></and></define-gate>";
+    double const both = 1 - (1 - .001) * (1 - .009 * .009);
+    CHECK_THAT(top(tree(gate + fans("public"))), WithinRel(both, 1e-12));
+    auto const room = [&](std::string const& name) {
+        return "<define-component name='" + name + "' role='private'>" + gate + fans("private") + "</define-component>";
+    };
+    CHECK_THAT(top(tree("<define-gate name='top'><and><gate name='x.g'/><gate name='y.g'/></and></define-gate>" + room("x") + room("y"))),
+               WithinRel(both * both, 1e-12));
+
+    auto const logic = tree(gate);
+    auto const data = "<opsa-mef>\n" + fans("public") + "</opsa-mef>";
+    std::vector<open_psa_file> files{{"logic.xml", logic}, {"data.xml", data}};
+    CHECK_THAT(diagram(read_open_psa_files(files).tree).evaluate().yes, WithinRel(both, 1e-12));
+    files.push_back({"copy.xml", data});
+    CHECK(message_of<std::invalid_argument>([&] { read_open_psa_files(files); }) ==
+          "line 2 of copy.xml, <basic-event> 'a': the name is already taken on line 2 of data.xml");
+}
+
 TEST_CASE("open_psa: names, scopes and components", "[availability]")
 {
     // The private 'g' of the component is another gate than the tree's; both 'x' are reached by paths.

@@ -14,6 +14,7 @@
 #include <sstream>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 using namespace perdure::tests;
@@ -308,6 +309,69 @@ TEST_CASE("incidents: what is unclear is refused with its line", "[availability]
     for (auto const* bad : {"", "11", "2026-13", "2026-0", "11-2026", "2026-11-03"}) {
         CHECK_THROWS_AS(tool::read_month(bad), std::invalid_argument);
     }
+}
+
+TEST_CASE("incidents: titles and times as trackers publish them", "[availability]")
+{
+    for (std::string const list : {
+             "downtime_start,downtime_end\n2026-11-03 14:05,2026-11-03 15:35\n",
+             "id,start_at,end_at\n7,1793714700,1793720100\n",
+             "start_timestamp,close_timestamp\n1793714700000,1793720100.0\n",
+             "startTime,endedAt,duration (h)\n2026-11-03T14:05Z,2026-11-03T15:35Z,2\n",
+             "Datum;Beginn;Enddatum;Ende\n03.11.2026;14:05;03.11.2026;15:35\n",
+             "date,minutes,created_on,closed_on\n2026-11-03 14:05,90,2026-11-04 9:00,2026-11-05\n",
+             "start,minutes,status\n2026-11-03 14:05,90,503\n",
+             "start,minutes,what\n2026-11-03 14:05,90,disk, then network\n",
+         }) {
+        CAPTURE(list);
+        CHECK(november(list).down == 90min);
+        CHECK(november(list).latest == sys_days(year(2026) / 11 / 3) + 14h + 5min);
+    }
+    tool::column_names names;
+    tool::read_column_names("start=Seen, first,minutes=Lost", names);
+    auto const named = tool::read_incidents("Seen, first;end;lost\n11.03.2026 14:05;never;90;x\n",
+                                            tool::date_order::month_first, names);
+    CHECK(named.incidents.at(0).end == sys_days(year(2026) / 11 / 3) + 15h + 35min);
+    CHECK(named.unused ==
+          std::vector<std::string>{"the columns 'end'", "cells without a title, first in line 2"});
+    for (auto const* bad : {"start", "start=", "begin=x", "start=a=b"}) {
+        CHECK_THROWS_AS(tool::read_column_names(bad, names), std::invalid_argument);
+    }
+}
+
+TEST_CASE("incidents: a row that contradicts itself is refused", "[availability]")
+{
+    for (auto const& [list, message] : std::vector<std::pair<std::string, std::string>>{
+             {"start,minutes\n2026-11-03 14:05,1,500\n", "may be '1,500'"},
+             {"start,duration (h),what\n2026-11-03 14:05,1,5,disk\n", "may be '1,5'"},
+             {"start,minutes,what\n2026-11-03 14:05,1,500\n", "may be '1,500'"},
+             {"start,what,minutes\n2026-11-03 14:05,disk,sda,90\n", "more cells than"},
+             {"start,end,minutes\n2026-11-03 14:05,14:23,1458\n",
+              "18 min, which contradicts '1458'"},
+             {"start,hours,minutes\n2026-11-03 14:05,3,18\n", "contradicts '3'"},
+             {"day,start,end,last\n2026-11-03,14:05,14:23,2026-11-05\n", "'14:23' has no day"},
+             {"day,start,minutes\n2026-11-03,2026-10-03 14:05,90\n",
+              "contradicts the incident's times"},
+             {"day,start,end day,end\n2026-11-03,14:05,2026-11-03,\n", "add the time"},
+             {"start,end,fixed\n2026-11-03 14:05,,2026-11-03 14:23\n", "has no end, but"},
+             {"start,end,fixed\n2026-11-03 14:05,,14:23\n", "has no end, but"},
+             {"start,end,status\n2026-11-03 14:05,,Resolved\n", "has no end, but"},
+             {"start,end\n11.25.2026 14:05,\n11.03.2026 14:05,\n", "say --dates mdy"},
+             {"start,end\n2026-11-259 14:05,\n", "is no date"},
+             {"start,end,what\n2026-11-03 14:05,14:23,\"a\n2026-11-04 14:05,16:23,b\n", "a quote"},
+             {"start,end,what\n2026-11-03 14:05,14:23,\"a\n2026-11-04 14:05,16:23,\"b\"\n",
+              "a quote"},
+             {"start,end,what\n2026-11-03 14:05,14:23,\"a\n2026-11-04 14:05,16:23,b\"\n",
+              "a quote"},
+         }) {
+        auto const said = no_list(list);
+        INFO(said);
+        CHECK(said.starts_with("line 2: "));
+        CHECK(said.find(message) != std::string::npos);
+    }
+    CHECK(message_of<tool::text_error>([] {
+              tool::read_incidents("start,end\n13/11/2026 14:05,\n", tool::date_order::month_first);
+          }) == "line 2: '13/11/2026 14:05' cannot have the month first, as --dates says");
 }
 
 TEST_CASE("incidents: any truncation or changed byte is read or refused", "[availability]")

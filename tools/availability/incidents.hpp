@@ -4,12 +4,16 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_INCIDENTS_HPP
 #define PERDURE_TOOLS_AVAILABILITY_INCIDENTS_HPP
 
+#include "incident_columns.hpp"
+#include "incident_table.hpp"
 #include "table_text.hpp"
+#include "text_error.hpp"
 #include "written_time.hpp"
 
 #include <algorithm>
+#include <chrono>
+#include <cmath>
 #include <cstddef>
-#include <initializer_list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -28,295 +32,336 @@ struct incident {
 struct incident_list {
     std::vector<incident> incidents; ///< in the order of the file
     bool zoned = false; ///< times are UTC; else they are of the clock on somebody's wall
+    std::vector<std::string> unused{}; ///< the parts of the file that do not count, for the user
 };
 
 namespace detail {
 
-/// The columns of an incident list by their titles, as incident trackers and people name them.
-class incident_columns {
-public:
-    static constexpr std::size_t none = static_cast<std::size_t>(-1);
-
-    explicit incident_columns(table_row const& titles)
-    {
-        for (auto const& cell : titles.cells) {
-            add(lower(cell));
-        }
-        begin = find({"start", "started", "started at", "start time", "begin", "began", "beginning",
-                      "begin time", "from", "down since", "beginn", "von", "d\u00e9but", "inicio",
-                      "opened", "opened at", "created", "created at"});
-        end = find({"end", "ended", "ended at", "end time", "until", "to", "up again", "resolved",
-                    "resolved at", "restored", "ende", "bis", "fin", "closed", "closed at"});
-        duration = find({"duration", "downtime", "down", "time down", "length", "minutes", "dauer",
-                         "ausfallzeit", "dur\u00e9e", "duraci\u00f3n"},
-                        lengths_);
-        begin_date =
-            find({"start date", "begin date", "start day", "date", "day", "datum", "tag", "fecha"});
-        end_date = find({"end date", "end day"});
-        if (begin == none) { // one column with all of it
-            std::swap(begin, begin_date);
-        }
-        if (end == none) {
-            std::swap(end, end_date);
-        }
-    }
-    [[nodiscard]] bool complete() const
-    {
-        return begin != none && (end != none || duration != none);
-    }
-    /// In seconds; 0 if its title names none.
-    [[nodiscard]] double unit_of_duration() const { return units_[duration]; }
-
-    [[nodiscard]] std::size_t size() const { return titles_.size(); }
-
-    /// When an incident ended, if a column that is none of these says it, or how long it took; nothing if that cannot be.
-    [[nodiscard]] std::optional<time_point> end_in(std::size_t column, table_row const& row,
-                                                   time_point start, date_order order) const
-    {
-        auto const cell = row.cell(column);
-        if (column == begin || column == end || column == duration || column == begin_date ||
-            column == end_date || cell.empty()) {
-            return {};
-        }
-        if (auto const t = read_time(cell, order); t && end == none) {
-            return t->at;
-        }
-        if (duration != none) {
-            return {};
-        }
-        // Bare numbers are lengths if the title speaks of a time or of being down.
-        double unit = units_[column];
-        for (auto const* word :
-             {" duration ", " downtime ", " down ", " outage ", " length ", " dauer "}) {
-            if (unit == 0 && (" " + titles_[column] + " ").find(word) != std::string::npos) {
-                unit = 60;
+/// The order that the whole list agrees on; unknown if each date shows its own.
+inline date_order order_of(incident_table const& table)
+{
+    struct example {
+        std::size_t line = 0;
+        std::string text{};
+    } day_first, month_first, ambiguous, dotted;
+    for (auto const& row : table.rows) {
+        for (auto const& text : {table.begin_of(row), table.end_of(row)}) {
+            auto const t = read_time(text, date_order::unknown).value_or(written_time());
+            for (auto const& [holds, first] : {std::pair{t.only_day_first, &day_first},
+                                               {t.only_month_first, &month_first},
+                                               {t.ambiguous, &ambiguous},
+                                               {t.dotted, &dotted}}) {
+                if (holds && first->line == 0) {
+                    *first = {row.line, text};
+                }
             }
         }
-        try {
-            return start + read_length(cell, unit, row.line);
-        } catch (text_error const&) {
-            return {};
-        }
+    }
+    if (auto const& other = day_first.line != 0 ? day_first : dotted;
+        month_first.line != 0 && other.line != 0) {
+        throw text_error(month_first.line,
+                         in_quotes(month_first.text) + " has the month first, but " +
+                             in_quotes(other.text) + " in line " + std::to_string(other.line) +
+                             (day_first.line != 0
+                                  ? " has the day first"
+                                  : " may have the day first; say --dates mdy if it has not"));
+    }
+    if (month_first.line != 0) {
+        return date_order::month_first;
+    }
+    if (ambiguous.line != 0 && day_first.line == 0) {
+        throw text_error(
+            ambiguous.line,
+            in_quotes(ambiguous.text) +
+                " may have the day or the month first; say --dates dmy or --dates mdy");
+    }
+    return day_first.line != 0 ? date_order::day_first : date_order::unknown;
+}
+
+inline std::optional<std::chrono::milliseconds> try_length(std::string_view cell, double unit)
+{
+    if (cell.empty() || !is_digit(cell.front())) {
+        return {};
+    }
+    try {
+        return read_length(cell, unit, 0);
+    } catch (text_error const&) {
+        return {};
+    }
+}
+
+/// How far a written length may be off: one step of its last digit, and at least a minute.
+inline std::chrono::milliseconds rounding_of(std::string_view cell, double unit)
+{
+    auto const last = cell.find_last_of("0123456789") + 1;
+    time_scanner after(cell.substr(last));
+    after.skip(" ");
+    double step = seconds_of_unit(after.word());
+    step = step != 0 || cell.find(':') != std::string_view::npos ? step : unit;
+    auto const mark = cell.substr(0, last).find_last_not_of("0123456789");
+    if (mark != std::string_view::npos && (cell[mark] == '.' || cell[mark] == ',')) {
+        step /= std::pow(10., static_cast<double>(last - mark - 1));
+    }
+    return std::chrono::milliseconds(std::llround(1000 * std::max(step, 60.)));
+}
+
+/// Makes incidents of a table's rows. A cell that contradicts the result is an error.
+class incident_reader {
+public:
+    /// @param trusts  the user has named the columns, so the others cannot contradict them
+    incident_reader(incident_table const& table, date_order order, bool trusts)
+        : table_(table), columns_(table.columns), order_(order), trusts_(trusts)
+    {
     }
 
-    std::size_t begin = none;
-    std::size_t end = none;
-    std::size_t duration = none;
-    std::size_t begin_date = none; ///< where the day stands apart from the time
-    std::size_t end_date = none;
+    incident_list read()
+    {
+        for (auto const& row : table_.rows) {
+            list_.incidents.push_back(read(row));
+        }
+        std::string ignored;
+        for (std::size_t c = 0; c != columns_.titles.size(); ++c) {
+            if (columns_.is_used(c) || std::ranges::all_of(table_.rows, [c](auto const& row) {
+                    return row.cell(c).empty();
+                })) {
+                continue;
+            }
+            ignored += (ignored.empty() ? "" : ", ") + title(c);
+            if (!trusts_) {
+                check_unused(c);
+            }
+        }
+        if (!ignored.empty()) {
+            list_.unused.push_back("the columns " + ignored);
+        }
+        list_.zoned = zoned_.value_or(false);
+        return std::move(list_);
+    }
 
 private:
-    /// Takes the unit out of a title: "duration (min)", "duration_min", "duration in minutes", "minutes of downtime".
-    void add(std::string title)
+    static constexpr char const* remedy =
+        "; correct it, or name the columns that count with --columns";
+
+    [[nodiscard]] std::string title(std::size_t c) const
     {
-        std::ranges::replace_if(
-            title, [](char c) { return c == '_' || c == ','; }, ' ');
-        auto const bracket = std::min(title.find_first_of("(["), title.size());
-        auto name = trimmed(std::string_view(title).substr(0, bracket));
-        auto inside = std::string_view(title).substr(bracket);
-        inside = trimmed(inside.substr(0, inside.find_first_of(")]")));
-        auto const drop_first = [](std::string_view& text, std::string_view word) {
-            if (text.starts_with(word)) {
-                text.remove_prefix(word.size());
-            }
-        };
-        drop_first(inside, "(");
-        drop_first(inside, "[");
-        drop_first(inside, "in ");
-        for (auto const* word : {"total ", "incident ", "outage "}) {
-            drop_first(name, word);
-        }
-        titles_.emplace_back(name);
-        double unit = seconds_of_unit(inside.substr(0, inside.find('.')));
-        if (unit == 0) {
-            auto const last = name.substr(name.rfind(' ') + 1); // all of it if it is one word
-            auto const first = name.substr(0, name.find(' '));
-            if (unit = seconds_of_unit(last); unit != 0 && last != name) {
-                name = trimmed(name.substr(0, name.size() - last.size()));
-            } else if (unit == 0 && first.size() > 2 && seconds_of_unit(first) != 0) {
-                unit = seconds_of_unit(first);
-                name = trimmed(name.substr(first.size()));
-                drop_first(name, "of ");
-            }
-            if (name.ends_with(" in")) {
-                name = trimmed(name.substr(0, name.size() - 3));
-            }
-        }
-        units_.push_back(unit);
-        lengths_.emplace_back(name);
+        auto const& written = columns_.titles[c].written;
+        return written.empty() ? "number " + std::to_string(c + 1) : in_quotes(written);
+    }
+    [[nodiscard]] std::string place(table_row const& row, std::size_t c) const
+    {
+        return in_quotes(row.cell(c)) + " in the column " + title(c);
     }
 
-    /// The column with the first of these titles that there is.
-    [[nodiscard]] std::size_t find(std::initializer_list<std::string_view> names) const
+    incident read(table_row const& row)
     {
-        return find(names, titles_);
+        incident x{row.line, time_of(table_.begin_of(row), row.line, {}), {}};
+        auto const length = row.cell(columns_.duration);
+        if (auto const end = table_.end_of(row); !end.empty()) {
+            x.end = time_of(end, row.line, x.begin);
+        } else if (!length.empty()) {
+            x.end = x.begin + read_length(length, columns_.unit, x.line);
+        }
+        if (x.end && *x.end < x.begin) {
+            throw text_error(x.line, "the incident ends before it starts");
+        }
+        if (!length.empty() && !compare_length(row, columns_.duration, columns_.unit, x) &&
+            !std::exchange(has_odd_length_, true)) {
+            list_.unused.push_back("durations such as " + in_quotes(length) + " in line " +
+                                   std::to_string(row.line) + "; the end counts");
+        }
+        if (!x.end && !row.cell(columns_.end_day).empty()) {
+            throw text_error(x.line, "the incident has no end, but " +
+                                         place(row, columns_.end_day) +
+                                         " is its day; add the time");
+        }
+        compare_day(row, columns_.begin_day, x.begin, x.end.value_or(x.begin));
+        if (x.end) {
+            compare_day(row, columns_.end_day, *x.end, *x.end);
+        }
+        return x;
     }
-    [[nodiscard]] static std::size_t find(std::initializer_list<std::string_view> names,
-                                          std::vector<std::string> const& titles)
+
+    time_point time_of(std::string const& text, std::size_t line, std::optional<time_point> start)
     {
-        for (auto const name : names) {
-            if (auto const place = std::ranges::find(titles, name); place != titles.end()) {
-                return static_cast<std::size_t>(place - titles.begin());
+        auto t = read_time(text, order_);
+        if (!t && start) { // An end without a day: 23:50 to 00:08 is over midnight.
+            t = read_clock_after(text, *start);
+        }
+        if (text.empty()) {
+            throw text_error(
+                line,
+                "the incident has no start; remove rows that are no incidents, such as totals");
+        }
+        if (!t && read_time(text, date_order::unknown)) {
+            throw text_error(line, in_quotes(text) + " cannot have the " +
+                                       (order_ == date_order::day_first ? "day" : "month") +
+                                       " first, as --dates says");
+        }
+        if (!t) {
+            throw text_error(line, in_quotes(text) +
+                                       " is no date with a time of day; write 2026-11-03 14:05");
+        }
+        if (zoned_.value_or(t->zoned) != t->zoned) {
+            throw text_error(line, in_quotes(text) + (t->zoned ? " has" : " lacks") +
+                                       " a distance from UTC, unlike the times before it");
+        }
+        zoned_ = t->zoned;
+        return t->at;
+    }
+
+    /// Returns false if the cell is no length.
+    bool compare_length(table_row const& row, std::size_t c, double unit, incident const& x) const
+    {
+        auto const length = try_length(row.cell(c), unit);
+        if (length && x.end &&
+            std::chrono::abs(x.begin + *length - *x.end) > rounding_of(row.cell(c), unit)) {
+            throw text_error(
+                x.line,
+                "the incident lasts " +
+                    std::to_string(
+                        std::chrono::round<std::chrono::minutes>(*x.end - x.begin).count()) +
+                    " min, which contradicts " + place(row, c) + remedy);
+        }
+        return length.has_value();
+    }
+
+    /// A day without a time is local, so it may differ from the day in UTC.
+    [[nodiscard]] std::chrono::hours zone_margin() const
+    {
+        return std::chrono::hours(zoned_.value_or(false) ? 14 : 0);
+    }
+    void compare_day(table_row const& row, std::size_t c, time_point from, time_point until) const
+    {
+        auto const day = read_day(row.cell(c), order_);
+        if (day && (!day->ambiguous || order_ != date_order::unknown) && !trusts_ &&
+            (day->at > until + zone_margin() ||
+             day->at + std::chrono::days(1) + zone_margin() <= from)) {
+            throw text_error(row.line,
+                             place(row, c) + " contradicts the incident's times" + remedy);
+        }
+    }
+
+    void check_unused(std::size_t c) const
+    {
+        auto const& t = columns_.titles[c];
+        if (t.has_word({"updated", "update", "modified", "changed", "acknowledged", "detected",
+                        "reported", "created", "due"})) {
+            return; // These happen while an incident lasts.
+        }
+        for (std::size_t i = 0; i != table_.rows.size(); ++i) {
+            auto const& row = table_.rows[i];
+            auto const& x = list_.incidents[i];
+            if (columns_.is_length(c) && row.cell(c) != "0") {
+                compare_length(row, c, t.unit, x);
+            }
+            if (auto const end = table_.end_of(row); x.end && !end.empty() &&
+                                                     !read_time(end, order_) &&
+                                                     has_later_day(row.cell(c), *x.end)) {
+                throw text_error(x.line, "the end " + in_quotes(end) + " has no day, and " +
+                                             place(row, c) +
+                                             " may be that; name the columns that count with "
+                                             "--columns end=TITLE,end-day=TITLE");
             }
         }
-        return none;
+        refuse_hidden_end(c);
     }
-    std::vector<std::string> titles_;
-    std::vector<std::string> lengths_; ///< The titles without a unit.
-    std::vector<double> units_;
+
+    [[nodiscard]] bool has_later_day(std::string_view cell, time_point end) const
+    {
+        auto day = read_day(cell, order_);
+        day = day || is_number(cell) ? day : read_time(cell, order_);
+        return day && std::chrono::floor<std::chrono::days>(day->at) > end + zone_margin();
+    }
+
+    /// When the incident ended, if the cell says that or how long it took.
+    [[nodiscard]] std::optional<time_point> end_in(std::string_view cell, std::size_t c,
+                                                   time_point start) const
+    {
+        if (auto const t = read_time(cell, order_)) {
+            // A long id looks like a Unix time.
+            bool const is_id =
+                is_number(cell) && std::chrono::abs(t->at - start) > std::chrono::years(1);
+            return is_id ? std::nullopt : std::optional(t->at);
+        }
+        if (auto const day = read_day(cell, order_);
+            day && (day->at > start || columns_.is_end(c))) {
+            return day->at + std::chrono::days(1);
+        }
+        if (auto const clock = read_clock_after(cell, start)) {
+            return clock->at;
+        }
+        // Bare numbers are lengths if the title speaks of a time or of being down.
+        auto const& t = columns_.titles[c];
+        bool const in_minutes = t.unit == 0 && t.has_word({"duration", "downtime", "down", "outage",
+                                                           "length", "dauer"});
+        auto const length = try_length(cell, in_minutes ? 60 : t.unit);
+        return length ? std::optional(start + *length) : std::nullopt;
+    }
+
+    /// An incident without an end lasts, unless this column may say that it is over. It cannot if it
+    /// has a moment before the end of another incident.
+    void refuse_hidden_end(std::size_t c) const
+    {
+        table_row const* hidden = nullptr;
+        for (std::size_t i = 0; i != table_.rows.size(); ++i) {
+            auto const& row = table_.rows[i];
+            auto const& x = list_.incidents[i];
+            auto const said = end_in(row.cell(c), c, x.begin);
+            if (said && x.end && *said < *x.end - std::chrono::minutes(1) && !columns_.is_end(c) &&
+                !columns_.is_length(c)) {
+                return;
+            }
+            auto const word = lower(row.cell(c));
+            bool const is_over = (said && *said > x.begin) || word == "resolved" ||
+                                 word == "closed" || word == "fixed" || word == "completed" ||
+                                 word == "behoben";
+            hidden = hidden == nullptr && !x.end && is_over ? &row : hidden;
+        }
+        if (hidden != nullptr) {
+            throw text_error(hidden->line, "the incident has no end, but " + place(*hidden, c) +
+                                               " may say that it is over; add its end, or name the "
+                                               "columns that count with --columns");
+        }
+    }
+
+    incident_table const& table_;
+    incident_columns const& columns_;
+    date_order order_;
+    bool trusts_;
+    incident_list list_;
+    std::optional<bool> zoned_;
+    bool has_odd_length_ = false;
 };
-
-/// A time of the list before it is known whether day or month comes first.
-struct time_cell {
-    std::size_t line;
-    std::string text;
-};
-
-/// The order that the whole list agrees on.
-inline date_order order_of(std::vector<time_cell> const& cells)
-{
-    time_cell const* day_first = nullptr;
-    time_cell const* month_first = nullptr;
-    time_cell const* ambiguous = nullptr;
-    for (auto const& c : cells) {
-        if (auto const t = read_time(c.text, date_order::unknown)) {
-            day_first = t->only_day_first ? &c : day_first;
-            month_first = t->only_month_first ? &c : month_first;
-            ambiguous = t->ambiguous && ambiguous == nullptr ? &c : ambiguous;
-        }
-    }
-    if (day_first != nullptr && month_first != nullptr) {
-        throw text_error(month_first->line, "'" + month_first->text +
-                                                "' has the month first, but '" + day_first->text +
-                                                "' in line " + std::to_string(day_first->line) +
-                                                " has the day first");
-    }
-    if (ambiguous != nullptr && day_first == nullptr && month_first == nullptr) {
-        throw text_error(ambiguous->line, "'" + ambiguous->text +
-                                              "' may have the day or the month first; say --dates "
-                                              "dmy or --dates mdy");
-    }
-    return day_first != nullptr ? date_order::day_first : date_order::month_first;
-}
-
-/// An incident without an end lasts, unless a column that was passed over may say when it ended: one that no other incident contradicts.
-inline void refuse_hidden_ends(std::vector<incident> const& incidents,
-                               std::vector<table_row> const& rows, incident_columns const& columns,
-                               date_order order)
-{
-    for (std::size_t c = 0; c < columns.size(); ++c) {
-        std::size_t hidden = rows.size();
-        bool contradicted = false;
-        for (std::size_t i = 0; i < rows.size() && !contradicted; ++i) {
-            if (auto const said = columns.end_in(c, rows[i], incidents[i].begin, order)) {
-                auto const& known = incidents[i].end;
-                contradicted =
-                    *said < incidents[i].begin ||
-                    (known && std::chrono::abs(*said - *known) > std::chrono::minutes(1));
-                hidden = known ? hidden : std::min(hidden, i);
-            }
-        }
-        if (!contradicted && hidden != rows.size()) {
-            throw text_error(rows[hidden].line,
-                             "the incident has no end, but '" +
-                                 std::string(rows[hidden].cell(c).substr(0, 40)) +
-                                 "' may say when it ended or how long it took; call that column "
-                                 "'end' or 'duration (min)', or leave it out");
-        }
-    }
-}
 
 } // namespace detail
 
 /** Reads incidents from separated values, as spreadsheets and incident trackers export them.
  *
- *  Separators are commas, semicolons, tabs or strokes. Rows above the one with the titles are
- *  passed over, and so are columns that say nothing about time.
+ *  Separators are commas, semicolons, tabs or strokes. The result lists the cells that it does not use.
  *  @param text     as decode() gives it
  *  @param order    of dates like 03/04/2026; unknown: as the other dates of the list tell
- *  @throws text_error with the line; nothing is left out or guessed
+ *  @throws text_error with the line, if a row is unclear or contradicts itself
  */
-inline incident_list read_incidents(std::string_view text, date_order order = date_order::unknown)
+inline incident_list read_incidents(std::string_view text, date_order order = date_order::unknown,
+                                    column_names const& names = {})
 {
     using namespace detail;
-    std::vector<table_row> rows;
-    std::optional<incident_columns> columns;
-    for (char const separator : {',', ';', '\t', '|'}) {
-        // A quote may be open forever only under a separator that is none.
-        try {
-            rows = read_table(text, separator);
-        } catch (text_error const&) {
-            if (separator == '|') {
-                throw;
-            }
-            continue;
-        }
-        for (std::size_t i = 0; i < rows.size() && i < 50 && !columns; ++i) {
-            if (incident_columns found(rows[i]); found.complete()) {
-                columns = std::move(found);
-                rows.erase(rows.begin(), rows.begin() + static_cast<std::ptrdiff_t>(i) + 1);
-            }
-        }
-        if (columns) {
-            break;
+    auto const table = find_table(text, names);
+    refuse_swallowed_rows(table);
+    refuse_split_numbers(table);
+    auto const* const surplus = check_surplus_cells(table);
+    order = order == date_order::unknown ? order_of(table) : order;
+    auto list = incident_reader(table, order, names.has_end()).read();
+    if (surplus != nullptr) {
+        list.unused.push_back("cells without a title, first in line " +
+                              std::to_string(surplus->line));
+    }
+    for (auto const& row : table.above) {
+        if (table.looks_like_incident(row)) {
+            list.unused.push_back("line " + std::to_string(row.line) +
+                                  ", which is above the titles");
         }
     }
-    if (!columns) {
-        throw text_error(1, "no row has the titles of an incident list: a column 'start', and one "
-                            "'end' or 'duration'");
-    }
-    auto const both = [](table_row const& row, std::size_t date, std::size_t time) {
-        std::string cell(row.cell(time));
-        return row.cell(date).empty() || cell.empty() || read_time(cell, date_order::unknown)
-                   ? cell
-                   : std::string(row.cell(date)) + " " + cell;
-    };
-    std::vector<time_cell> begins, ends, all;
-    for (auto const& row : rows) {
-        begins.push_back({row.line, both(row, columns->begin_date, columns->begin)});
-        ends.push_back({row.line, both(row, columns->end_date, columns->end)});
-        all.push_back(begins.back());
-        all.push_back(ends.back());
-    }
-    if (order == date_order::unknown) {
-        order = order_of(all);
-    }
-    incident_list list;
-    std::optional<bool> zoned;
-    auto const read = [&](time_cell const& cell, std::optional<time_point> start = {}) {
-        auto t = read_time(cell.text, order);
-        if (!t && start) { // An end without a day: 23:50 to 00:08 is over midnight.
-            t = read_clock_after(cell.text, *start);
-        }
-        if (!t) {
-            throw text_error(cell.line, cell.text.empty()
-                                            ? "the incident has no start"
-                                            : "'" + cell.text.substr(0, 40) +
-                                                  "' is no date with a time of day; write "
-                                                  "2026-11-03 14:05");
-        }
-        if (zoned.value_or(t->zoned) != t->zoned) {
-            throw text_error(cell.line, "'" + cell.text + "' " + (t->zoned ? "has" : "lacks") +
-                                            " a distance from UTC, unlike the times before it");
-        }
-        zoned = t->zoned;
-        return t->at;
-    };
-    for (std::size_t i = 0; i < rows.size(); ++i) {
-        incident x{rows[i].line, read(begins[i]), {}};
-        auto const length = rows[i].cell(columns->duration);
-        if (!ends[i].text.empty()) {
-            x.end = read(ends[i], x.begin);
-        } else if (!length.empty()) {
-            x.end = x.begin + read_length(length, columns->unit_of_duration(), x.line);
-        }
-        if (x.end && *x.end < x.begin) {
-            throw text_error(x.line, "the incident ends before it starts");
-        }
-        list.incidents.push_back(x);
-    }
-    refuse_hidden_ends(list.incidents, rows, *columns, order);
-    list.zoned = zoned.value_or(false);
     return list;
 }
 

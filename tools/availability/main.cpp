@@ -14,20 +14,25 @@
 #include <perdure/availability/open_psa.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdlib>
 #include <ctime>
 #include <exception>
 #include <iostream>
 #include <optional>
 #include <sstream>
+#include <stdexcept>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace {
 
 constexpr char const* usage =
-    "availability [options] <model>                      a text model, or Open-PSA XML\n"
-    "availability --objective <percent> <incidents>      do we meet it this month? From a CSV file\n"
+    "availability [options] <model>...                   a text model, or the files of an Open-PSA "
+    "model\n"
+    "availability --objective <percent> <incidents>      do we meet it this month? From a CSV "
+    "file\n"
     "- in place of a file reads standard input.\n"
     "\n"
     "  --json                 everything as JSON instead of a table\n"
@@ -39,7 +44,11 @@ constexpr char const* usage =
     "  --mission <hours>      how long the curve runs, and the mission time of Open-PSA\n"
     "  --month <2026-11>      of an objective: another month than this one\n"
     "  --dates <dmy or mdy>   of incidents: what comes first in 03/04/2026\n"
-    "  --encoding <name>      of the input: windows-1252; otherwise UTF-8 or UTF-16, as it shows itself\n"
+    "  --columns <roles>      of incidents: their titles, as start=Opened,end=Fixed. Other roles "
+    "are\n"
+    "                         duration, seconds, minutes, hours, start-day and end-day\n"
+    "  --encoding <name>      of the input: windows-1252; otherwise UTF-8 or UTF-16, as it shows "
+    "itself\n"
     "\n"
     "Exit status: 0 done, 1 the model is wrong (the message says where), 2 wrong usage.\n";
 
@@ -48,7 +57,7 @@ struct wrong_usage {
 };
 
 struct options {
-    std::string model;
+    std::vector<std::string> files;
     std::string output;
     std::string picture;
     std::string top;
@@ -57,6 +66,7 @@ struct options {
     std::string objective;
     std::string month;
     tool::date_order dates = tool::date_order::unknown;
+    std::optional<tool::column_names> columns;
     bool json = false;
 };
 
@@ -93,6 +103,13 @@ options read_options(int argc, char** argv)
                 throw wrong_usage{"--dates is '" + order + "'; allowed are dmy and mdy"};
             }
             o.dates = order == "dmy" ? tool::date_order::day_first : tool::date_order::month_first;
+        } else if (word == "--columns") {
+            o.columns = o.columns.value_or(tool::column_names());
+            try {
+                tool::read_column_names(value(), *o.columns);
+            } catch (std::invalid_argument const& e) {
+                throw wrong_usage{e.what()};
+            }
         } else if (word == "--encoding") {
             o.encoding = value();
             if (o.encoding != "windows-1252" && o.encoding != "utf-8") {
@@ -112,18 +129,19 @@ options read_options(int argc, char** argv)
             std::exit(0);
         } else if (word.size() > 1 && word.front() == '-') {
             throw wrong_usage{"unknown option '" + std::string(word) + "'"};
-        } else if (!o.model.empty()) {
-            throw wrong_usage{"one model at a time"};
         } else {
-            o.model = word;
+            o.files.emplace_back(word);
         }
     }
-    if (o.model.empty()) {
+    if (o.files.size() > 1 && !o.objective.empty()) {
+        throw wrong_usage{"one list of incidents at a time"};
+    }
+    if (o.files.empty()) {
         throw wrong_usage{"which model?"};
     }
-    bool const of_incidents = !o.month.empty() || o.dates != tool::date_order::unknown;
+    bool const of_incidents = !o.month.empty() || o.dates != tool::date_order::unknown || o.columns;
     if (o.objective.empty() && of_incidents) {
-        throw wrong_usage{"--month and --dates belong to --objective"};
+        throw wrong_usage{"--month, --dates and --columns belong to --objective"};
     }
     if (!o.objective.empty() && (!o.picture.empty() || !o.top.empty() || o.mission)) {
         throw wrong_usage{"--svg, --top and --mission are for models, not for an --objective"};
@@ -141,38 +159,57 @@ tool::time_point clock_now(bool utc)
            minutes(t.tm_min) + seconds(t.tm_sec);
 }
 
-void judge_month(options const& o, std::ostream& out)
+/// Returns the parts of the input that were not read.
+std::vector<std::string> judge_month(options const& o, std::ostream& out)
 {
     double const percent = tool::read_objective(o.objective);
-    auto const list = tool::read_incidents(tool::read_input(o.model, o.encoding).text, o.dates);
+    auto const list = tool::read_incidents(tool::read_input(o.files.front(), o.encoding).text,
+                                           o.dates, o.columns.value_or(tool::column_names()));
     auto const now = clock_now(list.zoned);
     std::chrono::year_month_day const today(std::chrono::floor<std::chrono::days>(now));
     auto const month = o.month.empty() ? today.year() / today.month() : tool::read_month(o.month);
     auto const report = tool::report_month(list, percent, month, now);
     o.json ? tool::print_month_json(report, out) : tool::print_month(report, out);
+    return list.unused;
 }
 
-void run(options const& o, std::ostream& out)
+/// Returns the parts of the input that were not read.
+std::vector<std::string> run(options const& o, std::ostream& out)
 {
     using namespace perdure::availability;
-    auto const [text, xml] = tool::read_input(o.model, o.encoding);
-    auto title = o.model == "-" ? std::string("model") : o.model.substr(o.model.find_last_of('/') + 1);
+    std::vector<tool::input_text> inputs;
+    for (auto const& file : o.files) {
+        try {
+            inputs.push_back(tool::read_input(file, o.encoding));
+        } catch (tool::text_error const& e) {
+            throw std::invalid_argument((o.files.size() > 1 ? file + ", " : "") + e.what());
+        }
+        if (o.files.size() > 1 && !inputs.back().xml) {
+            throw wrong_usage{"one model at a time; only Open-PSA XML may have several files"};
+        }
+    }
+    auto const& [text, xml] = inputs.front();
+    auto const& first = o.files.front();
+    auto title = first == "-" ? std::string("model") : first.substr(first.find_last_of('/') + 1);
     title = title.substr(0, title.find_last_of('.'));
 
     fault_tree tree;
     std::optional<tool::model> model;
     duration mission;
+    std::vector<std::string> skipped;
     if (xml) {
         open_psa_options read;
         read.top = o.top;
         read.mission_time = o.mission.value_or(read.mission_time);
-        auto psa = read_open_psa(text, read);
+        std::vector<open_psa_file> files;
+        for (std::size_t i = 0; i != inputs.size(); ++i) {
+            files.push_back({inputs.size() > 1 ? o.files[i] : "", inputs[i].text});
+        }
+        auto psa = read_open_psa_files(files, read);
         tree = std::move(psa.tree);
         title += ", " + psa.top;
         mission = hours(read.mission_time);
-        for (auto const& skipped : psa.skipped) {
-            std::cerr << "not read: " << tool::detail::plain(skipped) << "\n";
-        }
+        skipped = std::move(psa.skipped);
     } else {
         model = tool::read_model(text);
         tree = model->tree();
@@ -180,7 +217,7 @@ void run(options const& o, std::ostream& out)
     }
     if (o.picture == "structure") {
         model ? tool::draw_structure(*model, title, out) : tool::draw_structure(tree, title, out);
-        return;
+        return skipped;
     }
     auto const a = tool::answer(title, tree, mission, model ? &*model : nullptr);
     if (o.picture == "curve") {
@@ -192,6 +229,7 @@ void run(options const& o, std::ostream& out)
     } else {
         tool::print_table(a, out);
     }
+    return skipped;
 }
 
 } // namespace
@@ -200,12 +238,17 @@ int main(int argc, char** argv)
 {
     try {
         auto const o = read_options(argc, argv);
-        if (!o.output.empty() && tool::same_file(o.model, o.output)) {
-            throw wrong_usage{"--output '" + o.output + "' is the file that is read"};
+        for (auto const& file : o.files) {
+            if (!o.output.empty() && tool::same_file(file, o.output)) {
+                throw wrong_usage{"--output '" + o.output + "' is the file that is read"};
+            }
         }
         std::ostringstream out;
-        o.objective.empty() ? run(o, out) : judge_month(o, out);
+        auto const unused = o.objective.empty() ? run(o, out) : judge_month(o, out);
         tool::write_output(o.output, out.str());
+        for (auto const& part : unused) {
+            std::cerr << "not read: " << tool::detail::plain(part) << "\n";
+        }
         return 0;
     } catch (wrong_usage const& e) {
         std::cerr << e.why << "\n\n" << usage;

@@ -110,7 +110,8 @@ inline std::chrono::year_month read_month(std::string const& text)
     std::chrono::year_month const result{
         std::chrono::year(detail::small_number(year)),
         std::chrono::month(static_cast<unsigned>(detail::small_number(month)))};
-    if (!joined || year.size() != 4 || month.empty() || !in.done() || !result.ok()) {
+    if (!joined || year.size() != 4 || month.empty() || month.size() > 2 || !in.done() ||
+        !result.ok()) {
         throw std::invalid_argument("the month is '" + text + "'; write it as 2026-11");
     }
     return result;

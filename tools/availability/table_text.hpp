@@ -4,10 +4,9 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_TABLE_TEXT_HPP
 #define PERDURE_TOOLS_AVAILABILITY_TABLE_TEXT_HPP
 
-#include "text_error.hpp"
-
 #include <algorithm>
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -43,9 +42,10 @@ inline std::string_view trimmed(std::string_view text)
 } // namespace detail
 
 /** Separated values (RFC 4180): cells in quotes may hold separators, line ends and doubled quotes.
- *  @throws text_error if a quote is never closed
+ *  @param open_quote  gets the line of the first quote that is not closed, and so has swallowed rows
  */
-inline std::vector<table_row> read_table(std::string_view text, char separator)
+inline std::vector<table_row> read_table(std::string_view text, char separator,
+                                         std::optional<std::size_t>& open_quote)
 {
     std::vector<table_row> rows;
     table_row row{1, {}};
@@ -65,6 +65,12 @@ inline std::vector<table_row> read_table(std::string_view text, char separator)
             } else if (at + 1 < text.size() && text[at + 1] == '"') {
                 cell += text[++at];
             } else {
+                // A quote that text follows is the beginning of a later cell, not the end of this one.
+                auto const next = text.find_first_not_of(' ', at + 1);
+                if (quoted != line && !open_quote && next != std::string_view::npos &&
+                    text[next] != separator && text[next] != '\n') {
+                    open_quote = quoted;
+                }
                 quoted = 0;
             }
         } else if (c == '"' && detail::trimmed(cell).empty()) {
@@ -79,8 +85,8 @@ inline std::vector<table_row> read_table(std::string_view text, char separator)
             cell += c;
         }
     }
-    if (quoted != 0) {
-        throw text_error(quoted, "a quote begins here and never ends");
+    if (quoted != 0 && !open_quote) {
+        open_quote = quoted;
     }
     end_cell();
     rows.push_back(std::move(row));

@@ -32,6 +32,7 @@ struct written_time {
     bool ambiguous = false;        ///< day and month may be the other way round
     bool only_day_first = false;   ///< it can only be read with the day first
     bool only_month_first = false; ///< it can only be read with the month first
+    bool dotted = false;           ///< only its dots suggest that the day is first
 };
 
 namespace detail {
@@ -192,16 +193,25 @@ inline bool read_clock(time_scanner& in, written_time& t)
     return in.done();
 }
 
-} // namespace detail
-
-/** A day and a time of day: 2026-11-03 14:05, 2026-11-03T14:05:00Z, 3.11.2026 14:05,
- *  11/3/2026 2:05 PM, 3 Nov 2026 14:05.
- *  @return nothing if the text is none
- */
-inline std::optional<written_time> read_time(std::string_view text, date_order order)
+/// Since 1970, in seconds, or in their thousandths, millionths or billionths. These have 10, 13, 16
+/// and 19 digits from 2001 on.
+inline std::optional<written_time> read_unix_time(std::string_view text)
 {
-    using namespace detail;
     time_scanner in(text);
+    auto const whole = in.digits();
+    auto const fraction = in.accept('.') ? in.digits() : std::string_view();
+    if (!in.done() || whole.size() < 10 || whole.size() > 19 || whole.size() % 3 != 1) {
+        return {};
+    }
+    auto const digits = std::string(whole).append(fraction).append("000");
+    long long milliseconds = 0;
+    std::from_chars(digits.data(), digits.data() + 13, milliseconds);
+    return written_time{.at = time_point(std::chrono::milliseconds(milliseconds)), .zoned = true};
+}
+
+/// Takes a date off the front of the text.
+inline std::optional<written_time> scan_day(time_scanner& in, date_order order)
+{
     std::string_view part[3];
     int named = -1; // the part that is the month's name
     int month = 0;
@@ -235,13 +245,14 @@ inline std::optional<written_time> read_time(std::string_view text, date_order o
     } else {
         int const a = small_number(part[0]), b = small_number(part[1]);
         year = small_number(part[2]);
-        // Dots are written where the day comes first; strokes are not.
-        bool const dots = separator == '.';
-        t.only_day_first = !dots && a > 12;
-        t.only_month_first = !dots && b > 12;
-        t.ambiguous = !dots && a <= 12 && b <= 12 && a != b;
-        bool const month_first = !dots && (t.only_month_first ||
-                                           (order == date_order::month_first && !t.only_day_first));
+        // Dots are usually written where the day comes first; strokes are not.
+        bool const either = a <= 12 && b <= 12 && a != b;
+        t.only_day_first = separator != '.' && a > 12;
+        t.only_month_first = b > 12;
+        t.ambiguous = separator != '.' && either;
+        t.dotted = separator == '.' && a != b && b <= 12;
+        bool const month_first =
+            order == date_order::unknown ? t.only_month_first : order == date_order::month_first;
         day = month_first ? b : a;
         month = month_first ? a : b;
     }
@@ -254,15 +265,39 @@ inline std::optional<written_time> read_time(std::string_view text, date_order o
     std::chrono::year_month_day const date{std::chrono::year(year),
                                            std::chrono::month(static_cast<unsigned>(month)),
                                            std::chrono::day(static_cast<unsigned>(day))};
-    if (month < 1 || day < 1 || !date.ok()) {
+    if (month < 1 || month > 12 || day < 1 || day > 31 || !date.ok()) {
         return {};
     }
     t.at = std::chrono::sys_days(date);
+    return t;
+}
+
+} // namespace detail
+
+/// A day without a time, in the forms of read_time(); nothing if the text is none.
+inline std::optional<written_time> read_day(std::string_view text, date_order order)
+{
+    detail::time_scanner in(text);
+    auto const t = detail::scan_day(in, order);
+    return in.done() ? t : std::nullopt;
+}
+
+/** A day and a time of day: 2026-11-03 14:05, 2026-11-03T14:05:00Z, 3.11.2026 14:05,
+ *  11/3/2026 2:05 PM, 3 Nov 2026 14:05, or the Unix time 1793714700.
+ *  @return nothing if the text is none, or contradicts `order`
+ */
+inline std::optional<written_time> read_time(std::string_view text, date_order order)
+{
+    if (auto const t = detail::read_unix_time(text)) {
+        return t;
+    }
+    detail::time_scanner in(text);
+    auto t = detail::scan_day(in, order);
     in.skip(", ");
     if (in.accept('T') || in.accept('t')) {
         in.skip(" ");
     }
-    return read_clock(in, t) ? std::optional(t) : std::nullopt;
+    return t && detail::read_clock(in, *t) ? t : std::nullopt;
 }
 
 /** A time of day alone, such as the end in a list that names the day of the start: the first such moment from `start` on.

@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <span>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -41,29 +42,19 @@ struct open_psa_model {
     std::vector<std::string> skipped;
 };
 
-/** Reads a fault tree in the Open-PSA model exchange format.
+/** Reads a model that is split over several files, as read_open_psa() reads one text.
  *
- *  Read are fault trees and components with public and private names; gates and, or, not, nand, nor,
- *  xor, iff, imply, atleast, cardinality, also nested; house events; basic events with constants,
- *  parameters, arithmetic, exponential, GLM, Weibull and periodic-test (4 and 5 arguments)
- *  expressions; common cause groups (alpha factors as non-staggered). A random deviate counts with
- *  its mean. Rates of exponential and GLM expressions are kept, so that frequencies and mean times
- *  can be asked.
- *
- *  @par Hostile input  nothing is fetched and no entity expanded; recursion is bounded (formulas and
- *                      expressions 200 deep), chains of gates need none; memory is linear in the
- *                      text. XML is read by pugixml, whose parser does not recurse (that of
- *                      Boost.PropertyTree does, and can be driven out of its stack).
- *  @par Source         Epstein and Rauzy, "Open-PSA Model Exchange Format", version 2.0d, 2008.
- *  @throws std::invalid_argument "line 12, <gate> 'g1': there is no gate of this name"
+ *  The files share their names, in any order. `bytes_max` applies to their sum.
+ *  @throws std::invalid_argument "line 12 of data.xml, <gate> 'g1': there is no gate of this name"
  */
-inline open_psa_model read_open_psa(std::string_view text, open_psa_options const& options = {})
+inline open_psa_model read_open_psa_files(std::span<open_psa_file const> files,
+                                          open_psa_options const& options = {})
 {
     if (!(options.mission_time >= 0)) {
         throw std::invalid_argument("mission_time is " + std::to_string(options.mission_time) +
                                     "; it must be at least 0");
     }
-    detail::open_psa_document const document(text, options.bytes_max);
+    detail::open_psa_document const document(files, options.bytes_max);
     detail::open_psa_tree_reader reader(document, options.mission_time,
                                         options.missing_probability);
     open_psa_model model;
@@ -96,6 +87,29 @@ inline open_psa_model read_open_psa(std::string_view text, open_psa_options cons
     model.tree = reader.read(*top);
     model.skipped = document.skipped();
     return model;
+}
+
+/** Reads a fault tree in the Open-PSA model exchange format.
+ *
+ *  Read are fault trees and components with public and private names; gates and, or, not, nand, nor,
+ *  xor, iff, imply, atleast, cardinality, also nested; house events; basic events with constants,
+ *  parameters, arithmetic, exponential, GLM, Weibull and periodic-test (4 and 5 arguments)
+ *  expressions; common cause groups (alpha factors as non-staggered), which may define their
+ *  members. A random deviate counts with its mean.
+ *  Rates of exponential and GLM expressions are kept, so that frequencies and mean times
+ *  can be asked.
+ *
+ *  @par Hostile input  nothing is fetched and no entity expanded; recursion is bounded (formulas and
+ *                      expressions 200 deep), chains of gates need none; memory is linear in the
+ *                      text. XML is read by pugixml, whose parser does not recurse (that of
+ *                      Boost.PropertyTree does, and can be driven out of its stack).
+ *  @par Source         Epstein and Rauzy, "Open-PSA Model Exchange Format", version 2.0d, 2008.
+ *  @throws std::invalid_argument "line 12, <gate> 'g1': there is no gate of this name"
+ */
+inline open_psa_model read_open_psa(std::string_view text, open_psa_options const& options = {})
+{
+    open_psa_file const only{.text = text};
+    return read_open_psa_files({&only, 1}, options);
 }
 
 } // namespace perdure::availability

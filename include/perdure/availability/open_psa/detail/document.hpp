@@ -7,13 +7,25 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
+#include <deque>
 #include <map>
 #include <pugixml.hpp>
+#include <span>
 #include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
+
+namespace perdure::availability {
+
+/// One of the files of a model.
+struct open_psa_file {
+    std::string name{};      ///< For messages. It may be empty.
+    std::string_view text{}; ///< The XML.
+};
+
+} // namespace perdure::availability
 
 namespace perdure::availability::detail {
 
@@ -29,7 +41,7 @@ struct open_psa_definition {
     open_psa_kind kind = open_psa_kind::gate;
 };
 
-/** An Open-PSA file: its definitions by name.
+/** An Open-PSA model in one or more files: its definitions by name.
  *
  *  What is public (the default) has its plain name everywhere; anything can be reached by its path
  *  through fault trees and components; a reference is looked up from the innermost container
@@ -38,23 +50,31 @@ struct open_psa_definition {
 class open_psa_document {
 public:
     /// @throws std::invalid_argument naming the line and the element.
-    open_psa_document(std::string_view text, std::size_t bytes_max) : text_(text)
+    open_psa_document(std::span<open_psa_file const> files, std::size_t bytes_max)
     {
-        if (text.size() > bytes_max) {
-            throw std::invalid_argument("the model has " + std::to_string(text.size()) +
-                                        " bytes; " + std::to_string(bytes_max) +
-                                        " are allowed (bytes_max)");
+        std::size_t bytes = 0;
+        for (auto const& file : files) {
+            bytes += file.text.size();
         }
-        auto const parsed = document_.load_buffer(text.data(), text.size());
-        if (!parsed) {
-            throw std::invalid_argument("line " + std::to_string(line_at(parsed.offset)) +
-                                        ": not well-formed XML: " + parsed.description());
+        if (bytes > bytes_max) {
+            throw std::invalid_argument("the model has " + std::to_string(bytes) + " bytes; " +
+                                        std::to_string(bytes_max) + " are allowed (bytes_max)");
         }
-        auto const root = document_.document_element();
-        if (std::string_view(root.name()) != "opsa-mef") {
-            refuse(root, "the outermost element must be <opsa-mef>");
+        for (auto const& file : files) {
+            auto& s = sources_.emplace_back();
+            s.file = file;
+            auto const parsed = s.xml.load_buffer(file.text.data(), file.text.size());
+            if (!parsed) {
+                throw std::invalid_argument(place_at(file, parsed.offset) +
+                                            ": not well-formed XML: " + parsed.description());
+            }
+            auto const root = s.xml.document_element();
+            if (std::string_view(root.name()) != "opsa-mef") {
+                refuse(root, "the outermost element must be <opsa-mef>");
+            }
+            collect(root);
         }
-        collect(root);
+        define_members();
     }
 
     [[noreturn]] void refuse(pugi::xml_node element, std::string const& why) const
@@ -63,8 +83,7 @@ public:
         if (auto const* name = element.attribute("name").value(); *name != 0) {
             where += " '" + std::string(name) + "'";
         }
-        throw std::invalid_argument("line " + std::to_string(line_at(element.offset_debug())) +
-                                    ", " + where + ": " + why);
+        throw std::invalid_argument(place_of(element) + ", " + where + ": " + why);
     }
 
     /// The value of an attribute that must be there and not be empty.
@@ -128,6 +147,28 @@ private:
         bool is_public;
     };
 
+    struct source {
+        open_psa_file file;
+        pugi::xml_document xml;
+    };
+
+    /// A common cause group defines those of its members that have no definition of their own.
+    void define_members()
+    {
+        std::vector<std::pair<pugi::xml_node, container>> undefined;
+        for (std::size_t i = 0; i != groups_.size(); ++i) {
+            auto const& group = groups_[i];
+            for (auto const member : group.element.child("members").children("basic-event")) {
+                if (find(open_psa_kind::basic_event, group, required(member, "name")) == nullptr) {
+                    undefined.emplace_back(member, container{group.element, group.path.substr(0, group.scope), public_groups_[i]});
+                }
+            }
+        }
+        for (auto const& [member, c] : undefined) {
+            define(open_psa_kind::basic_event, member, c);
+        }
+    }
+
     void collect(pugi::xml_node root)
     {
         // Components may be nested as deep as the author likes: a list of what is to be read needs
@@ -164,6 +205,7 @@ private:
             define(open_psa_kind::parameter, child, c);
         } else if (tag == "define-CCF-group") {
             groups_.push_back({joined(c, child), child, c.path.size(), open_psa_kind::gate});
+            public_groups_.push_back(is_public(child, c));
         } else if (tag != "label" && tag != "attributes" &&
                    std::ranges::find(skipped_, tag) == skipped_.end()) {
             skipped_.emplace_back(tag);
@@ -177,9 +219,8 @@ private:
             auto const [place, added] = by_name_[static_cast<std::size_t>(kind)].try_emplace(
                 std::string(key), definitions_.size());
             if (!added) {
-                auto const before = definitions_[place->second].element.offset_debug();
-                refuse(element,
-                       "the name is already taken on line " + std::to_string(line_at(before)));
+                refuse(element, "the name is already taken on " +
+                                    place_of(definitions_[place->second].element));
             }
         };
         add(path);
@@ -211,20 +252,25 @@ private:
         return c.path.empty() ? std::string(name) : c.path + "." + std::string(name);
     }
 
-    [[nodiscard]] std::ptrdiff_t line_at(std::ptrdiff_t offset) const
+    [[nodiscard]] static std::string place_at(open_psa_file const& file, std::ptrdiff_t offset)
     {
-        auto const end =
-            std::clamp<std::ptrdiff_t>(offset, 0, static_cast<std::ptrdiff_t>(text_.size()));
-        return 1 + std::count(text_.begin(), text_.begin() + end, '\n');
+        auto const before = file.text.substr(0, static_cast<std::size_t>((std::max)(offset, std::ptrdiff_t{0})));
+        return "line " + std::to_string(1 + std::ranges::count(before, '\n')) +
+               (file.name.empty() ? "" : " of " + file.name);
+    }
+    [[nodiscard]] std::string place_of(pugi::xml_node element) const
+    {
+        auto const in = std::ranges::find_if(sources_, [&](source const& s) { return s.xml.root() == element.root(); });
+        return place_at((in != sources_.end() ? *in : sources_.front()).file, element.offset_debug());
     }
 
     static constexpr std::size_t path_max = 4096;
 
-    std::string_view text_;
-    pugi::xml_document document_;
+    std::deque<source> sources_;
     std::vector<open_psa_definition> definitions_;
     std::array<std::map<std::string, std::size_t, std::less<>>, 4> by_name_;
     std::vector<open_psa_definition> groups_;
+    std::vector<bool> public_groups_;
     std::vector<std::string> skipped_;
 };
 

@@ -33,7 +33,7 @@ public:
     {
         for (auto const& group : document.common_cause_groups()) {
             for (auto const m : group.element.child("members").children("basic-event")) {
-                grouped_.insert(m.attribute("name").value());
+                grouped_.insert(&document.resolve(open_psa_kind::basic_event, group, m));
             }
         }
     }
@@ -301,7 +301,7 @@ private:
             auto const rates = evaluator_.rates_of(e, d);
             event.failures = rates.failures;
             event.repairs = rates.repairs;
-        } else if (is_grouped(d)) {
+        } else if (grouped_.contains(&d)) {
             event.happens = 0.0; // its common cause group knows
         } else if (missing_) {
             event.happens = *missing_;
@@ -319,11 +319,6 @@ private:
         return document_.find(d.kind, global, name) == &d ? name : d.path;
     }
 
-    [[nodiscard]] bool is_grouped(open_psa_definition const& d) const
-    {
-        return grouped_.contains(d.element.attribute("name").value());
-    }
-
     fault_tree with_groups()
     {
         std::vector<common_cause_group> groups;
@@ -331,10 +326,8 @@ private:
             common_cause_group group;
             bool used = false;
             for (auto const m : d.element.child("members").children("basic-event")) {
-                auto const name = document_.required(m, "name");
-                auto const* event = document_.find(open_psa_kind::basic_event, d, name);
-                group.members.push_back(event != nullptr ? display_name(*event)
-                                                         : std::string(name));
+                group.members.push_back(
+                    display_name(document_.resolve(open_psa_kind::basic_event, d, m)));
                 // Members that the tree does not mention still share causes with those it does.
                 if (tree_.has_event(group.members.back())) {
                     used = true;
@@ -410,7 +403,7 @@ private:
     open_psa_document const& document_;
     open_psa_evaluator evaluator_;
     std::optional<double> missing_;
-    std::set<std::string, std::less<>> grouped_;
+    std::set<open_psa_definition const*> grouped_;
     fault_tree tree_;
     std::map<open_psa_definition const*, node> gates_;
     std::map<open_psa_definition const*, node> events_;

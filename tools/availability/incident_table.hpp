@@ -1,0 +1,193 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TOOLS_AVAILABILITY_INCIDENT_TABLE_HPP
+#define PERDURE_TOOLS_AVAILABILITY_INCIDENT_TABLE_HPP
+
+#include "incident_columns.hpp"
+#include "table_text.hpp"
+#include "text_error.hpp"
+#include "written_time.hpp"
+#include <perdure/detail/valid_text.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+// Finds the table in an incident list, and checks that its cells stand under the right titles.
+namespace tool::detail {
+
+inline std::string in_quotes(std::string_view cell)
+{
+    return "'" + std::string(perdure::detail::first_bytes(cell, 40)) + "'";
+}
+inline bool is_number(std::string_view cell)
+{
+    return !cell.empty() && std::ranges::all_of(cell, is_digit);
+}
+
+struct incident_table {
+    incident_columns columns;
+    std::vector<table_row> above; ///< the titles
+    std::vector<table_row> rows;
+    char separator = ',';
+
+    /// The time in a column, with the day from another one if it lacks its own.
+    [[nodiscard]] static std::string time_in(table_row const& row, std::size_t day,
+                                             std::size_t time)
+    {
+        std::string const cell(row.cell(time));
+        return row.cell(day).empty() || cell.empty() || read_time(cell, date_order::unknown)
+                   ? cell
+                   : std::string(row.cell(day)) + " " + cell;
+    }
+    [[nodiscard]] std::string begin_of(table_row const& row) const
+    {
+        return time_in(row, columns.begin_day, columns.begin);
+    }
+    [[nodiscard]] std::string end_of(table_row const& row) const
+    {
+        return time_in(row, columns.end_day, columns.end);
+    }
+    [[nodiscard]] bool looks_like_incident(table_row const& row) const
+    {
+        auto const starts_with_digit = [](std::string_view cell) {
+            return !cell.empty() && is_digit(cell.front());
+        };
+        return read_time(begin_of(row), date_order::unknown) &&
+               (read_time(end_of(row), date_order::unknown) ||
+                starts_with_digit(row.cell(columns.end)) ||
+                starts_with_digit(row.cell(columns.duration)));
+    }
+};
+
+[[noreturn]] inline void refuse_open_quote(std::size_t line)
+{
+    throw text_error(line, "a quote begins here and never ends");
+}
+
+inline incident_table find_table(std::string_view text, column_names const& names)
+{
+    std::optional<std::size_t> first_open_quote;
+    for (char const separator : {',', ';', '\t', '|'}) {
+        std::optional<std::size_t> open_quote;
+        auto rows = read_table(text, separator, open_quote);
+        for (auto titles = rows.begin(); titles != rows.end() && titles - rows.begin() < 50;
+             ++titles) {
+            if (incident_columns found(*titles, names); found.complete()) {
+                if (open_quote) {
+                    refuse_open_quote(*open_quote);
+                }
+                return {
+                    std::move(found), {rows.begin(), titles}, {titles + 1, rows.end()}, separator};
+            }
+        }
+        first_open_quote = first_open_quote ? first_open_quote : open_quote;
+    }
+    std::string message = "no row has the titles of an incident list: a column " +
+                          in_quotes(names.start.empty() ? "start" : names.start);
+    for (auto const& named : {names.end, names.duration, names.start_day, names.end_day}) {
+        message += named.empty() ? "" : ", and one " + in_quotes(named);
+    }
+    message +=
+        names.has_end()
+            ? ""
+            : ", and one 'end' or 'duration'. Name others with --columns start=TITLE,end=TITLE";
+    if (first_open_quote) {
+        message += "; or the cause is the quote in line " + std::to_string(*first_open_quote) +
+                   ", which never ends";
+    }
+    throw text_error(1, message);
+}
+
+/// A quote that is left open, and a stray one further down, would make a remark of the rows between them.
+inline void refuse_swallowed_rows(incident_table const& table)
+{
+    for (auto const& row : table.rows) {
+        for (std::string_view const cell : row.cells) {
+            auto const rest = cell.substr(std::min(cell.find('\n'), cell.size()));
+            std::optional<std::size_t> ignored;
+            for (auto const& inside : read_table(rest, table.separator, ignored)) {
+                if (table.looks_like_incident(inside)) {
+                    throw text_error(row.line,
+                                     "a quote begins here, and the next incident is inside it");
+                }
+            }
+        }
+    }
+}
+
+/// A comma in a number splits its cell: 1,500 would be 1 minute with the remark "500".
+inline void refuse_split_numbers(incident_table const& table)
+{
+    auto const& columns = table.columns;
+    if (table.separator != ',' || columns.duration == incident_columns::none) {
+        return;
+    }
+    auto const next = columns.duration + 1;
+    bool const has_words = next >= columns.titles.size() ||
+                           columns.titles[next].has_word(
+                               {"what", "remark", "remarks", "note", "notes", "comment", "comments",
+                                "description", "summary", "title", "cause", "reason"}) ||
+                           std::ranges::any_of(table.rows, [next](table_row const& row) {
+                               return !row.cell(next).empty() && is_letter(row.cell(next).front());
+                           });
+    for (auto const& row : table.rows) {
+        time_scanner after(row.cell(next));
+        auto const digits = after.digits().size();
+        after.skip(" ");
+        auto const unit = after.word();
+        bool const continues =
+            digits != 0 && after.done() && (unit.empty() || seconds_of_unit(unit) != 0);
+        bool const has_surplus = !row.cell(columns.titles.size()).empty();
+        if (is_number(row.cell(columns.duration)) && continues &&
+            (has_surplus || (has_words && digits == 3))) {
+            throw text_error(row.line, "the duration may be '" +
+                                           std::string(row.cell(columns.duration)) + "," +
+                                           std::string(row.cell(next)) +
+                                           "', whose comma separates two cells; write it without a "
+                                           "comma, or with its unit");
+        }
+    }
+}
+
+/// Returns the first row with cells to the right of the last title, if these can only be the rest of a remark.
+inline table_row const* check_surplus_cells(incident_table const& table)
+{
+    auto const count = table.columns.titles.size();
+    bool follows_free_text = false; // A separator in such text shifts the duration.
+    for (std::size_t c = 0; c != count && table.columns.duration != incident_columns::none; ++c) {
+        follows_free_text =
+            follows_free_text ||
+            (c > table.columns.begin && c < table.columns.duration && !table.columns.is_used(c));
+    }
+    table_row const* first = nullptr;
+    for (auto const& row : table.rows) {
+        for (auto c = count; c < row.cells.size(); ++c) {
+            auto const& cell = row.cells[c];
+            if (cell.empty()) {
+                continue;
+            }
+            // A number here may have been pushed out of its column.
+            bool const may_be_time =
+                read_time(cell, date_order::unknown) ||
+                (is_digit(cell.front()) && (table.columns.is_used(count - 1) || follows_free_text));
+            if (may_be_time) {
+                throw text_error(
+                    row.line, "the row has more cells than there are titles, and " +
+                                  in_quotes(cell) +
+                                  " has none; put quotes around cells that contain the separator");
+            }
+            first = first != nullptr ? first : &row;
+        }
+    }
+    return first;
+}
+
+} // namespace tool::detail
+
+#endif
