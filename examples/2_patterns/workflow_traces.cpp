@@ -28,10 +28,15 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/beast/core.hpp>
 #include <boost/beast/http.hpp>
+#include <boost/locale/encoding_utf.hpp>
+#include <boost/property_tree/json_parser.hpp>
+#include <boost/property_tree/ptree.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <cstdlib>
+#include <ctime>
 #include <exception>
 #include <filesystem>
 #include <iomanip>
@@ -91,7 +96,8 @@ struct span {
 std::string json(std::string const& text)
 {
     std::string out = "\"";
-    for (unsigned char const c : text)
+    // One byte that is not UTF-8 could spoil the whole request, so this drops such bytes.
+    for (unsigned char const c : boost::locale::conv::utf_to_utf<char>(text))
         if (c < 0x20 || c == '"' || c == '\\')
             out += "\\u" + hex(c, 4);
         else
@@ -120,6 +126,50 @@ std::string json(span const& s)
     return out.str();
 }
 
+using http_request = http::request<http::string_body>;
+using http_response = http::response<http::string_body>;
+
+asio::awaitable<http_response> post(std::string host, std::string port, http_request request)
+{
+    asio::ip::tcp::resolver names(co_await asio::this_coro::executor);
+    auto const addresses = co_await names.async_resolve(host, port, asio::use_awaitable);
+    boost::beast::tcp_stream stream(names.get_executor());
+    stream.expires_after(60s);
+    co_await stream.async_connect(addresses, asio::use_awaitable);
+    co_await http::async_write(stream, request, asio::use_awaitable);
+    boost::beast::flat_buffer buffer;
+    http_response response;
+    do { // A server may send interim responses first.
+        response = {};
+        co_await http::async_read(stream, buffer, response, asio::use_awaitable);
+    } while (response.result_int() < 200);
+    co_return response;
+}
+
+/// The pause that the header Retry-After asks for, as seconds or as a date; 0 without one.
+std::chrono::seconds retry_after(http_response const& response)
+{
+    std::istringstream text{std::string(response[http::field::retry_after])};
+    if (unsigned seconds = 0; text >> seconds)
+        return std::chrono::seconds(seconds);
+    text.clear();
+    std::tm date{};
+    text >> std::get_time(&date, "%a, %d %b %Y %H:%M:%S");
+    return std::chrono::seconds(text ? ::timegm(&date) - std::time(nullptr) : 0);
+}
+
+/// A collector may reject some spans and still answer with 200. OTLP forbids sending those again.
+void report_partial_success(std::string const& body)
+{
+    boost::property_tree::ptree answer;
+    std::istringstream text(body.empty() ? "{}" : body);
+    boost::property_tree::read_json(text, answer);
+    auto const rejected = answer.get("partialSuccess.rejectedSpans", 0L);
+    auto const message = answer.get("partialSuccess.errorMessage", "");
+    if (rejected != 0 || !message.empty())
+        std::cerr << "the collector has rejected " << rejected << " spans: " << message << '\n';
+}
+
 /// Gathers the spans of one service. A real one calls flush() every few seconds, and drops the spans if that fails.
 class tracer {
 public:
@@ -132,25 +182,36 @@ public:
 
     asio::awaitable<void> flush(std::string host, std::string port)
     {
-        http::request<http::string_body> request(http::verb::post, "/v1/traces", 11);
-        request.set(http::field::host, host + ':' + port);
+        http_request request(http::verb::post, "/v1/traces", 11);
+        bool const is_v6 = host.find(':') != std::string::npos;
+        request.set(http::field::host, (is_v6 ? '[' + host + ']' : host) + ':' + port);
         request.set(http::field::content_type, "application/json");
         request.body() = R"({"resourceSpans":[{"resource":{"attributes":)" + resource_ +
                          R"(},"scopeSpans":[{"scope":{"name":"perdure"},"spans":[)" +
                          std::exchange(spans_, {}) + "]}]}]}";
         request.prepare_payload();
 
-        asio::ip::tcp::resolver names(co_await asio::this_coro::executor);
-        auto const addresses = co_await names.async_resolve(host, port, asio::use_awaitable);
-        boost::beast::tcp_stream stream(names.get_executor());
-        stream.expires_after(60s);
-        co_await stream.async_connect(addresses, asio::use_awaitable);
-        co_await http::async_write(stream, request, asio::use_awaitable);
-        boost::beast::flat_buffer buffer;
-        http::response<http::string_body> response;
-        co_await http::async_read(stream, buffer, response, asio::use_awaitable);
-        if (response.result() != http::status::ok)
-            throw std::runtime_error("the collector refuses the spans: " + response.body());
+        asio::steady_timer pause(co_await asio::this_coro::executor);
+        auto const give_up = now() + 30s;
+        for (std::chrono::milliseconds backoff = 100ms;; backoff *= 2) {
+            http_response response(http::status::service_unavailable, 11);
+            try {
+                response = co_await post(host, port, request);
+            } catch (boost::system::system_error const& e) {
+                response.body() = e.what();
+            }
+            auto const status = response.result_int();
+            if (status / 100 == 2)
+                co_return report_partial_success(response.body());
+            // OTLP allows a retry only after these, and after a failed connection.
+            bool const passes = status == 429 || (status >= 502 && status <= 504);
+            auto const jittered = backoff + backoff * static_cast<int>(random_id() % 100) / 100;
+            auto const wait = std::max<std::chrono::milliseconds>(jittered, retry_after(response));
+            if (!passes || wait > std::chrono::floor<std::chrono::milliseconds>(give_up - now()))
+                throw std::runtime_error("the collector refuses the spans: " + response.body());
+            pause.expires_after(wait);
+            co_await pause.async_wait(asio::use_awaitable);
+        }
     }
 
 private:

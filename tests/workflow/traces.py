@@ -5,6 +5,7 @@
 Exit status 77: there is no collector. scripts/collector_install.sh builds one.
 """
 
+import http.server
 import json
 import os
 import pathlib
@@ -12,6 +13,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 from typing import Any
 
@@ -81,7 +83,39 @@ def tree(span: Span, spans: list[Span], depth: int = 0) -> str:
     return "  " * depth + " ".join(words) + "\n" + "".join(tree(child, spans, depth + 1) for child in children)
 
 
+def answered_with(program: str, answers: list[tuple[int, bytes]]) -> tuple[subprocess.CompletedProcess[str], list[bytes]]:
+    """Runs the program with a server that gives these answers first. Status 0 closes the connection."""
+    bodies: list[bytes] = []
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            bodies.append(self.rfile.read(int(self.headers["Content-Length"])))
+            status, body = answers.pop(0) if answers else (200, b"{}")
+            if status != 0:
+                self.send_response_only(status)
+                self.send_header("Retry-After", "1" if status == 429 else "Sun, 06 Nov 1994 08:49:37 GMT")
+                self.end_headers()
+                self.wfile.write(body)
+
+    with tempfile.TemporaryDirectory() as work, http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            return subprocess.run([program, "127.0.0.1", str(server.server_port)], cwd=work, capture_output=True, text=True, check=False), bodies
+        finally:
+            server.shutdown()
+
+
+def check_failures(program: str) -> None:
+    partly = b'{"partialSuccess":{"rejectedSpans":"2","errorMessage":"too old"}}'
+    done, bodies = answered_with(program, [(429, b""), (0, b""), (503, b""), (200, partly)])
+    assert done.returncode == 0 and "rejected 2 spans: too old" in done.stderr, done
+    assert bodies.count(bodies[0]) == 4 and len(bodies) == 6, "only passing failures are retried"
+    done, bodies = answered_with(program, [(400, b"bad")])
+    assert done.returncode == 1 and len(bodies) == 1, done
+
+
 def main(program: str) -> None:
+    check_failures(program)
     if not COLLECTOR.exists():
         print("skipped: no collector; run scripts/collector_install.sh")
         sys.exit(77)

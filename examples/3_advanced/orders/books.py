@@ -145,10 +145,27 @@ def check_books(shop: Shop, bank: Bank, orders: dict[str, int], delivered: int) 
     print(f"the books are right: {len(orders)} orders, {len(shipped)} shipped, {len(bank.refunded)} refunded or declined")
 
 
+def check_syntax(node: int) -> None:
+    def raw(request: str) -> str:
+        with socket.create_connection((HOST, 8080 + node)) as connection:
+            connection.sendall(f"{request}\r\n\r\n".encode())
+            return connection.makefile(newline="").read()
+
+    wait_until("the order is accepted", lambda: ask(node, "POST", "/orders/gr%FCn/1", '"a/b+"')[0] == 202)
+    wait_until("its key can be named", lambda: ask(node, "GET", "/orders/a%2Fb%2b")[0] == 200)
+    assert ask(node, "DELETE", "/orders/a%2Fb%2b/more")[0] == 404
+    assert ask(node, "GET", "/orders/a%2")[0] == ask(node, "POST", "/orders/lamp/1", "..")[0] == 400
+    assert ask(node, "GET", "http://shop/livez")[0] == 200
+    assert re.fullmatch(r"HTTP/1.1 200 .*\r\n\r\n", raw("HEAD /status HTTP/1.1\r\nHost: shop"), re.S)
+    assert raw("GET /livez HTTP/1.1\r\nHost: shop\r\nExpect: 100-continue").startswith("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200")
+    assert raw("GET /a b HTTP/1.1").startswith("HTTP/1.1 400")
+
+
 def check_operations(shop: Shop, told: set[str]) -> None:
     node = shop.leader()
     assert ask(node, "GET", "/livez")[0] == ask(node, "GET", "/readyz?verbose")[0] == 200
     assert ask(node, "POST", "/orders/lamp/1")[0] == ask(node, "POST", "/orders/lamp/-1", "key")[0] == 400
+    check_syntax(node)
     wait_until("the metrics show a leader", lambda: re.search(r"^perdure_group_is_leader\S* 1", shop.call("GET", "/metrics")[1], re.M))
     wait_until("the new member is up", lambda: "node 4: up" in ask(2, "GET", "/status")[1])
     assert any(re.search(r"stocktaking: \d+ orders", log.read_text()) for log in shop.work.glob("*.log"))

@@ -17,10 +17,9 @@
 namespace asio = boost::asio;
 
 struct request {
-    std::string method;
-    std::vector<std::string>
-        path;        ///< Its parts between the slashes; at least three, perhaps empty.
-    std::string key; ///< The header Idempotency-Key.
+    std::string method;            ///< HEAD arrives as GET.
+    std::vector<std::string> path; ///< Its parts between the slashes, decoded.
+    std::string key;               ///< The header Idempotency-Key.
 };
 struct response {
     unsigned status = 200;
@@ -29,7 +28,8 @@ struct response {
 
 class http_server {
 public:
-    /// Listens at "host:port". An exception of `answer` becomes a 503.
+    /// Listens at "host:port", or at all addresses for "*:port". If `answer` throws
+    /// std::invalid_argument, the status is 400. For other exceptions it is 503.
     http_server(asio::any_io_executor const& on, std::string const& address,
                 std::function<asio::awaitable<response>(request)> answer);
     asio::awaitable<void> run();

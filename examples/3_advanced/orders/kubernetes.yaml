@@ -4,7 +4,7 @@ containers:
     image: orders
     # With `ordinals: { start: 1 }` in the StatefulSet, a pod's index is its member's id.
     env: [{ name: SELF, valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } } }]
-    args: ["$(SELF)", "/state", "0.0.0.0:8080", "bank:80", "1=orders-1.orders:7001", "2=orders-2.orders:7001", "3=orders-3.orders:7001"]
+    args: ["$(SELF)", "/state", "*:8080", "bank:80", "1=orders-1.orders:7001", "2=orders-2.orders:7001", "3=orders-3.orders:7001"]
     livenessProbe: { httpGet: { path: /livez, port: 8080 }, periodSeconds: 5, failureThreshold: 3 }
     readinessProbe: { httpGet: { path: /readyz, port: 8080 }, periodSeconds: 1, failureThreshold: 1 }
     # Recovery replays the log; the startup probe waits for it, so that liveness need not.

@@ -23,8 +23,10 @@
 #include <charconv>
 #include <chrono>
 #include <csignal>
+#include <cstddef>
 #include <exception>
 #include <iostream>
+#include <map>
 #include <sstream>
 #include <string>
 #include <utility>
@@ -89,10 +91,14 @@ private:
 
     asio::awaitable<response> answer(request r)
     {
-        auto const is = [&r](char const* method, char const* what) {
-            return r.method == method && r.path[0] == what;
-        };
+        auto const parts = r.path.size();
+        r.path.resize(3);
         auto const& name = r.path[1];
+        // A longer path names something else: /orders/a/b is not the order a.
+        auto const is = [&](char const* method, char const* what, std::size_t arguments = 0) {
+            return r.method == method && r.path[0] == what && parts == 1 + arguments &&
+                   (arguments == 0 || !name.empty());
+        };
         long const count = number(r.path[2]);
         if (is("GET", "livez"))
             co_return response{failed_ ? 503U : 200U, ""};
@@ -105,24 +111,26 @@ private:
         if (r.method == "POST" && (r.key.empty() || r.key.size() > 200 || count == 0))
             co_return response{400, "POST needs an Idempotency-Key of at most 200 bytes, and a "
                                     "count from 1 to a million"};
+        if (r.key == "." || r.key == "..")
+            co_return response{400, "no URL can name an order with this Idempotency-Key"};
 
         response result; // A variable, because GCC 12 mishandles co_await inside braces.
-        if (is("POST", "stock")) {
+        if (is("POST", "stock", 2)) {
             result.text = co_await shop_.async_execute_once<restock>(r.key, name, count);
-        } else if (is("GET", "stock")) {
+        } else if (is("GET", "stock", 1)) {
             result.text = std::to_string(co_await shop_.async_query(&shop::left, name));
-        } else if (is("POST", "orders")) { // The key is the order's id, so it starts once.
+        } else if (is("POST", "orders", 2)) { // The key is the order's id, so it starts once.
             co_await flows_.async_start(r.key, fulfil, name, count);
             result.status = 202;
-        } else if (is("GET", "orders")) {
+        } else if (is("GET", "orders", 1)) {
             result.text = co_await shop_.async_query(&shop::status, name);
             result.status = result.text.empty() ? 404 : 200;
-        } else if (is("DELETE", "orders")) {
+        } else if (is("DELETE", "orders", 1)) {
             bool const lives = co_await flows_.async_signal(name, "cancel", std::string());
             result.status = lives ? 202 : 404;
-        } else if (is("PUT", "members")) {
+        } else if (is("PUT", "members", 2)) {
             co_await flows_.async_add_member(number(name), r.path[2]);
-        } else if (is("DELETE", "members")) {
+        } else if (is("DELETE", "members", 1)) {
             co_await flows_.async_remove_member(number(name));
         } else {
             result.status = 404;
@@ -177,10 +185,23 @@ private:
             failed_ = ready_ && group.why_no_leader.starts_with("stopped");
             if (!failed_)
                 systemd_.notify(opened_ ? "WATCHDOG=1" : "EXTEND_TIMEOUT_USEC=60000000");
-            for (auto const& m : group.members)
-                if (m.id != group.self && !m.address.empty())
-                    nodes_.add_peer({.node = m.id, .host = m.address});
+            follow_members(group);
         }
+    }
+
+    /// A member may have been added, removed, or given another address.
+    void follow_members(auto const& group)
+    {
+        std::map<perdure::node_id, std::string> now;
+        for (auto const& m : group.members)
+            if (m.id != group.self && !m.address.empty())
+                now[m.id] = m.address;
+        for (auto const& [node, address] : addresses_)
+            if (!now.contains(node) || now[node] != address)
+                nodes_.remove_peer(node);
+        for (auto const& [node, address] : now)
+            nodes_.add_peer({.node = node, .host = address});
+        addresses_ = std::move(now);
     }
 
     //[ graceful_stop
@@ -208,6 +229,7 @@ private:
     perdure::coordination locks_;
     bank bank_;
     perdure::heartbeats nodes_;
+    std::map<perdure::node_id, std::string> addresses_;
     supervisor systemd_;
     http_server http_;
     bool opened_ = false, ready_ = false, failed_ = false;

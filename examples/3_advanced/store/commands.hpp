@@ -75,6 +75,7 @@ inline constexpr form simple[] = {
     {"DISCARD", 1, 1, true, plan::target::client},
     {"WATCH", 2, any, true, plan::target::client},
     {"UNWATCH", 1, 1, true, plan::target::client},
+    {"QUIT", 1, any, true, plan::target::client},
 };
 /// What nodes ask shards for transactions; see shard.hpp.
 inline constexpr form of_transactions[] = {

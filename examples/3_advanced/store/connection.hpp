@@ -66,14 +66,14 @@ private:
         redis::reader requests;
         std::array<char, 16384> piece{};
         try {
-            for (;;) {
+            while (!quits_) {
                 auto const [ec, size] = co_await socket_.async_read_some(
                     asio::buffer(piece), asio::as_tuple(asio::use_awaitable));
                 if (ec)
                     break;
                 requests.add(std::string_view(piece.data(), size));
                 while (auto words = requests.next())
-                    if (!words->empty())
+                    if (!words->empty() && !quits_)
                         co_await take(std::move(*words));
             }
         } catch (redis::protocol_error const& e) {
@@ -82,6 +82,7 @@ private:
         while (!pending_.empty() || writing_)
             co_await some_progress();
         boost::system::error_code ignored;
+        socket_.shutdown(asio::ip::tcp::socket::shutdown_send, ignored);
         socket_.close(ignored);
     }
 
@@ -122,14 +123,16 @@ private:
         }
     }
 
-    /// MULTI and what belongs to it. Nothing else is under way meanwhile.
+    /// QUIT, and MULTI with what belongs to it. Nothing else is under way meanwhile.
     asio::awaitable<void> transact(redis::request words)
     {
         while (!pending_.empty())
             co_await some_progress();
         auto const name = upper(words[0]);
         std::string reply = redis::ok;
-        if (multi_ && (name == "MULTI" || name == "WATCH"))
+        if (name == "QUIT")
+            quits_ = true;
+        else if (multi_ && (name == "MULTI" || name == "WATCH"))
             reply = redis::error(name == "MULTI" ? "ERR MULTI calls can not be nested"
                                                  : "ERR WATCH inside MULTI is not allowed");
         else if (!multi_ && (name == "EXEC" || name == "DISCARD"))
@@ -214,6 +217,7 @@ private:
     std::deque<std::shared_ptr<pending>> pending_; ///< In the order of the requests.
     std::string output_;
     bool writing_ = false;
+    bool quits_ = false; ///< Requests after QUIT are dropped.
     std::optional<multi> multi_;
     std::vector<redis::request> watched_; ///< As node::execute takes them.
 };

@@ -60,6 +60,7 @@ typed() {
 expect '+OK $11 hello world ' typed 'SET greeting "hello world"\nGET greeting\n'
 expect '+OK $5 a"b c ' typed 'SET greeting "a\\"b\\x20c"\r\nGET greeting\r\n'
 expect "-ERR unknown command 'FOO +OK' +PONG " typed '*1\r\n$8\r\nFOO\r\n+OK\r\n*-1\r\nPING\r\n'
+expect '+OK +QUEUED +OK ' typed 'MULTI\r\nSET greeting bye\r\nquit\r\nEXEC\r\n'
 expect '-ERR Protocol error: unbalanced quotes in request ' typed 'GET "greeting\r\n'
 head -c 20000000 /dev/zero | tr '\0' x >picture
 set_picture() { ask 2 -x set picture <picture; }
