@@ -185,7 +185,8 @@ private:
             failed_ = ready_ && group.why_no_leader.starts_with("stopped");
             if (!failed_)
                 systemd_.notify(opened_ ? "WATCHDOG=1" : "EXTEND_TIMEOUT_USEC=60000000");
-            follow_members(group);
+            if (opened_)
+                follow_members(group);
         }
     }
 
