@@ -161,8 +161,10 @@ public:
         note(simulator_.now(), " the faults end");
         for (std::size_t slot = 0; slot != mends_.size(); ++slot)
             mend_now(slot);
-        for (auto& m : machines_)
+        for (auto& m : machines_) {
             m.faults.sync_repeats = 0;
+            m.cancel_interrupt();
+        }
     }
 
     /// Runs until `done()`, and returns false if that takes longer than `bound`.

@@ -24,7 +24,7 @@ using namespace search;
 struct contender final : member_object_of<perdure::basic_coordination<world>> {
     using member_object_of::member_object_of;
 
-    perdure::coordination_lease lock;
+    perdure::coordination_lease lock, other_lock;
     std::shared_ptr<perdure::asio::cancellation_signal> wait; ///< While it waits for the lock.
     bool is_watching = false;
     std::uint64_t watched = 0; ///< The setting's revision, as the watch has reported it.
@@ -35,12 +35,17 @@ public:
     explicit coordination_service(run const& r) : group_operator(r)
     {
         r.draw("lease_time", lease_time_, {100ms, 400ms, 5s}, 4);
+        // Keys and other locks may have names that look like the lock's.
+        r.draw("setting", setting_, {"job/0.", "job/a.", "job."}, 2);
+        r.draw("other_lock", other_lock_, {"job/", "job/0", "jo"}, 4);
     }
 
     void run_all()
     {
         add_actions();
+        is_busy_ = run_.has("busy_lock", 2);
         play(60);
+        is_busy_ = false;
         check();
         for (auto* const m : group()) // Renewals of short leases can overload a slow group.
             when_open(*m, [m] { release(*m); });
@@ -90,11 +95,25 @@ private:
                 own(m).lock = lock;
                 if (!ec)
                     begin_holding(m);
+                contend_again(m);
                 done(ec);
             });
         own(m).held->async_elect(
             "job", m.host.name, lease_time_,
             perdure::asio::bind_cancellation_slot(wait->slot(), std::move(granted)));
+    }
+    /// A busy process holds the lock for a moment, and then waits for it again.
+    void contend_again(member& m)
+    {
+        if (!is_busy_)
+            return;
+        m.host.post_after(20ms + cluster::span(pauses_, 2s), [this, &m] {
+            if (!is_busy_ || !m.is_open || own(m).wait)
+                return;
+            use_lock(m);
+            release(m);
+            take_lock(m);
+        });
     }
     void begin_holding(member& m)
     {
@@ -184,7 +203,7 @@ private:
             }
             done(ec);
         };
-        own(m).held->async_compare_and_swap("setting", seen, content, {},
+        own(m).held->async_compare_and_swap(setting_, seen, content, {},
                                             handler<std::uint64_t>(m, "set", judge));
     }
     void get(member& m, bool then_swap)
@@ -197,13 +216,13 @@ private:
             if (then_swap)
                 set(m, found.revision);
         };
-        own(m).held->async_get("setting", handler<value>(m, "get", judge));
+        own(m).held->async_get(setting_, handler<value>(m, "get", judge));
     }
     void watch(member& m, std::uint64_t after)
     {
         own(m).is_watching = true;
         own(m).held->async_watch(
-            "setting", after,
+            setting_, after,
             handler<values>(m, "watch", [this, &m](error_code ec, values const& all) {
                 own(m).is_watching = false;
                 if (ec)
@@ -240,6 +259,13 @@ private:
     {
         cluster_.work("lock", 10, on_any_member([this](member& m) { take_lock(m); }));
         cluster_.fault("release", 6, on_any_member(release));
+        cluster_.fault("take_other_lock", 2, on_any_member([this](member& m) {
+                           own(m).held->async_lock(
+                               other_lock_, 5s,
+                               handler<lease>(m, "other lock", [&m](error_code, lease const& lock) {
+                                   own(m).other_lock = lock;
+                               }));
+                       }));
         cluster_.work("bind", 3, on_any_member([this](member& m) { bind_value(m); }));
         cluster_.work("elected", 2, on_any_member([this](member& m) { ask_for_holder(m); }));
         cluster_.work("set", 3, on_any_member([this](member& m) {
@@ -296,6 +322,9 @@ private:
     }
 
     duration lease_time_ = 1s;
+    bool is_busy_ = false;
+    random_stream pauses_ = run_.random_for("pauses");
+    std::string setting_ = "setting", other_lock_ = "other";
     std::uint64_t fence_ = 0;                                ///< The highest epoch that was used.
     std::map<std::uint64_t, std::string> holders_;           ///< By epoch.
     std::map<std::uint64_t, std::string> contents_{{0, ""}}; ///< Of the setting, by revision.

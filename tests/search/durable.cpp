@@ -9,6 +9,7 @@
 #include "search/storage_service.hpp"
 #include <perdure/durable.hpp>
 
+#include <algorithm>
 #include <array>
 #include <functional>
 #include <memory>
@@ -36,12 +37,14 @@ struct viewed_ledger : books {
 struct sliced_ledger : books {
     static constexpr bool apply_is_strong = true;
     static constexpr bool replay_is_idempotent = true;
+    static constexpr bool exactly_once = true;
     std::uint64_t apply(command const& c)
     {
         change(c);
-        if (history.empty() || history.back() < id_of(c))
+        auto const place = std::ranges::find(history, id_of(c)) - history.begin();
+        if (place == std::ssize(history))
             history.push_back(id_of(c));
-        return history.size();
+        return static_cast<std::uint64_t>(place) + 1;
     }
     auto slices() const
     {
@@ -250,6 +253,18 @@ private:
             for (auto n = spare < 2 ? 0 : 1 + random.below(spare - 1); n != 0; --n)
                 machine_.rot(all[all.size() - n], random);
             machine_.start();
+        });
+        // Any snapshot may be missing or empty for one start. The state then has everything, or does not open.
+        cluster_.fault("hide_snapshots", 1, [this](random_stream& random) {
+            file_set all;
+            auto const hide = [&] {
+                auto left = all = machine_.files("disk1/snapshots/");
+                for (auto const& path : machine_.paths(".snap"))
+                    if (random.chance(0.7))
+                        random.chance(0.5) ? left[path].clear() : void(left.erase(path));
+                machine_.replace_files("disk1/snapshots/", left);
+            };
+            restart_with(hide, [&] { machine_.replace_files("disk1/snapshots/", all); });
         });
     }
 

@@ -65,7 +65,7 @@ private:
         if (m.may_stop)
             return std::make_unique<ledger_member_of<new_ledger<true>>>(m.host.world(), o);
         if (old_.contains(m.id))
-            return std::make_unique<ledger_member_of<old_ledger>>(m.host.world(), o);
+            return std::make_unique<ledger_member_of<old_ledger, old_command>>(m.host.world(), o);
         return std::make_unique<ledger_member_of<new_ledger<false>>>(m.host.world(), o);
     }
     static ledger_member& ledger_of(member const& m)
@@ -225,11 +225,14 @@ private:
         }
         procedure("replace_under_load", &group_service::replace_under_load);
         procedure("move_all", &group_service::move_all);
+        procedure("move_at_once", &group_service::move_together);
+        procedure("renew_machines", &group_service::renew, 0.7);
         procedure("wrong_program", &group_service::deploy_wrong_program);
     }
-    void procedure(std::string const& name, void (group_service::*carry_out)())
+    void procedure(std::string const& name, void (group_service::*carry_out)(),
+                   double weight = 0.25)
     {
-        if (!run_.has(name, 0.25))
+        if (!run_.has(name, weight))
             return;
         random_ = run_.random_for(name);
         (this->*carry_out)();
@@ -286,7 +289,7 @@ private:
         for (int i = 0; i != 2; ++i)
             keep_busy(busy);
         if (!settle(4s + 12 * options_.consensus.election_timeout))
-            fail("the group does not recover under load: ", trouble(), ';', statuses());
+            fail("the group does not recover under load: ", last_trouble(), ';', statuses());
         is_loaded_ = false;
         for (auto* const m : group())
             m->host.faults.sync_repeats = 0;
@@ -310,6 +313,23 @@ private:
             recover();
             check_service();
         }
+    }
+
+    /// After each of these, the client starts with a new list of members.
+    void move_together()
+    {
+        move_at_once(random_);
+        restart_client();
+    }
+    void renew()
+    {
+        renew_machines(random_);
+        restart_client();
+    }
+    void restart_client()
+    {
+        if (client_host_)
+            client_host_->restart();
     }
 
     /// Members get a wrong program by mistake, one at a time. The operator notices that, and sets each up anew.

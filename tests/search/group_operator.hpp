@@ -66,8 +66,6 @@ protected:
         has_faults_in_changes_ = run_.has("faults_in_changes", 2);
         cluster_.play(steps, 2s, [this] { check(); });
         has_faults_in_changes_ = false;
-        for (auto& m : members_)
-            m.host.faults.sync_repeats = 0;
     }
 
     /// Some members get a change of the state each.
@@ -82,6 +80,14 @@ protected:
     /// Requires that the open change completes, and that the group settles.
     void recover()
     {
+        complete_change();
+        // Small messages on a slow network need more time to bring a member up to date.
+        for (int tries = 4; !settle(15s);)
+            if (last_trouble_ != lagging || --tries == 0)
+                fail("the group does not recover: ", last_trouble_, ';', statuses());
+    }
+    void complete_change()
+    {
         random_stream random(run_.seed(), "recover");
         auto const is_changed = [&] {
             repeat_change(random);
@@ -90,10 +96,6 @@ protected:
         };
         if (!poll(is_changed, 15s + 2 * options_.patience))
             fail("a change does not complete: ", change_->name, ';', statuses());
-        // Small messages on a slow network need more time to bring a member up to date.
-        for (int tries = 4; !settle(15s);)
-            if (last_trouble_ != lagging || --tries == 0)
-                fail("the group does not recover: ", last_trouble_, ';', statuses());
     }
 
     /// Waits until the group has been without trouble for so long that no member's status is outdated.
@@ -166,10 +168,47 @@ protected:
         m.host.restart();
         begin_change({"move", &m, m.role}, random);
     }
+    /// Stops all members, starts them with new addresses, and then tells the group.
+    void move_at_once(random_stream& random)
+    {
+        for (auto* const m : group()) {
+            m->host.kill();
+            m->port += 100;
+        }
+        for (auto* const m : group()) {
+            m->options.members = addresses();
+            m->host.start();
+        }
+        for (auto* const m : group()) {
+            begin_change({"move", m, m->role}, random);
+            complete_change();
+        }
+    }
+    /// Puts the spare machines in the place of members, and then replaces a disk. Nothing else fails, so no call may fail.
+    void renew_machines(random_stream& random)
+    {
+        auto const old = group();
+        auto const count = std::min(members_.size() - old.size(), old.size() - 1);
+        calls_must_succeed_ = options_.patience >= 10s;
+        for (std::size_t i = 0; i != 2 * count; ++i) {
+            if (i < count)
+                add_member(member_role::voter, random);
+            else if (group().size() > 1)
+                begin_change({"remove", old[1 + i - count], {}}, random);
+            recover();
+        }
+        calls_must_succeed_ = false;
+        if (spare_disks() == 0)
+            return;
+        send(report::used, "wipe");
+        wipe(*old.front());
+        old.front()->host.start();
+    }
     bool drew_change(std::string const& name) const
     {
         return run_.drew(name) || run_.drew("changes");
     }
+    std::string const& last_trouble() const { return last_trouble_; }
     bool is_changing() const { return change_.has_value(); }
 
 private:
@@ -257,7 +296,9 @@ private:
         if (!change_ || (change_->caller && change_->caller->generation == change_->generation))
             return;
         auto const all = group();
-        auto& m = *all[random.below(all.size())];
+        // Operators often work on the machine that they change.
+        auto& m =
+            change_->of->role && random.chance(0.3) ? *change_->of : *all[random.below(all.size())];
         if (!m.is_open)
             return;
         note(now(), ' ', m.host.name, " is asked to ", change_->name, " member ", change_->of->id);
@@ -281,7 +322,8 @@ private:
     {
         change_->caller = nullptr;
         if (ec && ec != perdure::asio::error::invalid_argument)
-            return;
+            return require(!calls_must_succeed_, "a change fails in a healthy group: ", ec, ';',
+                           statuses());
         auto const done = *std::exchange(change_, std::nullopt);
         if (!ec) {
             note(now(), " the change has succeeded");
@@ -434,7 +476,7 @@ private:
     }
 
     std::optional<change> change_;
-    bool has_faults_in_changes_ = false;
+    bool has_faults_in_changes_ = false, calls_must_succeed_ = false;
     std::vector<std::pair<std::string, mishap>> mishaps_;
     /// Since the group last settled. A group that is not founded yet can spare nothing either.
     bool has_lost_disks_ = true, has_changed_ = false;

@@ -13,6 +13,7 @@
 #include <functional>
 #include <string>
 #include <tuple>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -29,10 +30,15 @@ struct ledger_result {
     static ledger_result unpack(std::uint64_t n) { return {n / 8, n / 2 % 4, n % 2 != 0}; }
 };
 
-/// The program before an upgrade.
+/// The program before an upgrade. It knows only the first kinds of command.
+using old_command = std::variant<write, order>;
 struct old_ledger : books {
     static constexpr bool apply_is_strong = true;
-    std::uint64_t apply(command const& c) { return ledger_result{books::apply(c), 1}.packed(); }
+    std::uint64_t apply(old_command const& c)
+    {
+        auto const place = std::visit([this](auto const& one) { return books::apply(one); }, c);
+        return ledger_result{place, 1}.packed();
+    }
 };
 
 /// The program after it. A foreign one has other results: it runs in another group, or on a member by mistake.
@@ -60,13 +66,10 @@ struct ledger_access {
     virtual void query_length(result_function done) = 0;
 };
 
-template <class State>
 void execute_on(auto& object, identity const& id, command const& c, result_function done)
 {
     if (id.index() == 0)
         object.async_execute(c, std::move(done));
-    else if constexpr (!perdure::exactly_once_state<State>)
-        done(errc::unsupported_version, 0);
     else if (auto const* const key = std::get_if<std::string>(&id))
         object.async_execute_once(*key, c, std::move(done));
     else
@@ -77,15 +80,21 @@ struct ledger_member : member_object, ledger_access {
     virtual books const& state() const = 0;
 };
 
-template <class State>
+template <class State, class Command = command>
 struct ledger_member_of final
-    : member_object_of<perdure::basic_replicated<State, command, world>, ledger_member> {
+    : member_object_of<perdure::basic_replicated<State, Command, world>, ledger_member> {
     using ledger_member_of::member_object_of::member_object_of;
 
     books const& state() const override { return this->held->state(); }
     void execute(identity const& id, command const& c, result_function done) override
     {
-        execute_on<State>(*this->held, id, c, std::move(done));
+        if constexpr (std::is_same_v<Command, command>)
+            execute_on(*this->held, id, c, std::move(done));
+        else if (id.index() != 0 || c.index() >= std::variant_size_v<Command>)
+            done(errc::unsupported_version, 0);
+        else
+            this->held->async_execute(c.index() == 0 ? Command(std::get<0>(c)) : std::get<1>(c),
+                                      std::move(done));
     }
     void query_length(result_function done) override
     {
@@ -103,7 +112,7 @@ public:
 
     void execute(identity const& id, command const& c, result_function done) override
     {
-        execute_on<state>(client_, id, c, std::move(done));
+        execute_on(client_, id, c, std::move(done));
     }
     void query_length(result_function done) override
     {

@@ -76,6 +76,9 @@ private:
                 note("  opened: ", report);
                 renew_hold();
                 using enum perdure::recovery_outcome;
+                require(report.outcome != torn_tail || state().next_position() > proven_,
+                        "a torn tail has records that later ones prove durable; ", proven_);
+                proven_ = std::min(proven_, state().next_position() - 1);
                 check_records(is_damaged_ &&
                               (report.outcome == damaged || report.outcome == torn_tail));
             }));
@@ -132,6 +135,7 @@ private:
     {
         auto const id = ++last_id_;
         auto const record = text(id, ' ') + std::string(bytes, char('a' + id % 26));
+        auto const before = durable_.empty() ? 0 : durable_.rbegin()->first;
         given_.insert(record);
         state().async_append(
             record, how,
@@ -141,6 +145,7 @@ private:
                     given_.erase(record);
                 if (!ec && how == durability::disk) {
                     reached("acknowledged");
+                    proven_ = std::max(proven_, before);
                     require(durable_.emplace(at, record).second, "a position is given twice; ", at);
                 }
                 done(ec);
@@ -258,6 +263,7 @@ private:
     std::set<std::string> given_; ///< Without the records that were refused.
     std::map<position, std::string> durable_;
     position trimmed_ = 0, held_from_ = 0;
+    position proven_ = 0; ///< It was acknowledged before another acknowledged record was given.
     perdure::basic_log_hold<world> hold_;
 };
 

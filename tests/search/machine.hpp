@@ -102,6 +102,8 @@ public:
             f();
         }
     }
+    /// Drops that function, because the faults end.
+    void cancel_interrupt() { in_next_handler_ = nullptr; }
     /// The oldest operation of this process that has not completed. Empty if there is none.
     std::string pending() const
     {

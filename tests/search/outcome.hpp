@@ -25,6 +25,10 @@
 #include <unistd.h>
 #include <vector>
 
+#ifdef __GLIBC__
+#include <malloc.h>
+#endif
+
 namespace search {
 
 /// Plays one seed, and ends it with fail() if perdure breaks a promise.
@@ -57,6 +61,11 @@ struct outcome {
     ::setrlimit(RLIMIT_CORE, &none);
     if (!sanitized)
         ::setrlimit(RLIMIT_AS, &memory);
+#ifdef __GLIBC__
+    // Freed memory stays, because new pages take a fifth of a run's time.
+    ::mallopt(M_MMAP_THRESHOLD, 32 << 20);
+    ::mallopt(M_TRIM_THRESHOLD, 1 << 30);
+#endif
     try {
         play(r);
     } catch (std::exception const& e) {

@@ -101,12 +101,13 @@ private:
     void replay(std::uint64_t seed) const
     {
         std::optional<std::set<std::string>> keep;
-        if (auto const list = variable("PERDURE_KEEP")) {
+        auto const list = variable("PERDURE_KEEP");
+        if (list && list != "all") {
             auto const names = split(*list, ',');
             keep.emplace(names.begin(), names.end());
         }
         auto o = attempt(play_, {seed, keep});
-        if (!o.failure.empty() && !keep)
+        if (!o.failure.empty() && !list)
             o = shrink(play_, seed, std::move(o));
         std::cout << describe(seed, o);
         if (auto const* const known = explanation(o))

@@ -27,6 +27,7 @@ public:
             n.install();
         cluster_.simulator().run_for(200ms);
         cluster_.play(80, 1s, [this] { compare_copies(); });
+        has_clients_ = false;
 
         auto random = run_.random_for("the end");
         for (auto* const host : hosts_)
@@ -40,6 +41,8 @@ public:
         check_states();
         if (has_backups_)
             check_backup(random);
+        if (run_.has("standbys_are_lost"))
+            check_log_without_standbys(random);
         for (auto& n : nodes_) {
             n.primary = nullptr;
             n.host.post([&n] { n.close_and_reopen(); });
@@ -81,10 +84,30 @@ private:
                 n.handle(ec);
                 done(ec);
             });
-        if (with_key)
+        if (with_key && id % 2 == 0) // A client's number is the other kind of key.
+            n.state()->async_execute_once(perdure::client_command{id, 1}, c, std::move(handler));
+        else if (with_key)
             n.state()->async_execute_once(text("key ", id), c, std::move(handler));
         else
             n.state()->async_execute(c, std::move(handler));
+    }
+
+    /// A client that works while the next steps happen. It repeats its key until it has an answer.
+    void keep_working(random_stream random, duration pause, int left)
+    {
+        if (left == 0 || !has_clients_)
+            return;
+        primary_->host.post([this, &n = *primary_, own = random_stream(random())]() mutable {
+            if (own.chance(0.5))
+                return execute(n, model_.next(own), false);
+            if (!unanswered_)
+                unanswered_ = small_command(own);
+            execute(n, *unanswered_, true, [this](error_code ec) {
+                if (!ec)
+                    unanswered_.reset();
+            });
+        });
+        cluster_.simulator().after(pause, [=, this] { keep_working(random, pause, left - 1); });
     }
 
     /// Reads from a standby what the primary has applied by now.
@@ -129,6 +152,10 @@ private:
                           for (auto left = one_of(random, {1, 1, 3, 10}); left != 0; --left)
                               execute(n, model_.next(random), false);
                       }));
+        if (run_.drew("steady_client", 3))
+            cluster_.work("steady_client", 3, [this](random_stream& random) {
+                keep_working(random, cluster::span(random, 200ms), 40);
+            });
         cluster_.fault("execute_with_key", 10, at_primary([this](node& n, random_stream& random) {
                            if (!keyed_ || random.chance(0.5))
                                keyed_ = model_.next(random);
@@ -183,7 +210,7 @@ private:
     void check_copies(std::uint64_t place) const
     {
         auto const lacks = [&](node const& n) {
-            return !n.must_catch_up && has_joined(n) && n.copy()->status().last != 0 &&
+            return !n.must_catch_up && n.copy() && n.copy()->status().last != 0 &&
                    n.state()->state().length() < place;
         };
         auto const may_lack =
@@ -200,7 +227,18 @@ private:
                         "a standby has other commands than its primary; ", n.status());
             if (has_caught_up(n))
                 n.must_catch_up = false;
+            if (n.copy())
+                check_epoch(n, n.copy()->status());
         }
+    }
+
+    static void check_epoch(node& n, perdure::standby_status const& status)
+    {
+        if (status.following && n.primary && n.primary->lead())
+            require(!n.newest_epoch.deposes(n.primary->lead()->status().epoch),
+                    "a standby follows a primary that it knows to be replaced; ", n.status());
+        if (status.epoch.deposes(n.newest_epoch))
+            n.newest_epoch = status.epoch;
     }
 
     void finish_promotion(random_stream& random)
@@ -269,7 +307,43 @@ private:
         restore(random, false);
     }
 
-    std::optional<command> keyed_;
+    /// Standbys that are lost at any moment do not fill the primary's disk.
+    void check_log_without_standbys(random_stream& random)
+    {
+        // Large segments take too long to fill, and each restart waits for the standbys anew.
+        auto& all = cluster_.simulator();
+        if (storage().log.segment_bytes > 32'768 || storage().log.packing.compression ||
+            all.options().disk.write_error != 0 || all.options().disk.sync_error != 0)
+            return;
+        settings_.takes_backups = false;
+        primary_->host.post([this] { primary_->restart_backup(); });
+        auto const write = [&](auto const& done) {
+            primary_->wait_for(perdure::standbys::none);
+            for (int i = 0; i != 30; ++i)
+                execute(*primary_, small_command(random), false);
+            execute(*primary_, small_command(random), false, done);
+        };
+        for (auto& n : nodes_) { // Each is lost while it catches up.
+            if (&n == primary_)
+                continue;
+            n.host.kill();
+            must_work("a command", write);
+            n.host.start();
+            cluster_.wait([&] { return has_joined(n); }, 5s);
+            all.run_for(cluster::span(random, 20ms));
+            n.host.cut_power();
+        }
+        auto const newest = primary_->host.paths(perdure::wal_format::segment_suffix).back();
+        for (int round = 0; primary_->host.disk().exists(newest); ++round) {
+            require(round != 60, "a primary keeps its log for a lost standby");
+            must_work("a command", write);
+            primary_->host.post([this] { snapshot(*primary_, 1); });
+            all.run_for(2 * settings_.primary.beat);
+        }
+    }
+
+    std::optional<command> keyed_, unanswered_;
+    bool has_clients_ = true;
 };
 
 void standby(run const& r)

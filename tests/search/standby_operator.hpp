@@ -35,6 +35,7 @@ protected:
         bool must_catch_up =
             true; ///< Its disk may lack commands, or have those of an older history.
         bool must_put_aside = false; ///< It has acknowledged commands that the primary lacks.
+        perdure::primary_epoch newest_epoch{}; ///< Of those that its disk has known.
     };
     using call = std::function<void(std::function<void(error_code)>)>;
 
@@ -128,9 +129,12 @@ protected:
                 p->host.post([this, p] { p->wait_for(settings_.primary.wait_for); });
             });
         });
-        cluster_.fault("mislead", 1, [this](random_stream& random) {
+        // A standby gets a wrong address, which is mostly that of a replaced primary.
+        frequent_fault("mislead", 2, [this](random_stream& random) {
             auto& n = any_node(random);
-            auto& other = any_node(random);
+            auto const replaced = std::ranges::find_if(
+                nodes_, [this](node const& one) { return &one != primary_ && one.lead(); });
+            auto& other = replaced != nodes_.end() ? *replaced : any_node(random);
             if (&n == primary_ || &n == &other || n.must_catch_up)
                 return;
             follow(n, other);
@@ -260,11 +264,13 @@ private:
 
     void tell_later(node& n, random_stream& random)
     {
-        if (n.primary != primary_)
-            cluster_.mend_later(random, 10s, "the operator looks at " + n.host.name, [this, &n] {
-                if (n.primary)
-                    follow(n, *primary_);
-            });
+        if (n.primary == primary_)
+            return;
+        auto const longest = run_.has("slow_operator", 3) ? 600s : 10s;
+        cluster_.mend_later(random, longest, "the operator looks at " + n.host.name, [this, &n] {
+            if (n.primary)
+                follow(n, *primary_);
+        });
     }
 
     /// Leaves the machine switched off.
@@ -274,6 +280,7 @@ private:
         n.host.cut_power();
         cluster_.simulator().wipe(n.host.name);
         n.host.replace_files("", files);
+        n.newest_epoch = {};
         n.primary = primary_;
         n.must_catch_up = &n != primary_;
         n.must_put_aside = false;

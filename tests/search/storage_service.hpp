@@ -175,6 +175,8 @@ private:
         if (o.write_error != 0)
             r.draw("disk.told_late", o.told_late, {0.8}, 3);
         r.draw("disk.page_evicted", o.page_evicted, {0.3});
+        if (r.draw("disk.stall", o.stall, {0.01}, 0.5))
+            o.stall_mean = 20ms;
         return o;
     }
     static bool is_disk_error(error_code ec)
@@ -268,10 +270,12 @@ private:
         cluster_.fault("rot_log", 1, [this](random_stream& random) {
             std::function<void()> undo = [] {};
             auto const rot = [&] {
-                if (auto const all = machine_.paths(perdure::wal_format::segment_suffix);
-                    !all.empty())
+                auto const all = machine_.paths(perdure::wal_format::segment_suffix);
+                // The last segment is mostly a spare one, so the newest records are in the one before.
+                auto const among = random.chance(0.7) ? std::size_t{2} : all.size();
+                if (!all.empty())
                     undo = machine_.rot(
-                        random.chance(0.5) ? all.back() : all[random.below(all.size())], random);
+                        all[all.size() - 1 - random.below(std::min(among, all.size()))], random);
             };
             restart_with(rot, [&] { undo(); });
         });
