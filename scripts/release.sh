@@ -22,7 +22,7 @@ full | everything that a change must pass | .ci/run
 full | real servers, examples, long searches, other compilers and systems, and released programs | tests/full.sh
 full | README's commands on bare Debian 12 and 13 | tests/bare.sh
 full | processes that are killed, frozen and restarted lose nothing acknowledged | examples/run.sh --failover
-full | repeated commands have one effect across 5 000 simulated losses of power | env PERDURE_SEEDS=5000 tests/run.sh durable/exactly_once_simulated
+full | a durable state loses and doubles nothing at 5 000 seeds | env PERDURE_SEEDS=5000 tests/run.sh search/durable
 full | the tables of benchmarks/RESULTS.md | examples/tools/choosing_avoidance.sh
 full | the figures of benchmarks/RESULTS.md | benchmarks/run.sh
 full | the pictures of how soon each detector model notices a crash | build/benchmarks/benchmarks/benchmark_detector_quality --svg docs

@@ -1,6 +1,5 @@
 perdure_test(durable.cpp PARTS durable LABELS asio threads)
 perdure_test(driver_contract.cpp PARTS durable LABELS asio threads large)
-perdure_test(simulated.cpp PARTS durable simulation LABELS sim search large)
 perdure_test(simulated_faults.cpp PARTS durable simulation LABELS sim search large)
 perdure_test(crash_search.cpp PARTS durable simulation LABELS sim large)
 perdure_test(features.cpp PARTS durable LABELS asio threads)
@@ -12,7 +11,6 @@ perdure_test(keys.cpp PARTS durable simulation LABELS sim search large)
 perdure_test(versions.cpp PARTS durable LABELS asio threads)
 perdure_test(golden.cpp PARTS durable LABELS asio format)
 perdure_test(checkpointer.cpp PARTS durable simulation LABELS asio sim)
-perdure_test(exactly_once_simulated.cpp PARTS durable simulation LABELS sim search large)
 
 # What must not compile, and the first error that says why.
 function(perdure_refused name message)

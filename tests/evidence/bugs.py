@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: BSL-1.0
 """Plants the bugs of famous.py and own.py in a copy of the headers, and checks whether perdure's searches find them: tests/evidence/README.md.
 
-A bug counts as found if a search reports a violation at a seed, and passes at the same seed without the bug. A crash does not count.
+A bug counts as found if a search reports a violation at a seed, and passes at the same seed without the bug. Crashes, assertions and
+the failures in tests/search/known do not count.
 Exit status: 0 done, 1 a bug is no longer found or a search fails without a bug, 2 wrong usage, 3 the copy cannot be made or built.
 """
 import argparse
@@ -20,14 +21,14 @@ sys.dont_write_bytecode = True
 from catalogue import Bug  # noqa: E402
 from famous import FAMOUS  # noqa: E402
 from own import OWN  # noqa: E402
-from searches import ENGINES, SEARCHES  # noqa: E402
+from searches import ENGINES, REPLACED, SEARCHES  # noqa: E402
 
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = ROOT / "build" / "evidence"
 FOUND = {ROOT / "tests/evidence/famous.tsv": FAMOUS, ROOT / "tests/evidence/own.tsv": OWN}
 BUGS = {bug.name: bug for bug in FAMOUS + OWN}
 # A search that only reports this has not found a bug that loses data: the edit may just have led it to another problem.
-STANDSTILL = "once all faults are over|do not converge|can be promoted"
+STANDSTILL = "once all faults are over|can be promoted|after the faults|never completes|does not (recover|complete|continue)"
 unplanted_failures: list[int] = []
 
 
@@ -93,8 +94,9 @@ def build(searches: set[str], jobs: int) -> None:
         " -include ../../tests/evidence/planted.hpp -MD -MF $out.d -c $in -o $out",
         "  depfile = $out.d", "  deps = gcc", "  description = compiling $out",
         "rule link",
-        f"  command = {os.environ.get('CXX', 'g++')} $in -o $out {catch} -lboost_serialization -pthread", "  description = linking $out",
-        "build main.o: compile ../../tests/support/main.cpp", "  level = -O0",
+        f"  command = {os.environ.get('CXX', 'g++')} $in -o $out {catch} -lboost_serialization -lcrypto -llz4 -lzstd -pthread",
+        "  description = linking $out",
+        "build main.o: compile ../../tests/support/main.cpp", """  level = -O0 '-DPERDURE_TEST_DATA="../../tests/data"'""",
     ]
     for engine in ENGINES:
         write_if_changed(BUILD / f"{engine}.cpp", f"#define PERDURE_COMPILE_{engine}\n#include <perdure/src.hpp>\n")
@@ -112,19 +114,32 @@ def processor_seconds() -> float:
     return used.ru_utime + used.ru_stime
 
 
+def verdict_of_service(said: str, bug: str) -> str:
+    """The failure in a service's output. Empty if it is known, or a crash of a planted bug."""
+    failure = re.search(r"^(.+)\n+replay: ", said, re.M)
+    if not failure:
+        stop(3, f"a service fails without a verdict:\n{said}")
+    crash = re.search("^(the process (crashed|spins)|an exception escaped|an assertion failed).*", said, re.M)
+    if "This failure is known as" in said or (bug and crash):
+        return ""
+    return (crash or failure)[0].partition("\n")[0][:200]
+
+
 def violation(name: str, seed: int, bug: str) -> str:
     """What the search reports at this seed. Empty if it passes, crashes, hangs, or only says that it did too little."""
     s = SEARCHES[name]
-    variables = {**os.environ, "PERDURE_BUG": bug, "PERDURE_SEED": str(seed), "PERDURE_SEEDS": "1"}
+    variables = {**os.environ, "PERDURE_BUG": bug, "PERDURE_SEED": str(seed), "PERDURE_SEEDS": "1", "PERDURE_KEEP": "all"}
     try:
-        ran = subprocess.run([BUILD / s.program, "--abort", "--reporter", "compact", s.case], env=variables, capture_output=True,
-                             text=True, errors="replace", timeout=120)
+        ran = subprocess.run([BUILD / s.program, "--abort", "--reporter", "compact", s.case], cwd=BUILD, env=variables,
+                             capture_output=True, text=True, errors="replace", timeout=120)
     except subprocess.TimeoutExpired:
         return "" if bug else "it hangs"
     if ran.returncode == 0:
         if "passed" not in ran.stdout.lower():
             stop(3, f"{s.source} has no test case '{s.case}'")
         return ""
+    if s.is_service:
+        return verdict_of_service(ran.stdout, bug)
     failure = re.search(r"failed: (.*)", ran.stdout, re.S)
     if ran.returncode < 0 or not failure or re.match("fatal error|unexpected exception", failure[1]):
         return "" if bug else "it crashes"
@@ -165,7 +180,7 @@ def record(known: dict[str, tuple[str, Finding]]) -> None:
 
 
 def show(bug: Bug, found: Finding | None, note: str = "") -> None:
-    result = f"{found.search:12} seed {found.seed:<6} {found.seconds:5.1f} s  {note}{found.text}" if found else "NOT FOUND"
+    result = f"{found.search:19} seed {found.seed:<6} {found.seconds:5.1f} s  {note}{found.text}" if found else "NOT FOUND"
     print(f"{bug.name:29} {result}", flush=True)
 
 
@@ -186,7 +201,8 @@ def replay(bugs: list[Bug], jobs: int) -> int:
 
 def search_anew(bugs: list[Bug], given: argparse.Namespace) -> int:
     known = recorded()
-    searches = {bug.name: given.search or (known[bug.name][1].search if bug.name in known else bug.search) for bug in bugs}
+    expected = {bug.name: known[bug.name][1].search if bug.name in known else REPLACED.get(bug.search, bug.search) for bug in bugs}
+    searches = {name: given.search or search for name, search in expected.items()}
     build(set(searches.values()), given.jobs)
     count = 0
     for bug in bugs:

@@ -3,9 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/seeds.hpp"
-#include "support/tally.hpp"
 #include <perdure/simulation/cluster.hpp>
-#include <perdure/simulation/disk_files.hpp>
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/worker.hpp>
 #include <perdure/workflow/workflows.hpp>
@@ -22,15 +20,12 @@
 #include <memory>
 #include <optional>
 #include <set>
-#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
 
-/* Clients signal, cancel and restart workflows at random moments, while the machine loses power and its disk fills up. In the end, every
- * acknowledged signal was heard once, every payment of a failed order is refunded, and no id has begun twice.
- *
- * Two more searches follow it: for programs that are deployed and crash under running workflows, and for the tasks of a work pool.
+/* Two searches for promises that tests/search/workflow.cpp does not check: about programs that are deployed and crash under running
+ * workflows, and about the tasks of a work pool that is destroyed.
  *
  * PERDURE_SEEDS says how many seeds; PERDURE_SEED is the first.
  */
@@ -43,7 +38,6 @@ namespace {
 /// What steps have done outside the process. A crash does not undo it.
 struct effects {
     std::set<std::string> done; ///< Keys of steps.
-    bool bank_is_down = false;
 };
 effects* outside = nullptr;
 
@@ -51,279 +45,6 @@ void note(step_info const& info)
 {
     outside->done.insert(info.key);
 }
-void refund(step_info const& info)
-{
-    if (outside->bank_is_down)
-        throw std::runtime_error("the bank is down");
-    note(info);
-}
-
-/// Collects numbers until it gets 0. It gives up waits after a while, works meanwhile, and begins again now and then.
-workflow<std::vector<long>> collect(steps& run, std::vector<long> heard)
-{
-    for (int waits = 0; waits != 4; ++waits) {
-        auto const next = run.signal<long>("number");
-        if (co_await run.first(next, run.sleep(300ms)) == 0) {
-            auto const number = co_await next;
-            if (number == 0)
-                co_return heard;
-            heard.push_back(number);
-        }
-        if (run.random() % 2 == 0)
-            co_await run.sleep(100ms);
-    }
-    co_await run.again(collect, heard);
-    co_return heard;
-}
-
-/// Pays, and waits for a delivery that never comes. If it is cancelled, it cleans up in two steps and fails.
-workflow<void> order(steps& run)
-{
-    co_await run("pay", note).undo("refund", refund);
-    try {
-        co_await run.signal<long>("delivery");
-    } catch (workflow_cancelled const&) {
-    }
-    co_await run("release", note);
-    co_await run("apologise", note);
-    throw std::runtime_error("cancelled");
-}
-
-workflow<void> trifle(steps& run)
-{
-    co_await run("work", note);
-}
-
-class run {
-    using engine = basic_workflows<simulation::world>;
-
-public:
-    explicit run(std::uint64_t seed) : draw_(seed, "test"), machines_(seed, small_disk())
-    {
-        outside = &effects_;
-        machines_.add("a", [this](simulation::world const& w) { return start(w); });
-    }
-    run(run const&) = delete;
-    run& operator=(run const&) = delete;
-    ~run() { outside = nullptr; }
-
-    /// What was violated; empty if nothing was.
-    std::string play()
-    {
-        machines_.run_for(1s);
-        begin("numbers", &collect, std::vector<long>());
-        machines_.run_for(1s);
-        bool const crashes = draw_.chance(0.7);
-        for (int i = 0; i != 150; ++i) {
-            if (open_)
-                act();
-            if (draw_.chance(0.1))
-                harm(crashes);
-            machines_.run_for(draw_.exponential(draw_.chance(0.2) ? 400ms : 5ms));
-        }
-        make_room();
-        effects_.bank_is_down = false;
-        machines_.run_for(5s);
-        if (!open_) // It was started on a full disk.
-            restart();
-        if (!machines_.run_until([this] { return open_; }, 1min))
-            return "it does not open";
-        judge();
-        tally({{"kills", machines_.incarnations("a") - 1},
-               {"acknowledged", acknowledged_.size() + started_.size()},
-               {"lost", lost_},
-               {"doubled", doubled_}});
-        return violation_;
-    }
-
-    std::size_t signals() const { return acknowledged_.size(); }
-    std::size_t cancelled() const { return cancelled_.size(); }
-
-private:
-    static simulation::options small_disk()
-    {
-        simulation::options o;
-        o.disk.capacity = 1'000'000;
-        return o;
-    }
-
-    std::shared_ptr<engine> start(simulation::world const& w)
-    {
-        workflow_options o{.directory = "flows"};
-        o.results_kept = 30;
-        o.storage.log.segment_bytes = 8192;
-        o.storage.snapshot_every_bytes = 20'000;
-        o.wall_clock = [this] { return (machines_.now() + 1s).count(); };
-        auto flows = std::make_shared<engine>(w, std::move(o));
-        flows->add("collect", 1, collect);
-        flows->add("order", 1, order);
-        flows->add("trifle", 1, trifle);
-        flows_ = flows;
-        flows->async_open([this](error_code ec, workflow_report const&) { open_ = !ec; });
-        return flows;
-    }
-    engine& flows() { return *flows_.lock(); }
-    void fail(std::string what)
-    {
-        if (violation_.empty())
-            violation_ = std::move(what);
-    }
-
-    template <class Function, class... Args>
-    void begin(std::string const& id, Function f, Args const&... args)
-    {
-        flows().async_start(id, f, args...)([this, id](error_code ec, bool began) {
-            if (!ec && began && !started_.insert(id).second) {
-                ++doubled_;
-                fail("workflow " + id + " has begun twice");
-            }
-        });
-    }
-
-    void act()
-    {
-        auto const id = "order " + std::to_string(draw_.below(10));
-        switch (draw_.below(8)) {
-        case 0:
-            return begin(id, &order);
-        case 1:
-            return cancel(id);
-        case 2: // Many, so that results are forgotten. Some ids come again.
-            for (int i = 0; i != 15; ++i)
-                begin("trifle " + std::to_string(draw_.below(300)), &trifle);
-            return;
-        case 3: // Of the wrong type.
-            if (draw_.chance(0.1))
-                flows().async_signal("numbers", "number", true, [](error_code, bool) {});
-            return;
-        default:
-            ++sent_;
-            flows().async_signal("numbers", "number", sent_,
-                                 [this, number = sent_](error_code ec, bool taken) {
-                                     if (!ec && taken)
-                                         acknowledged_.insert(number);
-                                 });
-        }
-    }
-    // Once, and only when it has paid.
-    void cancel(std::string const& id)
-    {
-        if (!effects_.done.contains(id + "/pay/0") || !waits_for_delivery(id) ||
-            !asked_to_cancel_.insert(id).second)
-            return;
-        flows().async_cancel(id, [this, id](error_code ec, bool taken) {
-            if (!ec && taken)
-                cancelled_.insert(id);
-        });
-    }
-    bool waits_for_delivery(std::string const& id)
-    {
-        return std::ranges::any_of(flows().list(), [&](workflow_status const& s) {
-            return s.id == id && s.waits_for == std::vector<std::string>{"signal delivery"};
-        });
-    }
-
-    void harm(bool crashes)
-    {
-        auto& disk = machines_.disk("a");
-        switch (draw_.below(4)) {
-        case 0:
-            if (crashes)
-                restart();
-            return;
-        case 1:
-            effects_.bank_is_down = !effects_.bank_is_down;
-            return;
-        default:
-            if (disk.exists("others"))
-                return make_room();
-            disk.put("others", std::vector<std::byte>(small_disk().disk.capacity - disk.taken()));
-        }
-    }
-    void restart()
-    {
-        machines_.crash("a");
-        open_ = false;
-        machines_.restart("a");
-    }
-    void make_room()
-    {
-        error_code ec;
-        simulation::disk_files(machines_.disk("a")).remove("others", ec);
-    }
-
-    void judge()
-    {
-        auto const result = std::make_shared<std::optional<workflow_result>>();
-        flows().async_result("numbers", [result](error_code ec, workflow_result const& r) {
-            if (!ec)
-                *result = r;
-        });
-        flows().async_signal("numbers", "number", 0L, [](error_code, bool) {});
-        if (!machines_.run_until([&] { return result->has_value(); }, 10min))
-            return fail("the workflow that collects signals does not end");
-        auto const heard = (*result)->get<std::vector<long>>();
-        std::set<long> const once(heard.begin(), heard.end());
-        if (auto const twice = heard.size() - once.size(); twice != 0) {
-            doubled_ += twice;
-            fail("a signal was heard twice");
-        }
-        for (auto const number : acknowledged_)
-            if (!once.contains(number)) {
-                ++lost_;
-                fail("signal " + std::to_string(number) + " was acknowledged and is lost");
-            }
-
-        machines_.run_for(20min); // Pauses between attempts grow.
-        for (auto const& id : cancelled_)
-            for (auto const* const step : {"/release/0", "/apologise/0", "/refund/0"})
-                require_done(id + step);
-        for (auto const& id : started_)
-            if (id.starts_with("trifle"))
-                require_done(id + "/work/0");
-    }
-    void require_done(std::string const& step)
-    {
-        if (effects_.done.contains(step))
-            return;
-        ++lost_;
-        fail("step " + step + " is never done");
-    }
-
-    effects effects_;
-    simulation::random_stream draw_;
-    std::weak_ptr<engine> flows_;
-    bool open_ = false;
-    long sent_ = 0;
-    std::set<long> acknowledged_;
-    std::set<std::string> started_, asked_to_cancel_, cancelled_;
-    std::uint64_t lost_ = 0, doubled_ = 0;
-    std::string violation_;
-    simulation::cluster machines_;
-};
-
-} // namespace
-
-TEST_CASE("workflow search: signals are heard once, payments are refunded, and ids begin once",
-          "[workflow][sim]")
-{
-    auto const seeds = searched_seeds(50);
-    std::size_t signals = 0, cancelled = 0;
-    for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 tests/run.sh evidence/workflow_search");
-        run r(seed);
-        CHECK_THAT(r.play(), Catch::Equals(""));
-        signals += r.signals();
-        cancelled += r.cancelled();
-    }
-    if (seeds.size() >= 30) { // The search has been where it should go.
-        CHECK(signals > 20 * seeds.size());
-        CHECK(cancelled > seeds.size());
-    }
-}
-
-namespace {
 
 std::optional<simulation::world> here; ///< Of the process that runs the steps.
 

@@ -3,7 +3,6 @@
 
 #include "support/catch.hpp"
 #include "support/hex.hpp"
-#include "support/seeds.hpp"
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/detail/client_message.hpp>
@@ -12,7 +11,6 @@
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
-#include <perdure/simulation/random.hpp>
 
 #include <boost/asio/error.hpp>
 #include <boost/asio/io_context.hpp>
@@ -26,17 +24,14 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
 #include <variant>
 #include <vector>
 
-/* Clients of a group, which are no members.
- *
- * PERDURE_SEEDS says how many clusters are searched; PERDURE_SEED is the first.
- */
+// Clients of a group, which are no members.
+
 using namespace perdure;
 using namespace std::chrono_literals;
 
@@ -481,87 +476,4 @@ TEST_CASE("client: the bytes of its messages", "[replicated][core][format]")
           "0c050000000000000001000000730100000061");
     CHECK(hex(message::encode(message::answer{5, 2, errc::timed_out})) ==
           "0d0500000000000000020000003e00");
-}
-
-TEST_CASE("client: each command takes effect as its end says, whatever happens",
-          "[replicated][sim]")
-{
-    std::size_t acknowledged = 0, refused = 0, unknown = 0;
-    for (auto const seed : searched_seeds(30)) {
-        INFO("again: PERDURE_SEED="
-             << seed << " PERDURE_SEEDS=1 tests/run.sh replicated/client -- 'client: each*'");
-        std::map<long, std::pair<error_code, std::uint64_t>> ends;
-        std::uint64_t newest = 0; // The highest result so far.
-        bool stale = false;
-        served s(seed, [](replicated_options& o) { o.patience = 1s; });
-        auto o = s.options();
-        o.patience = 2s;
-        o.ask_another_after = 100ms;
-        o.under_way_max = 8;
-        client c(s.outside(), o);
-        simulation::random_stream draw(seed, "faults");
-        std::set<std::string> frozen;
-        auto const mend = [&] {
-            s.machines.heal();
-            for (auto const& name : std::exchange(frozen, {}))
-                s.machines.thaw(name);
-            for (member_id id = 1; id <= 3; ++id)
-                if (!s.machines.is_up(s.name(id)))
-                    s.machines.restart(s.name(id));
-        };
-        long given = 0;
-        for (int i = 0; i != 500; ++i) {
-            s.machines.run_for(
-                std::chrono::milliseconds(draw.between(0, 1) * draw.between(0, 120)));
-            auto const name = s.name(static_cast<member_id>(draw.between(1, 3)));
-            auto const what = draw.between(0, 80);
-            auto const ended = [&, n = given](error_code ec, std::uint64_t r) {
-                ends[n] = {ec, r};
-                newest = (std::max)(newest, r);
-            };
-            if (what < 3)
-                mend();
-            else if (what < 9 && (!s.machines.is_up(name) || frozen.contains(name)))
-                continue;
-            else if (what < 5)
-                what == 3 ? s.machines.crash(name) : s.machines.kill(name);
-            else if (what == 5)
-                s.machines.freeze(*frozen.insert(name).first);
-            else if (what < 9)
-                what == 6   ? s.machines.isolate(name)
-                : what == 7 ? s.machines.block(name, "client")
-                            : s.machines.partition({{name, "client"}});
-            else if (what < 25)
-                c.async_query (&ledger::size)([&, known = newest](error_code ec, std::uint64_t n) {
-                    stale = stale || (!ec && n < known);
-                });
-            else if (long const n = given++; what < 40)
-                c.async_execute_once(std::to_string(n), n, ended);
-            else
-                c.async_execute(n, ended);
-        }
-        mend();
-        s.machines.run_for(10s);
-        REQUIRE(!s.wait(c.async_query(&ledger::size)).first);
-        REQUIRE(ends.size() == static_cast<std::size_t>(given));
-        CHECK(!stale);
-        auto const& all = s.at(1).state().all;
-        for (auto const& [n, end] : ends) {
-            CAPTURE(n, end.first.message());
-            auto const times = std::ranges::count(all, n);
-            if (!end.first) {
-                ++acknowledged;
-                REQUIRE((times == 1 && all.at(end.second - 1) == n));
-            } else if (end.first == errc::unavailable) {
-                ++refused;
-                REQUIRE(times == 0);
-            } else {
-                ++unknown;
-                REQUIRE((end.first == errc::timed_out || end.first == errc::result_forgotten));
-                REQUIRE(times <= 1);
-            }
-        }
-    }
-    CAPTURE(acknowledged, refused, unknown);
-    CHECK(acknowledged > refused + unknown);
 }

@@ -2,12 +2,10 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include "support/seeds.hpp"
 #include <perdure/durable/versions.hpp>
 #include <perdure/replicated/detail/member_forms.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
-#include <perdure/simulation/random.hpp>
 
 #include <boost/serialization/split_member.hpp>
 #include <boost/serialization/version.hpp>
@@ -25,10 +23,8 @@
 #include <variant>
 #include <vector>
 
-/* A group whose members get a newer program one after the other, and the old one back, while it works and machines fail.
- *
- * PERDURE_SEEDS says how many; PERDURE_SEED is the first.
- */
+// A group whose members get a newer program one after the other, and the old one back.
+
 using namespace perdure;
 using namespace std::chrono_literals;
 
@@ -129,7 +125,7 @@ struct asked {
 
 class upgraded_group {
 public:
-    explicit upgraded_group(std::uint64_t seed) : draw_(seed, "upgrades"), machines_(seed)
+    explicit upgraded_group(std::uint64_t seed) : machines_(seed)
     {
         for (member_id id = 1; id <= 3; ++id)
             listed_.push_back({id, machines_.address(name(id)).to_string() + ":7000"});
@@ -159,11 +155,8 @@ public:
     outcome multiply(member_id id) { return ask(members_[id].multiply); }
 
     asked const& at(member_id id) const { return members_[id]; }
-    bool up(member_id id) { return machines_.is_up(name(id)) && members_[id].status; }
     void pass(std::chrono::nanoseconds time) { machines_.run_for(time); }
     simulation::cluster& machines() { return machines_; }
-    simulation::random_stream& draw() { return draw_; }
-    program of(member_id id) const { return programs_[id]; }
     /// Why members stopped.
     std::string stopped{};
 
@@ -212,7 +205,6 @@ private:
         return o;
     }
 
-    simulation::random_stream draw_;
     std::vector<member_address> listed_;
     std::array<program, 4> programs_{};
     std::array<asked, 4> members_{};
@@ -279,107 +271,6 @@ TEST_CASE("upgrade: until all members have the new program, commands are written
     CHECK(g.stopped.empty());
 }
 
-namespace {
-
-/// Machines fail at any time, while an operator upgrades one after the other, or goes back as long as one has the old program.
-struct upgrade_search {
-    explicit upgrade_search(std::uint64_t seed) : g(seed) {}
-
-    /// @returns commands that took effect.
-    std::uint64_t run()
-    {
-        for (int changes = 0; changes != 8; ++changes) {
-            for (auto steps = g.draw().between(0, 200); steps != 0; --steps)
-                step();
-            mend();
-            // What docs/machines.md says to wait for.
-            if (!g.machines().run_until([this] { return all_well(); }, 30s))
-                g.stopped += "it does not recover\n";
-            if (!change_program())
-                break;
-        }
-        mend();
-        for (member_id id = 1; id <= 3; ++id)
-            if (g.of(id) == program::old_one)
-                g.install(id, program::new_one);
-        g.pass(5s);
-        return done_;
-    }
-
-    upgraded_group g;
-
-private:
-    void step()
-    {
-        g.pass(std::chrono::milliseconds(g.draw().between(1, 20)));
-        auto const id = static_cast<member_id>(g.draw().between(1, 3));
-        if (g.up(id) && commands_.size() < 20)
-            commands_.push_back(g.at(id).multiply && g.draw().between(0, 3) == 0 ? g.multiply(id)
-                                                                                 : g.add(id));
-        std::erase_if(commands_, [this](auto const& c) {
-            done_ += *c && !(*c)->first;
-            return c->has_value() || c.use_count() == 1;
-        });
-        if (g.draw().between(0, 9) == 0)
-            harm(id);
-    }
-
-    void harm(member_id id)
-    {
-        auto& m = g.machines();
-        switch (g.draw().between(0, 7)) {
-        case 0:
-        case 1:
-            return m.is_up(g.name(id)) ? m.crash(g.name(id)) : m.restart(g.name(id));
-        case 2:
-            return m.isolate(g.name(id));
-        case 3:
-            return m.partition({{g.name(id), g.name(id % 3 + 1)}});
-        case 4:
-            return m.is_up(g.name(id)) ? m.freeze(g.name(id)) : m.restart(g.name(id));
-        default:
-            mend();
-        }
-    }
-
-    void mend()
-    {
-        auto& m = g.machines();
-        m.heal();
-        for (member_id id = 1; id <= 3; ++id)
-            if (m.is_up(g.name(id)))
-                m.thaw(g.name(id));
-            else
-                m.restart(g.name(id));
-    }
-
-    bool all_well()
-    {
-        for (member_id id = 1; id <= 3; ++id) {
-            if (!g.up(id))
-                return false;
-            for (auto const& m : g.at(id).status().members)
-                if (!m.reachable || m.lag > 10)
-                    return false;
-        }
-        return true;
-    }
-
-    /// @returns false once all have the new one.
-    bool change_program()
-    {
-        auto const id = static_cast<member_id>(g.draw().between(1, 3));
-        g.install(id, g.of(id) == program::old_one ? program::new_one : program::old_one);
-        return g.of(1) == program::old_one || g.of(2) == program::old_one ||
-               g.of(3) == program::old_one;
-    }
-
-    std::vector<upgraded_group::outcome> commands_;
-    std::uint64_t done_ = 0;
-};
-
-} // namespace
-
 TEST_CASE("upgrade: a member that is started again and again with too old a program skips nothing",
           "[replicated][sim]")
 {
@@ -406,27 +297,6 @@ TEST_CASE("upgrade: a member that is started again and again with too old a prog
     g.pass(2s);
     CHECK(g.at(1).state().value == 21);
     CHECK(g.at(3).state().value == 21);
-}
-
-TEST_CASE("upgrade: no member stops or differs, whatever else happens to the machines",
-          "[replicated][sim]")
-{
-    auto const seeds = searched_seeds(100);
-    std::uint64_t done = 0;
-    for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED="
-             << seed << " PERDURE_SEEDS=1 tests/run.sh replicated/upgrade -- '*whatever*'");
-        upgrade_search s(seed);
-        done += s.run();
-        INFO(s.g.stopped);
-        CHECK(s.g.stopped.empty());
-        CHECK(s.g.at(1).state() == s.g.at(2).state());
-        CHECK(s.g.at(1).state() == s.g.at(3).state());
-        auto const last = s.g.multiply(1);
-        CHECK(s.g.machines().run_until([&] { return last->has_value(); }, 10s));
-        CHECK((*last && !(*last)->first));
-    }
-    CHECK(done > 50 * seeds.size());
 }
 
 namespace {

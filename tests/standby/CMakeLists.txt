@@ -1,4 +1,4 @@
-perdure_test(backup.cpp PARTS standby simulation LABELS sim search large)
+perdure_test(backup.cpp PARTS standby simulation LABELS sim large)
 perdure_test(epochs.cpp PARTS standby LABELS core format)
 perdure_test(message.cpp PARTS standby LABELS core format)
 perdure_test(standby.cpp PARTS standby simulation LABELS sim)

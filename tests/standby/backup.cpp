@@ -3,10 +3,8 @@
 
 #include "standby/machines.hpp"
 #include "support/hex.hpp"
-#include "support/seeds.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/simulation/disk_files.hpp>
-#include <perdure/simulation/random.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/snapshot/writer.hpp>
@@ -207,37 +205,6 @@ objects with_version(objects const& sound, std::string const& name, std::uint8_t
 }
 
 } // namespace
-
-TEST_CASE("backup: what it says is there can be restored, whatever fails", "[standby][sim]")
-{
-    auto const seeds = searched_seeds(25); // Each restores six times, on the real disk.
-    std::uint64_t commands = 0, snapshots = 0;
-    for (auto const seed : seeds) {
-        INFO("seed " << seed);
-        simulation::random_stream draw(seed, "test");
-        machine m(seed, draw.between(0, 2) == 0 ? 0 : draw.between(500, 5000));
-        position promised = 0;
-        for (int i = 0; i != 6; ++i) {
-            m.run_for(std::chrono::milliseconds(draw.between(1, 300)));
-            m.faults_->fail_at =
-                draw.between(0, 1) == 0 ? 0 : m.faults_->calls + draw.between(1, 20);
-            m.faults_->after_effect = draw.between(0, 1) == 0;
-            if (draw.between(0, 2) == 0)
-                m.crash();
-            promised = std::max(promised, m.safe());
-            auto const r = restore(m.objects_);
-            if (promised == 0 && r.error == errc::no_snapshot)
-                continue;
-            REQUIRE_FALSE(r.error);
-            REQUIRE(counts(r.values));
-            REQUIRE(r.values.size() >= promised);
-            commands += r.values.size();
-            snapshots += r.report.snapshots.size();
-        }
-    }
-    CHECK(commands > seeds.size() * 100);
-    CHECK((seeds.size() < 25 || snapshots > seeds.size()));
-}
 
 TEST_CASE("backup: the directory's name may end with a slash, as shells complete it",
           "[standby][sim]")

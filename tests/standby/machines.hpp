@@ -4,7 +4,6 @@
 #ifndef PERDURE_TESTS_STANDBY_MACHINES_HPP
 #define PERDURE_TESTS_STANDBY_MACHINES_HPP
 
-#include "standby/planted.hpp"
 #include "support/catch.hpp"
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/disk_files.hpp>
@@ -62,7 +61,6 @@ public:
     /// One life of a process.
     struct process {
         std::optional<durable_type> own{};
-        std::optional<false_messenger> between{};
         std::optional<standby_type> copy{};
         std::optional<primary_type> lead{};
         bool opened = false;
@@ -149,7 +147,6 @@ public:
     durable_options storage{};
     primary_options leading{};
     standby_options following{};
-    mistake planted = mistake::none;
 
 private:
     std::string address(unsigned i) { return cluster.address(name(i)).to_string() + ":7000"; }
@@ -180,11 +177,6 @@ private:
         o.primary_id = id(whom);
         o.primary = address(whom);
         o.cluster = "test";
-        if (planted != mistake::none) {
-            p->between.emplace(w, planted, member_address{o.primary_id, o.primary}, o.self,
-                               o.cluster);
-            o.primary = cluster.address(name(i)).to_string() + false_messenger::port;
-        }
         p->copy.emplace(w, std::move(o));
         p->copy->async_open([this, i](error_code ec, standby_report const& r) {
             auto const self = at(i);
@@ -199,7 +191,6 @@ private:
 
     void lead(process& p, unsigned i, world const& w, durable_type& state)
     {
-        p.between.reset();
         auto o = leading;
         o.self = id(i);
         o.listen = "0.0.0.0:7000";

@@ -48,7 +48,7 @@ simulation::options surroundings(simulation::random_stream& draw, scope what)
 
 class run {
 public:
-    run(std::uint64_t seed, scope what, mistake planted = mistake::none)
+    run(std::uint64_t seed, scope what)
         : scope_(what),
           draw_(seed, "test"),
           count_(draw_.between(0, 2) == 0 ? 3 : 2),
@@ -60,7 +60,6 @@ public:
         m_.storage.snapshot_every_bytes = draw_.between(0, 1) == 0 ? 500 : 0;
         if (draw_.between(0, 1) == 0)
             m_.storage.log.segment_bytes = 8192;
-        m_.planted = planted;
         m_.following.patience = 1s;
         m_.following.silence_max = 500ms;
         m_.leading.beat = 50ms;
@@ -538,135 +537,6 @@ TEST_CASE("standby search: a log whose link has rotted takes up nothing that had
 
 namespace {
 
-/// A standby whose disk fills up and whose process stands still, while commands come in bursts. In the end it is lost for good.
-class full_disk {
-public:
-    explicit full_disk(std::uint64_t seed) : draw_(seed, "test"), m_(seed, 2, small_disks())
-    {
-        m_.leading.wait_for = standbys::none;
-        m_.leading.kept_bytes_max = draw_.chance(0.5) ? 200 : 16 << 20;
-        m_.leading.sent_bytes_max = 1 << 14;
-        m_.leading.beat = 50ms;
-        m_.following.silence_max = 500ms;
-        m_.storage.snapshot_every_bytes = 20'000;
-        m_.storage.log.segment_bytes = 8192;
-        m_.start();
-    }
-
-    /// What was violated; empty if nothing was.
-    std::string play()
-    {
-        if (!m_.opened(0) || !m_.opened(1))
-            return "they do not open";
-        for (int round = 0; round != 3; ++round) {
-            fill_disk_for_a_while();
-            bool const restarts = draw_.chance(0.5);
-            if (restarts) {
-                m_.cluster.kill("b");
-                m_.cluster.restart("b");
-            }
-            if (!m_.wait([this] { return caught_up(); }, 20s))
-                return restarts ? "the standby does not catch up after a restart"
-                                : "the standby does not follow although its disk has space";
-            if (m_.at(1)->state()->state().values != m_.at(0)->state()->state().values)
-                return "the standby follows, and has other commands than its primary";
-        }
-        give(200);
-        m_.cluster.run_for(draw_.exponential(10ms));
-        m_.cluster.crash("b");
-        for (int i = 0; i != 10; ++i) {
-            give(200);
-            m_.cluster.run_for(200ms);
-        }
-        auto const newest = segments().back();
-        for (int i = 0; i != 100 && segments().front() <= newest; ++i) {
-            give(200);
-            m_.cluster.run_for(200ms);
-        }
-        return segments().front() > newest ? "" : "the primary keeps its log for a lost standby";
-    }
-
-    unsigned refusals = 0; ///< How often the standby was seen without space.
-
-private:
-    static simulation::options small_disks()
-    {
-        simulation::options o;
-        o.disk.capacity = 2'000'000;
-        o.disk.write_min = 3ms;
-        return o;
-    }
-    void give(std::uint64_t commands)
-    {
-        for (; commands != 0; --commands)
-            m_.execute(0, ++last_value_, [](error_code) {});
-    }
-    void fill_disk_for_a_while()
-    {
-        auto& disk = m_.cluster.disk("b");
-        disk.put("others", std::vector<std::byte>(small_disks().disk.capacity - disk.taken()));
-        bool refused = false;
-        for (int i = 0; i != 20 && !refused; ++i) {
-            give(draw_.between(20, 150));
-            m_.cluster.run_for(std::chrono::microseconds(draw_.between(300, 15'000)));
-            m_.cluster.freeze("b");
-            for (auto k = draw_.below(10); k != 0; --k) {
-                give(1);
-                m_.cluster.run_for(2ms);
-            }
-            m_.cluster.thaw("b");
-            m_.cluster.run_for(10ms);
-            refused = m_.at(1)->copy->status().cause == errc::no_space;
-        }
-        refusals += refused;
-        error_code ec;
-        simulation::disk_files(disk).remove("others", ec);
-    }
-    bool caught_up()
-    {
-        auto const p = m_.at(1);
-        return p && p->opened && p->copy->status().following &&
-               m_.at(0)->state()->under_way() == 0 &&
-               p->copy->status().last == m_.at(0)->lead->status().last;
-    }
-    /// Of the primary's log, in order.
-    std::vector<std::string> segments()
-    {
-        std::vector<std::string> names;
-        error_code ec;
-        for (auto const& entry : simulation::disk_files(m_.cluster.disk("a")).list("state/log", ec))
-            if (wal_format::segment_sequence(entry.name))
-                names.push_back(entry.name);
-        std::ranges::sort(names);
-        return names;
-    }
-
-    simulation::random_stream draw_;
-    machines<journal> m_;
-    std::uint64_t last_value_ = 0;
-};
-
-} // namespace
-
-TEST_CASE("standby search: a full disk only delays a standby, and a lost one does not fill the "
-          "primary's",
-          "[standby][sim]")
-{
-    auto const seeds = searched_seeds(40);
-    std::size_t refusals = 0;
-    for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED=" << seed
-                                    << " PERDURE_SEEDS=1 tests/run.sh standby/search -- *full*");
-        full_disk r(seed);
-        CHECK_THAT(r.play(), Catch::Equals(""));
-        refusals += r.refusals;
-    }
-    if (seeds.size() >= 30)
-        CHECK(refusals > seeds.size());
-}
-
-namespace {
-
 /// May be so large that it stands still while a snapshot is encoded. The standby then hears of a failed write late.
 struct heavy_journal : journal {
     static inline std::size_t ballast_bytes = 0;
@@ -722,99 +592,51 @@ TEST_CASE("standby search: refused writes never put a command in the place of an
         CHECK(compared > 50 * seeds.size());
 }
 
-namespace {
-
-std::string search(mistake planted)
-{
-    std::string found;
-    for (std::uint64_t seed = 1; found.empty() && seed != 400; ++seed)
-        found = run(seed, scope::usual, planted).play();
-    return found;
-}
-
-/// A standby that was promoted by nobody is told of the old primary, which was frozen.
-std::string go_back(mistake planted)
+TEST_CASE("standby search: a replaced primary takes no command from a standby", "[standby][sim]")
 {
     machines<journal> m(1, 3);
-    m.planted = planted;
     m.start();
     for (unsigned i = 0; i != 3; ++i)
-        if (!m.opened(i))
-            return "not opened";
+        REQUIRE(m.opened(i));
     m.cluster.freeze("a");
     m.promote(1, [](error_code) {});
-    if (!m.wait([&] { return m.at(1)->leads; }))
-        return "no standby can be promoted";
+    REQUIRE(m.wait([&] { return m.at(1)->leads; }));
     m.cluster.restart("c");
-    if (!m.opened(2) || m.execute(1, 7))
-        return "the new primary does not work";
-    m.cluster.block("a", "b"); // Who could tell it.
+    REQUIRE(m.opened(2));
+    REQUIRE(!m.execute(1, 7));
+    m.cluster.block("a", "b"); // So the old primary does not hear of the new one.
     m.cluster.thaw("a");
     m.misled[2] = 0;
     m.cluster.restart("c");
     m.execute(0, 8, [](error_code) {});
     m.cluster.run_for(5s);
-    m.cluster.crash("b"); // With its disk.
+    m.cluster.crash("b");
     m.promote(2, [](error_code) {});
-    if (!m.wait([&] { return m.at(2)->leads; }))
-        return "no standby can be promoted";
-    auto const& values = m.at(2)->state()->state().values;
-    return std::ranges::find(values, 7) != values.end() ? "" : "command 7 is lost";
+    REQUIRE(m.wait([&] { return m.at(2)->leads; }));
+    CHECK(std::ranges::count(m.at(2)->state()->state().values, 7U) == 1);
 }
 
-/// Commands are acknowledged while a standby with an empty disk gets a copy.
-std::string begin_anew(mistake planted)
+TEST_CASE("standby search: a copy does not count before it is complete", "[standby][sim]")
 {
     machines<journal> m(1, 2);
-    m.planted = planted;
     m.storage.snapshot_every_bytes = 0;
     m.storage.log.waiting_bytes_max = 16384; // So that a copy's log takes several syncs.
     m.start();
-    if (!m.opened(0) || !m.opened(1))
-        return "not opened";
+    REQUIRE(m.opened(0));
+    REQUIRE(m.opened(1));
     m.cluster.crash("b");
     m.cluster.wipe("b");
     m.at(0)->lead->wait_for(standbys::none);
     for (std::uint64_t i = 1; i != 100; ++i)
         m.execute(0, i);
     m.at(0)->lead->wait_for(standbys::one);
-    std::string found;
-    std::uint64_t done = 100;
+    std::uint64_t done = 100, on_one_disk = 0;
     for (std::uint64_t i = 100; i != 5000; ++i)
-        m.execute(0, i, [&m, &found, &done, i](error_code ec) {
+        m.execute(0, i, [&, i](error_code ec) {
             ++done;
-            if (!ec && m.at(1)->copy->status().last < i)
-                found = "command " + std::to_string(i) + " is acknowledged and on one disk";
+            on_one_disk += !ec && m.at(1)->copy->status().last < i;
         });
     m.cluster.restart("b");
-    if (!m.wait([&] { return done == 5000; }, 60s) && found.empty())
-        return "it gets no copy";
-    return found;
-}
-
-} // namespace
-
-TEST_CASE("standby search: planted mistakes are found", "[standby][sim]")
-{
-    struct planted {
-        char const* what;
-        mistake of;
-        std::string (*look)(mistake);
-        char const* finding; // Empty: any.
-    };
-    for (auto const& p :
-         {planted{"a standby answers before its disk has it", mistake::early_answer, search,
-                  "is lost"},
-          planted{"older epochs are not refused", mistake::no_fence, go_back, "is lost"},
-          planted{"histories part where the shorter one ends", mistake::parts_by_length, search,
-                  ""},
-          planted{"a copy counts before it is complete", mistake::early_copy, begin_anew,
-                  "on one disk"}}) {
-        INFO(p.what);
-        if (p.look != search)
-            CHECK_THAT(p.look(mistake::none), Catch::Equals(""));
-        auto const found = p.look(p.of);
-        CHECK_FALSE(found.empty());
-        CHECK_THAT(found, Catch::Contains(p.finding));
-    }
+    CHECK(m.wait([&] { return done == 5000; }, 60s));
+    CHECK(on_one_disk == 0);
 }

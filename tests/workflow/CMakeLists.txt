@@ -2,7 +2,7 @@ foreach(test workflow scenarios attempts own_state golden undos events)
   perdure_test(${test}.cpp PARTS workflow simulation LABELS sim)
 endforeach()
 perdure_test(upgrade.cpp PARTS workflow simulation LABELS sim large)
-perdure_test(machines.cpp PARTS workflow simulation LABELS sim search large)
+perdure_test(machines.cpp PARTS workflow simulation LABELS sim large)
 perdure_test(work_pool.cpp PARTS workflow simulation LABELS sim search large)
 
 # Every scenario that others test has a test, or a reason why not.

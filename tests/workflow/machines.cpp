@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include "support/seeds.hpp"
 #include "workflow/shop.hpp"
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
@@ -12,7 +11,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,7 +39,6 @@ struct shops {
                 o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
                 auto f = std::make_shared<member>(w, std::move(group), std::move(o));
                 f->add("remember", 1, remember);
-                f->add("draw", 1, draw);
                 f->add("gather", 1, gather);
                 f->add("overflow", 1, overflow);
                 f->async_open([](error_code ec, workflow_report const& r) {
@@ -97,62 +94,6 @@ struct shops {
         co_return std::string(5'000'000, 'x');
     }
     static void forget(step_info const& info, std::string const&) { did(info); }
-
-    /// What one of the drawn workflows does next.
-    enum class does { step, later_step, failing_step, sleep };
-    static does drawn(std::uint64_t which, std::uint64_t place)
-    {
-        auto x = (which * 31 + place) * 0x9e3779b97f4a7c15;
-        return static_cast<does>((x ^ x >> 29) * 0xbf58476d1ce4e5b9 >> 62);
-    }
-    static constexpr std::uint64_t places = 12;
-
-    static workflow<std::uint64_t> draw(steps& run, std::uint64_t which)
-    {
-        std::uint64_t sum = 0;
-        std::vector<step<std::uint64_t>> later;
-        for (std::uint64_t i = 0; i != places; ++i)
-            switch (drawn(which, i)) {
-            case does::step:
-                sum += co_await run("count", count, i);
-                break;
-            case does::later_step:
-                later.push_back(run("count", count, i));
-                break;
-            case does::failing_step:
-                try {
-                    co_await run("fail", fail);
-                } catch (step_failed const&) {
-                    sum += 100;
-                }
-                break;
-            case does::sleep:
-                co_await run.sleep(std::chrono::milliseconds(100 * i));
-            }
-        for (auto const& s : later)
-            sum += co_await s;
-        co_return sum;
-    }
-    static std::uint64_t count(step_info const& info, std::uint64_t i)
-    {
-        did(info);
-        return i;
-    }
-    static void fail(step_info const& info)
-    {
-        did(info);
-        throw std::runtime_error("as drawn");
-    }
-    static std::uint64_t expected(std::uint64_t which)
-    {
-        std::uint64_t sum = 0;
-        for (std::uint64_t i = 0; i != places; ++i)
-            if (auto const d = drawn(which, i); d == does::failing_step)
-                sum += 100;
-            else if (d != does::sleep)
-                sum += i;
-        return sum;
-    }
 
     outside outside_;
     simulation::cluster machines;
@@ -243,67 +184,4 @@ TEST_CASE("workflow: the next leader continues to undo one whose result was too 
     s.machines.run_for(10s);
     CHECK(error == "its result is too large for the journal");
     CHECK(out->order == std::vector<std::string>{"read", "forget", "forget"});
-}
-
-TEST_CASE("workflow: all come to their end whatever befalls the machines", "[workflow][sim]")
-{
-    auto const seeds = searched_seeds(40);
-    std::size_t repeated = 0;
-    for (auto const seed : seeds) {
-        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh workflow/machines -- '*befalls*'");
-        shops s(seed);
-        s.machines.run_for(2s);
-        std::vector<std::uint64_t> all;
-        for (std::uint64_t which = 25 * seed; which != 25 * (seed + 1); ++which)
-            all.push_back(which);
-        for (auto which : all)
-            s.flows[1].lock()->async_start(std::to_string(which), &shops::draw, which)(ignore);
-        s.machines.run_for(100ms);
-        auto& draw = s.machines.random();
-        for (int fault = 0; fault != 12; ++fault) {
-            // Let the fault strike between a step's effect and its record.
-            auto const steps_done = out->order.size();
-            (void)s.machines.run_until([&] { return out->order.size() != steps_done; }, 200ms);
-            auto const who = shops::name(1 + static_cast<member_id>(draw.below(3)));
-            bool const up = s.machines.is_up(who);
-            switch (draw.below(5)) {
-            case 0:
-                up ? s.machines.crash(who) : s.machines.restart(who);
-                break;
-            case 1:
-                s.machines.isolate(who);
-                break;
-            case 2:
-                if (up)
-                    s.machines.freeze(who);
-                break;
-            case 3:
-                if (up)
-                    s.machines.thaw(who);
-                break;
-            default:
-                s.machines.heal();
-            }
-            s.machines.run_for(std::chrono::milliseconds(draw.below(900)));
-        }
-        s.machines.heal();
-        for (member_id id = 1; id <= 3; ++id)
-            if (s.machines.is_up(shops::name(id)))
-                s.machines.thaw(shops::name(id));
-            else
-                s.machines.restart(shops::name(id));
-        s.machines.run_for(15s);
-        std::size_t right = 0;
-        for (auto which : all)
-            s.flows[2].lock()->async_result(
-                std::to_string(which), [&, which](error_code ec, workflow_result const& r) {
-                    right += !ec && r.get<std::uint64_t>() == shops::expected(which);
-                });
-        s.machines.run_for(10ms);
-        REQUIRE(right == all.size());
-        for (auto const& [key, times] : out->effects)
-            repeated += times > 1;
-    }
-    if (seeds.size() >= 40)
-        CHECK(repeated > 0);
 }

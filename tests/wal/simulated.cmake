@@ -1,1 +1,0 @@
-perdure_test(simulated.cpp PARTS wal simulation LABELS asio sim search)
