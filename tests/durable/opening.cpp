@@ -4,18 +4,24 @@
 // A state's directory: the decisions of an opening, the manifest, and the records that are kept.
 
 #include "support/catch.hpp"
+#include "support/temporary_directory.hpp"
 #include <perdure/durable/detail/manifest.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_world.hpp>
+#include <perdure/world/faulty_calls.hpp>
+#include <perdure/world/system_world.hpp>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/serialization/string.hpp>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
+#include <filesystem>
 #include <map>
+#include <memory>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -179,6 +185,11 @@ TEST_CASE("opening: a refusal changes no file, and holds no lock", "[durable][si
         o.log.verify_everything = true;
         damage_entry(d, 5);
         d.flip(paths_with(d, ".snap").front(), 100);
+    }
+    SECTION("a standby's new copy is half installed")
+    {
+        d.put("d/copy/ready", std::span<std::byte const>());
+        expected = errc::locked;
     }
     SECTION("a newer program has written the manifest")
     {
@@ -347,4 +358,38 @@ TEST_CASE("durable: a client continues after first commands that throw", "[durab
         if (saves)
             REQUIRE(!p.snapshot());
     }
+}
+
+TEST_CASE("opening: a state's own salvage does not accept a lost second directory", "[durable]")
+{
+    using world = perdure::basic_system_world<perdure::faulty_calls>;
+    temporary_directory const d;
+    auto o = options();
+    o.directory = d / "state";
+    o.log.second_directory = d / "second";
+    o.log.after_failure = perdure::after_failure::continue_elsewhere;
+    auto const faults = std::make_shared<perdure::call_faults>();
+    auto const open_and_write = [&](int count) {
+        boost::asio::io_context io;
+        perdure::basic_durable<diary, entry, world> state(
+            world(io, perdure::faulty_calls({faults})), o);
+        error_code result;
+        auto const keep = [&](error_code ec, auto const&...) { result = ec; };
+        state.async_open(keep);
+        io.run();
+        for (int i = 0; i != count && !result; ++i) {
+            if (i == 1)
+                faults->fail(perdure::system_call::fdatasync, EIO);
+            state.async_execute(entry{"entry"}, keep);
+            io.restart();
+            io.run();
+        }
+        return result;
+    };
+    REQUIRE(!open_and_write(5));
+    std::filesystem::rename(d / "second", d / "away");
+    o.lost_ranges = [](perdure::position_range, auto const& done) { done(errc::closed, {}); };
+    CHECK(open_and_write(0) == errc::segment_missing);
+    std::filesystem::rename(d / "away", d / "second");
+    CHECK(!open_and_write(0));
 }

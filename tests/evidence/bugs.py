@@ -16,6 +16,7 @@ import sys
 from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
+from typing import NoReturn
 
 sys.dont_write_bytecode = True
 from catalogue import Bug  # noqa: E402
@@ -40,7 +41,7 @@ class Finding:
     text: str
 
 
-def stop(status: int, why: str) -> None:
+def stop(status: int, why: str) -> NoReturn:
     print(why, file=sys.stderr)
     sys.exit(status)
 

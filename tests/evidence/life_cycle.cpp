@@ -12,8 +12,10 @@
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/standby.hpp>
 #include <perdure/transaction.hpp>
+#include <perdure/transaction/replicated_transactions.hpp>
 #include <perdure/wal.hpp>
 #include <perdure/workflow.hpp>
+#include <perdure/workflow/replicated_workflows.hpp>
 
 #include <chrono>
 #include <functional>
@@ -41,10 +43,13 @@ struct total {
 };
 using durable_total = perdure::basic_durable<total, int, world>;
 
+std::string primary_address;
+
 /// An object of any class.
 struct subject {
     std::function<void(handler)> open, close;
-    bool keeps_state_open = false; ///< It runs on a state, which stays locked after its failure.
+    bool is_on_state =
+        false; ///< It has no close of its own, and keeps its port until it is destroyed.
 };
 
 auto only_error(handler h)
@@ -62,11 +67,11 @@ subject make(world const& w, Options const& options)
 
 /// A primary or a backup. It ends with its state.
 template <class T, class Argument>
-subject make_on_state(world const& w, Argument const& argument)
+subject make_on_state(world const& w, Argument argument)
 {
     perdure::durable_options const options{.directory = "d"};
     auto const state = std::make_shared<durable_total>(w, options);
-    auto const object = std::make_shared<T>(w, *state, argument);
+    auto const object = std::make_shared<T>(w, *state, std::move(argument));
     return {[state, object](handler const& h) {
                 state->async_open([weak = std::weak_ptr(object), h](error_code ec, auto const&) {
                     if (auto const o = weak.lock(); o && !ec)
@@ -108,14 +113,14 @@ std::map<std::string, subject (*)(world const&)> classes()
          [](world const& w) { return make<basic_replicated_transactions<world>>(w, group); }},
         {"primary",
          [](world const& w) {
-             return make_on_state<basic_primary<world>>(w, primary_options{.listen = "a:7001"});
+             return make_on_state<basic_primary<world>>(w, primary_options{.listen = "*:7001"});
          }},
         {"backup",
          [](world const& w) { return make_on_state<basic_backup<world>>(w, memory_backend()); }},
         {"standby",
          [](world const& w) {
              return make<basic_standby<total, int, world>>(
-                 w, standby_options{.directory = "d", .primary = "b:7001"});
+                 w, standby_options{.directory = "d", .primary = primary_address});
          }},
     };
 }
@@ -129,10 +134,11 @@ public:
         cluster_.add("a", [](world const&) { return std::make_shared<int>(); });
         cluster_.add("b", [](world const& w) {
             auto primary = make_on_state<perdure::basic_primary<world>>(
-                w, perdure::primary_options{.listen = "b:7001"});
-            primary.open([](error_code) {});
+                w, perdure::primary_options{.listen = "*:7001"});
+            primary.open([](error_code ec) { CHECK(!ec); });
             return std::make_shared<subject>(std::move(primary));
         });
+        primary_address = cluster_.address("b").to_string() + ":7001";
         cluster_.run_for(50ms);
     }
 
@@ -155,7 +161,7 @@ public:
         if (how == interruption::disk_fails)
             fail_disk_for(20ms);
         REQUIRE(cluster_.run_until([&] { return in_flight_ == 0; }, 30s));
-        if (object && object->keeps_state_open && opening_)
+        if (object && object->is_on_state)
             object.reset();
 
         auto const successor = make_(cluster_.world_of("a"));

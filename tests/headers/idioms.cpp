@@ -291,6 +291,7 @@ void transaction_operations(transactions& money, transaction_part const& part)
     TRY(money.async_open(token));
     TRY(money.async_commit("id", part)(token));
     TRY(money.async_settle(token));
+    TRY(money.async_accept_disk("participant", token));
     TRY(money.async_close(token));
 }
 
@@ -304,6 +305,7 @@ void workflow_operations(workflows& flows, work_pool& pool, worker& helper)
     TRY(flows.async_signal("id", "name", 1, token));
     TRY(flows.async_signal_once("key", "id", "name", 1, token));
     TRY(flows.async_cancel("id", token));
+    TRY(flows.async_terminate("id", "reason", token));
     TRY(flows.async_give_up("id", "step", token));
     TRY(flows.async_result("id", token));
     TRY(flows.async_apply<account>(1L)(token));

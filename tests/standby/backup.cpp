@@ -902,7 +902,9 @@ TEST_CASE("backup: a restore carries the epochs, and does without a damaged mani
     s.execute(1, 1);
     REQUIRE_FALSE(s.reach());
     REQUIRE_FALSE(s.restore_as("restored"));
-    CHECK(detail::standby_disk::read_epochs(files, "restored", ec) == epochs);
+    auto const restored = detail::standby_disk::read_epochs(files, "restored", ec);
+    CHECK(restored.newest().number == 7);
+    CHECK(restored.common(5, epochs, 5) == 2); // Both may get other records after the backup's end.
 
     auto const name = names(s.stored, "manifest-").back();
     auto const r = restore(with_damage(s.stored, {name}));
@@ -1011,6 +1013,37 @@ TEST_CASE("backup: encrypted records need their key, even after a merge", "[stan
     s.options.log.packing = {};
     s.options.encrypts_copies = false;
     CHECK(s.open("restored") == errc::wrong_key);
+}
+
+TEST_CASE("backup: with encrypts_copies, no file and no object holds the state as plain text",
+          "[standby][sim]")
+{
+    constexpr std::uint64_t secret = 0x5a5a5a5a5a5a5a5a;
+    stepped s;
+    s.options.log.packing.encryption = std::make_shared<toy_keys>(std::uint8_t{9});
+    s.options.encrypts_copies = GENERATE(false, true);
+    REQUIRE_FALSE(s.open());
+    s.execute(20, secret);
+    s.snapshot();
+    s.execute(1, secret);
+    REQUIRE_FALSE(s.back_up());
+    s.run_for(1s);
+    REQUIRE(names(s.stored, ".snap").size() == 1);
+    restore_point to;
+    to.packing = s.options.log.packing;
+    REQUIRE_FALSE(s.restore_as("restored", to));
+
+    auto const is_plain = [](auto const& bytes) {
+        return as_text(bytes).find("ZZZZ") != std::string_view::npos;
+    };
+    CHECK(std::ranges::any_of(s.disk().paths(), [&](auto const& path) {
+              return is_plain(s.disk().contents(path));
+          }) != s.options.encrypts_copies);
+    CHECK(std::ranges::any_of(s.stored->objects, [&](auto const& object) {
+              return is_plain(*object.second.bytes);
+          }) != s.options.encrypts_copies);
+    REQUIRE_FALSE(s.open("restored"));
+    CHECK(s.state->state().values == std::vector(21, secret));
 }
 
 TEST_CASE("backup: an object that keeps failing blocks no other work", "[standby]")

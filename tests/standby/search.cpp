@@ -224,7 +224,7 @@ private:
         auto const some = static_cast<unsigned>(draw_.between(0, count_ - 1));
         auto const other = static_cast<unsigned>(draw_.between(0, count_ - 1));
         bool const up = m_.cluster.is_up(name(some));
-        auto const what = draw_.between(0, scope_ == scope::wide ? 16 : 14);
+        auto const what = draw_.between(0, scope_ == scope::wide ? 18 : 14);
         note("fault " + std::to_string(what) + " " + name(some) + " " + name(other));
         switch (what) {
         case 0:
@@ -282,6 +282,8 @@ private:
             return m_.cluster.restart(name(some));
         case 15:
         case 16:
+        case 17:
+        case 18:
             return backup_ ? restore() : back_up();
         default:
             mend();

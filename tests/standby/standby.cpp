@@ -27,10 +27,16 @@ using journals = machines<journal>;
 /// Of a program that may be too old for a command.
 struct codec_of_program : archive_command_codec<std::uint64_t> {
     static inline std::uint64_t unknown = 0;
+    static inline bool reads_back = false; ///< The primary knows the commands that it writes.
+    static std::vector<std::byte> encode(std::uint64_t command)
+    {
+        reads_back = true;
+        return archive_command_codec::encode(command);
+    }
     static std::optional<std::uint64_t> decode(std::span<std::byte const> bytes)
     {
         auto const command = archive_command_codec::decode(bytes);
-        return command == unknown ? std::nullopt : command;
+        return !std::exchange(reads_back, false) && command == unknown ? std::nullopt : command;
     }
 };
 

@@ -6,6 +6,7 @@
 
 #include "checking.hpp"
 #include <perdure/replicated/replicated.hpp>
+#include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -240,13 +241,19 @@ void copies()
 void states()
 {
     make_state("named", 40);
-    std::ofstream(root / "named/epochs") << "of a primary";
+    namespace standby = perdure::detail::standby_disk;
+    perdure::posix_files<> files;
+    perdure::error_code unwritten;
+    perdure::epoch_history epochs;
+    epochs.begin({.number = 7, .primary = 2, .life = 3, .first = 1});
+    standby::write_epochs(files, (root / "named").string(), epochs, unwritten);
     fs::create_directories(root / "volume/lost+found");
     auto r = expect("backup named/. volume/", 0);
     auto const original = contents(root / "named");
     auto copy = contents(root / "volume");
-    check(copy["manifest"] == original.at("manifest") && copy["epochs"] == "of a primary",
-          "a copy has the manifest and the epochs", r);
+    auto const copied = standby::read_epochs(files, (root / "volume").string(), unwritten);
+    check(copy["manifest"] == original.at("manifest") && copied.common(50, epochs, 50) == 40,
+          "a copy has the manifest, and the epochs up to its end", r);
     check(value_in("volume") == 40 && fs::exists(root / "volume/lost+found"), "a volume is filled", r);
     expect("restore named volume", 3);
     fs::create_directories(root / "interrupted/log/wal-lock");
@@ -278,6 +285,9 @@ void states()
     check(value_in("joined") == 42, "a copy has the records of the second directory", r);
     check(expect("verify named", 3).says("disk2"), "a missing second directory is named", {});
     expect("verify named --second-directory moved", 0);
+    fs::rename(root / "moved", root / "disk2");
+    check(expect("cut named --position 41 --apply", 64).says("--second-directory"),
+          "the manifest alone lets no command change a second directory", {});
 }
 
 /// Marks numbers. Saved in slices, while commands go on.
@@ -393,6 +403,17 @@ void stores()
 /// What is intact and cannot be read by this tool is not called damaged.
 void unknown()
 {
+    perdure::snapshot_options sealed;
+    sealed.keys = std::make_shared<perdure::detail::keys_of_log>(std::make_shared<no_secret>());
+    sealed.encrypts = true;
+    {
+        boost::asio::io_context io;
+        perdure::snapshot_store store(io, (root / "sealed").string(), sealed);
+        counter const value;
+        store.async_save(value, 1, [](perdure::error_code ec, auto const&) { failures += ec.failed(); });
+        io.run();
+    }
+    expect("verify sealed", 0);
     make_log("secret", 20, true, true);
     auto const before = contents(root / "secret");
     for (std::string const command :

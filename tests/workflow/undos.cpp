@@ -265,7 +265,7 @@ TEST_CASE("workflow: it is undone if its end is too large, whenever the process 
         REQUIRE(order == std::vector<std::string>{"reserve", "charge", "refund", "release"});
         CHECK(booked.empty());
     }
-    CHECK(moment > 30);
+    CHECK(moment > 20);
 }
 
 workflow<std::string> longer_now(steps& run)

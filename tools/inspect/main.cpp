@@ -81,6 +81,9 @@ public:
             return restore();
         if (!at_.log)
             throw bad_usage{c + " is for logs, and there is none in " + args_.paths[0]};
+        // The manifest of a copied directory names the original's second directory.
+        if (args_.apply && !args_.second_directory && !at_.second.empty())
+            throw bad_usage{"this also changes " + at_.second + "; confirm with --second-directory"};
         if (c == "dump")
             return dump();
         if (c == "tail")
@@ -455,7 +458,8 @@ private:
             return broken;
         }
         if (is_state)
-            copy_identity(*at_.state, state_directory(target.root()), c.source.log, ec);
+            copy_identity(*at_.state, state_directory(target.root()), c.source.log,
+                          c.positions.last + 1, ec);
         if (ec) {
             target.discard();
             return failed(args_.paths[0], ec);

@@ -10,11 +10,13 @@
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/replicated/log.hpp>
 #include <perdure/standby/detail/backup_draft.hpp>
+#include <perdure/standby/detail/standby_disk.hpp>
 
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
 #include <optional>
+#include <random>
 #include <span>
 #include <string>
 #include <string_view>
@@ -126,16 +128,21 @@ inline snapshot_range extent_of(perdure::position_range records, std::optional<l
 
 /** Copies a state's manifest, its list of commands and its epochs.
  *
- *  Call it after the log was copied, so that the manifest has the marks of all records.
+ *  Call it after the log was copied, so that the manifest has the marks of all records. `next`
+ *  follows the last of them.
  */
 inline void copy_identity(state_directory const& from, state_directory const& to,
-                          perdure::wal_format::log_id const& log, error_code& ec)
+                          perdure::wal_format::log_id const& log, position next, error_code& ec)
 {
     files fs;
     auto found = from.read_identity(fs, ec);
-    for (auto const name : {state_directory::commands_name, std::string_view("epochs")})
-        if (!ec && exists(from.path(name)))
-            copy_file(from.path(name), to.path(name), ec);
+    if (auto const name = state_directory::commands_name; !ec && exists(from.path(name)))
+        copy_file(from.path(name), to.path(name), ec);
+    namespace standby = perdure::detail::standby_disk;
+    auto const epochs = ec ? perdure::epoch_history() : standby::read_epochs(fs, from.root(), ec);
+    if (!ec && !epochs.empty())
+        standby::write_epochs(fs, to.root(), standby::forked(epochs, next, std::random_device()()),
+                              ec);
     if (ec || !found.manifest || found.manifest->log != log)
         return;
     found.manifest->second_directory.clear(); // The copy has all segments in one directory.

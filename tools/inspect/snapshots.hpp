@@ -108,6 +108,8 @@ inline found_snapshot check_snapshot(std::string const& directory,
     };
     if (!s.error) {
         auto const content = perdure::read_snapshot(o, known, find_pack, s.error);
+        if (s.error == perdure::errc::wrong_key) // It is encrypted, and its checksums are right.
+            s.error = {};
         s.info = content.info();
         if (!content.bytes().empty()) {
             auto const first = content.bytes().front();

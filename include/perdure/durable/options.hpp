@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_OPTIONS_HPP
 
 #include <perdure/detail/bad_value.hpp>
+#include <perdure/durable/detail/snapshot_cipher.hpp>
 #include <perdure/durable/event.hpp>
 #include <perdure/durable/sessions.hpp>
 #include <perdure/snapshot/archive_io.hpp>
@@ -181,6 +182,9 @@ inline durable_options checked(durable_options o)
                         "it must be finite and not below 0");
     check(o.slices);
     o.log.retention = {};
+    with_keys_of(o.log.packing, o.snapshots);
+    if (o.encrypts_copies && o.snapshots.keys)
+        o.snapshots.encrypts = true;
     // Both limit the same archive, and loading must accept all that saving does.
     if (o.slices.archive.depth_max > (std::max)(o.archive.depth_max, archive_limits().depth_max))
         o.archive = o.slices.archive;

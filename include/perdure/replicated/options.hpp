@@ -83,7 +83,7 @@ inline std::string listen_address(std::string const& address)
     auto const host = address.substr(0, port);
     bool const numeric =
         host.find_first_not_of("0123456789.") == std::string::npos || host.starts_with('[');
-    return numeric ? address : "0.0.0.0" + address.substr(port);
+    return numeric ? address : "*" + address.substr(port);
 }
 
 /// The overhead of a replica message with a single command; see group_message.hpp.

@@ -5,7 +5,7 @@
 #define PERDURE_SNAPSHOT_CODEC_HPP
 
 #include <perdure/snapshot/archive_io.hpp>
-#include <perdure/snapshot/detail/shortage.hpp>
+#include <perdure/detail/shortage.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 

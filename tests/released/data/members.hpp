@@ -45,6 +45,17 @@ inline perdure::replicated_options group_options(std::string const& directory)
     return o;
 }
 
+/// Workflow options that keep to the format of released versions, which have no such option.
+template <class Options>
+Options in_format_1(std::string const& directory = {})
+{
+    Options options;
+    options.directory = directory;
+    if constexpr (requires { options.format; })
+        options.format = 1;
+    return options;
+}
+
 /// Completes when all members came to this point. @throws std::runtime_error if `has`, what each of them has, differs.
 inline boost::asio::awaitable<void> meet(std::string const& directory, char const* point,
                                          std::string const& has)

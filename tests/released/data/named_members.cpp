@@ -43,7 +43,9 @@ asio::awaitable<void> work(asio::io_context& io, std::string directory, unsigned
     ledger_group second(first, "second");
     perdure::replicated<doubling_ledger, booking> doubling(first, "doubling");
     perdure::coordination settings(first, "settings");
-    perdure::replicated_workflows letters(first, "letters");
+    // Otherwise the released member would stay `older`, and let_lead() would wait for ever.
+    perdure::replicated_workflows letters(first, "letters",
+                                          in_format_1<perdure::workflow_options>());
     letters.add("greet", 1, greet);
     co_await first.async_open();
     co_await letters.async_open();

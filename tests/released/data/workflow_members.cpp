@@ -89,7 +89,8 @@ asio::awaitable<void> begin(asio::io_context& io, std::string directory)
     co_await meet(directory, "paid", {}); // This group ends as by a crash.
 
     // Journals of one process, for the next one.
-    perdure::workflows alone(io, {.directory = own_directory(directory) + "-alone"});
+    perdure::workflows alone(
+        io, in_format_1<perdure::workflow_options>(own_directory(directory) + "-alone"));
     add(alone);
     co_await alone.async_open();
     co_await alone.async_start(own, sell, own, 1);
@@ -116,7 +117,8 @@ asio::awaitable<void> end(asio::io_context& io, std::string directory)
     co_await meet(directory, "counted", taken);
     expect(taken == "1800", "the till has " + taken);
 
-    perdure::workflows alone(io, {.directory = own_directory(directory) + "-alone"});
+    perdure::workflows alone(
+        io, in_format_1<perdure::workflow_options>(own_directory(directory) + "-alone"));
     add(alone);
     auto const opened = co_await alone.async_open();
     expect(alone.list().size() == 2, "another number of workflows is under way");

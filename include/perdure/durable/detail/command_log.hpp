@@ -20,6 +20,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -90,7 +91,7 @@ public:
                                 durable_report&) = 0;
     /// Repairs the files.
     virtual void begin_writing(durable_report&, done_function) = 0;
-    virtual void start(durable_report&, done_function done) { done({}); }
+    virtual void start(durable_report&, done_function done) { std::exchange(done, nullptr)({}); }
 
     // -- commands and reads
 

@@ -123,6 +123,14 @@ public:
         }
         if (first_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
             return refuse_gap();
+        // Salvage also accepts the loss of a second directory, whose records it cannot list.
+        bool const is_own_salvage =
+            lost_ranges_ || (first_scan_ && options_.mode == recovery_mode::tail);
+        if (is_own_salvage && report.log.proof == recovery_proof::lost_file &&
+            report.log.segment.empty() && !report.log.detail.empty()) {
+            report.detail = report.log.detail;
+            return started(errc::segment_missing);
+        }
         gaps_.begin(next);
         auto const first = (std::max)(next, records_->first_position());
         if (first == records_->next_position())

@@ -235,6 +235,11 @@ public:
             stage_ = 1;
             return true;
         case 1:
+            if (at_end_) {
+                auto const reached = at_end_().first;
+                if (std::exchange(reached_, reached) != reached)
+                    ar.state_changed();
+            }
             if (!state_->save_some(ar))
                 stage_ = 2;
             return true;
@@ -259,6 +264,7 @@ private:
     std::shared_ptr<void const> owner_;
     std::function<void()> encoded_;
     int stage_ = 0;
+    position reached_ = 0; ///< The state's next position at the last slice.
 };
 
 } // namespace perdure::detail

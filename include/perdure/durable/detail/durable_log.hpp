@@ -38,7 +38,10 @@ public:
     /// See log_engine::defer_writing. `listener` receives the outcome of each append.
     virtual void open(std::weak_ptr<log_listener> listener, opened_function) = 0;
     /// Updates the report of open(), which stays valid until `done` is called.
-    virtual void begin_writing(recovery_report&, done_function done) { done({}); }
+    virtual void begin_writing(recovery_report&, done_function done)
+    {
+        std::exchange(done, nullptr)({});
+    }
     /// After a crash, all of the records exist or none. `ec` says why they were refused.
     virtual void append(record_list, error_code& ec) = 0;
     virtual void replay(position from, visit_function, replayed_function) = 0;

@@ -11,6 +11,7 @@
 #include <perdure/error.hpp>
 #include <perdure/wal/closed_log.hpp>
 #include <perdure/wal/options.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/system/errc.hpp>
@@ -78,10 +79,14 @@ public:
         bool has_commands_file = false;
     };
 
-    /// @par Errors  those of reading, and unsupported_version.
+    /// @par Errors  those of reading, unsupported_version, and locked until finish_switch() has run.
     template <class Files>
     identity read_identity(Files& files, error_code& ec) const
     {
+        if (is_switching(files, ec))
+            ec = explained(errc::locked, "a new copy is half installed: open it as a standby");
+        if (ec)
+            return {};
         identity found;
         if (auto const bytes = read(files, manifest_name, ec)) {
             error_code damaged;
@@ -134,10 +139,12 @@ public:
 
     /// Whether there is a log to open.
     template <class Files>
-    bool has_log(Files& files) const
+    bool has_log(Files& files, error_code& ec) const
     {
-        error_code none;
-        return std::ranges::any_of(files.list(log(), none), [](directory_entry const& e) {
+        auto const entries = files.list(log(), ec);
+        if (ec == boost::system::errc::no_such_file_or_directory)
+            ec = {};
+        return std::ranges::any_of(entries, [](directory_entry const& e) {
             return e.name.ends_with(wal_format::segment_suffix);
         });
     }
@@ -190,6 +197,13 @@ public:
             continue_switch(files, held, ec);
     }
 
+    template <class Files>
+    bool is_switching(Files& files, error_code& ec) const
+    {
+        return exists(files, copy().path("ready"), ec) ||
+               (!ec && exists(files, copy().path("moving"), ec));
+    }
+
     /** Finishes a switch that a crash or an error has interrupted, if there is one.
      *
      *  The file `copy/ready` commits a switch, and the old files are then deleted. Renaming it to
@@ -198,9 +212,7 @@ public:
     template <class Files>
     void finish_switch(Files& files, error_code& ec) const
     {
-        bool const is_pending = exists(files, copy().path("ready"), ec) ||
-                                (!ec && exists(files, copy().path("moving"), ec));
-        if (!is_pending)
+        if (!is_switching(files, ec))
             return;
         auto held = lock(files, ec);
         if (!ec)

@@ -5,7 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_CHUNK_SHARING_HPP
 
 #include <perdure/detail/new_shared.hpp>
-#include <perdure/snapshot/detail/shortage.hpp>
+#include <perdure/detail/shortage.hpp>
 #include <perdure/snapshot/incremental_writer.hpp>
 #include <perdure/snapshot/reader.hpp>
 

@@ -186,9 +186,10 @@ private:
                                       manifest_format::encode(guards_of(state_->manifest()))};
         primary_epoch const epoch{options_.lease.epoch(), options_.self,
                                   static_cast<std::uint32_t>(world_.entropy())};
+        auto const next = facts.last + 1;
         world_.file_job(
             [directory = state_->directory(), epoch, opened = log->opened_at(),
-             next = facts.last + 1](any_files& files, error_code& failed) {
+             next](any_files& files, error_code& failed) {
                 auto history = standby_disk::read_epochs(files, directory, failed);
                 if (!failed)
                     failed = begin_incarnation(history, epoch, opened, next);

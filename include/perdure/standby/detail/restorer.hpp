@@ -67,7 +67,7 @@ public:
         for (auto const& [at, name] : whole_)
             done_.snapshots.push_back(at);
         if (!ec && manifest_)
-            write_identity(ec);
+            write_identity(salt, ec);
         return std::move(done_);
     }
 
@@ -161,12 +161,14 @@ private:
         manifest_ = std::move(m);
     }
 
-    void write_identity(error_code& ec)
+    void write_identity(std::uint64_t salt, error_code& ec)
     {
         manifest_->state.second_directory.clear(); // The restored log lies in one directory.
         state_directory(draft_.root()).write_manifest(files_, manifest_->state, true, ec);
         if (!ec && !manifest_->epochs.empty())
-            standby_disk::write_epochs(files_, draft_.root(), manifest_->epochs, ec);
+            standby_disk::write_epochs(
+                files_, draft_.root(),
+                standby_disk::forked(manifest_->epochs, done_.records.last + 1, salt), ec);
     }
 
     /// Returns 0 if the manifest does not list the snapshot.

@@ -44,6 +44,18 @@ epoch_history read_epochs(Files& files, std::string const& directory, error_code
     return ec ? epoch_history() : standby_format::decode_file(bytes, ec);
 }
 
+/// The history of a copy whose log ends before `next`. The copy may get other records from there on
+/// than the original, so a new life begins. `salt` is drawn at random.
+inline epoch_history forked(epoch_history history, position next, std::uint64_t salt)
+{
+    auto e = history.newest();
+    e.life += static_cast<std::uint32_t>(salt) | 1;
+    e.first = next;
+    if (!history.empty())
+        history.begin(e);
+    return history;
+}
+
 } // namespace perdure::detail::standby_disk
 
 #endif

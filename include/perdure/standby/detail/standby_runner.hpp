@@ -265,7 +265,7 @@ private:
                     in.finish_switch(files, ec);
                 if (!ec)
                     epochs = standby_disk::read_epochs(files, in.root(), ec);
-                return std::pair(epochs, in.has_log(files));
+                return std::pair(epochs, !ec && in.has_log(files, ec));
             },
             [this](error_code ec, std::pair<epoch_history, bool> const& found) {
                 if (!ec && !link_ && core_.is_active())
@@ -453,9 +453,11 @@ private:
     {
         auto const log = directory_.copy().log_options(options_.storage.log);
         copy_job(
-            [in = directory_, log, e = std::move(e), salt = world_.entropy()](any_files& files,
-                                                                              error_code& ec) {
+            [in = directory_, log, keys = options_.storage.snapshots.keys, e = std::move(e),
+             salt = world_.entropy()](any_files& files, error_code& ec) {
                 files.sync_directory(in.copy().snapshots(), ec);
+                if (!ec)
+                    snapshot_files::check_keys(files, in.copy().snapshots(), keys.get(), ec);
                 if (!ec)
                     standby_disk::write_epochs(files, in.copy().root(), e.epochs, ec);
                 if (!ec)

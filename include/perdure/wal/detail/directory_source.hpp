@@ -5,7 +5,7 @@
 #define PERDURE_WAL_DETAIL_DIRECTORY_SOURCE_HPP
 
 #include <perdure/wal/detail/log_directories.hpp>
-#include <perdure/wal/detail/shortage.hpp>
+#include <perdure/detail/shortage.hpp>
 #include <perdure/wal/segment_source.hpp>
 
 #include <algorithm>

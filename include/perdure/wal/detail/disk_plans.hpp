@@ -57,6 +57,7 @@ struct write_result {
     /// A continuation that a shortage has kept from beginning. It still has the group.
     std::shared_ptr<group_plan> postponed;
     std::vector<chain_segment> begun; ///< If that was to be done: see group_plan::begins.
+    bool may_count = false; ///< A write found no space, and neither did the erasure of its seal.
 };
 
 /// What is to be written of a group, and where.

@@ -122,8 +122,8 @@ private:
         if (!ec && link.size() != 0)
             disk->write_link(at, link.bytes(), ec);
         r.failed = ec && (gives_up || ec != errc::no_space ||
-                          (!r.rotated && !disk->rewrite(synced, written)) ||
-                          !disk->retract(at + link.size() + r.size));
+                          (!r.rotated && !disk->rewrite(synced, written)));
+        r.may_count = ec && !r.failed && !disk->retract(at + link.size() + r.size, r.failed);
     }
 
     void enter_next(Files& fs, write_result& r, error_code& ec)

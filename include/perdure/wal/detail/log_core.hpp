@@ -6,13 +6,13 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
+#include <perdure/detail/shortage.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/chain.hpp>
 #include <perdure/wal/detail/disk_plans.hpp>
 #include <perdure/wal/detail/log_keeping.hpp>
 #include <perdure/wal/detail/log_writing.hpp>
-#include <perdure/wal/detail/shortage.hpp>
 #include <perdure/wal/event.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/wal/position.hpp>

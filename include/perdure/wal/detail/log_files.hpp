@@ -77,6 +77,9 @@ public:
     opened_log begin_writing(Files& fs, std::uint64_t now_ms, error_code& ec)
     {
         opening_->write(fs, now_ms, ec);
+        // The owner has used records that only the system's cache held. Another opening succeeds.
+        if (ec == errc::checksum_mismatch && opening_->is_served())
+            ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
         return ec ? refuse(ec) : finish_opening();
     }
 
@@ -276,7 +279,8 @@ public:
 
     /// After a write for which there was no space: erases the seal that would end at `end`, so that
     /// the group never counts. It may be complete, because its last bytes may be zeros anyway.
-    bool retract(std::uint64_t end)
+    /// Returns false if the seal may remain. Sets `failed` unless only space was lacking.
+    bool retract(std::uint64_t end, bool& failed)
     {
         std::array<std::byte, group_builder::seal_size> seal{};
         error_code ec;
@@ -284,12 +288,15 @@ public:
         auto n = active_.read_at(at, seal, ec);
         while (n != 0 && seal[n - 1] == std::byte{}) // Those bytes may have no space.
             --n;
-        if (ec || n == 0)
-            return !ec;
-        seal = {};
-        active_.write_at(at, std::span<std::byte const>(seal).first(n), ec);
-        if (!ec)
-            active_.sync(sync_mode::data, ec);
+        if (!ec && n != 0) {
+            seal = {};
+            active_.write_at(at, std::span<std::byte const>(seal).first(n), ec);
+            if (ec == errc::no_space)
+                return false;
+            if (!ec)
+                active_.sync(sync_mode::data, ec);
+        }
+        failed = ec.failed();
         return !ec;
     }
 

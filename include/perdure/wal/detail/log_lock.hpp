@@ -6,7 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
-#include <perdure/wal/detail/shortage.hpp>
+#include <perdure/detail/shortage.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/world/files.hpp>

@@ -163,6 +163,7 @@ public:
 
     /// The owner may use the records from now on, so a later read() must find the same ones.
     void serve() { served_ = served{out.last, out.report.lost}; }
+    bool is_served() const noexcept { return served_.has_value(); }
 
     /// Applies the result of read(), and creates the segment in which the log continues.
     void write(Files& fs, std::uint64_t now_ms, error_code& ec)

@@ -215,6 +215,7 @@ private:
             std::lock_guard lock(log_.mutex);
             if (r.postponed && postpone(ec, r))
                 return std::nullopt;
+            may_count_ = may_count_ || r.may_count;
             auto const became = core.written(ec, r, log_.world().now());
             if (r.rotated || became == outcome::elsewhere || became == outcome::again)
                 log_.tell_readers();
@@ -238,6 +239,7 @@ private:
             if (became == outcome::written) {
                 if (r.synced)
                     synced();
+                may_count_ = false;
                 landed = log_.collector.land();
                 PERDURE_COSTLY_ASSERT(are_served(landed));
                 news_ = {{}, core.flight().first, core.flight().records};
@@ -284,11 +286,11 @@ private:
         return true;
     }
 
-    // After a shortage: refuses the group, unless it is to wait, or an append to memory has already
-    // been given one of its positions.
+    // After a shortage: refuses the group, unless it is to wait, it may be whole on the disk, or an
+    // append to memory has already been given one of its positions.
     bool give_up(completion_batch& done)
     {
-        if ((may_wait_ && log_.options.waits_for_space) ||
+        if ((may_wait_ && log_.options.waits_for_space) || may_count_ ||
             !log_.collector.roll_back(log_.core.flight().first, done))
             return false;
         finish(log_.trims, errc::no_space);
@@ -381,6 +383,7 @@ private:
     any_world::timer pause_;
     std::weak_ptr<log_listener> listener_;
     group_news news_; // By the baton's holder.
+    bool may_count_ = false; // The same; see write_result.
 
     // Under the log's lock. Only the baton's holder changes `full_`, so it reads that without the lock.
     bool may_wait_ = true; // Until the log closes, or its owner is in a hurry.

@@ -98,6 +98,9 @@ private:
             return finish(asio::error::operation_aborted);
         if (!ec)
             next_ = (std::max)({next_, reader_.next_position(), salvaged_.last + 1});
+        // Only the system's cache held those records. The next opening ends before them.
+        if (ec == condition::corruption && unwritten_ && next_ > unwritten_->log().proven.last)
+            ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
         if (!more || ec)
             return finish(ec);
         log_->move_hold(hold_, next_);

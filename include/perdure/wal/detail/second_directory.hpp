@@ -67,7 +67,7 @@ public:
             report.detail = explanation();
         if (log.error)
             return;
-        if (is_lost_ && report.proof == recovery_proof::none) {
+        if (is_lost_) {
             report.reason = wal_damage::missing;
             report.proof = recovery_proof::lost_file;
             report.segment.clear();

@@ -4,9 +4,9 @@
 #ifndef PERDURE_WAL_DETAIL_SEGMENT_MAKER_HPP
 #define PERDURE_WAL_DETAIL_SEGMENT_MAKER_HPP
 
+#include <perdure/detail/shortage.hpp>
 #include <perdure/wal/detail/log_directories.hpp>
 #include <perdure/wal/detail/segment_frames.hpp>
-#include <perdure/wal/detail/shortage.hpp>
 #include <perdure/wal/opening.hpp>
 #include <perdure/world/files.hpp>
 

@@ -212,7 +212,9 @@ public:
             carry_out(std::exchange(out, {}));
             schedule();
         }
-        if (opening_ && core_ && !is_asking_ && (!has_core() || core_->has_recovered()))
+        if (opening_ && core_ && life_.failure() && journals_->alone())
+            close_journals(); // A failed opening holds no lock.
+        else if (opening_ && core_ && !is_asking_ && (!has_core() || core_->has_recovered()))
             this->call_last([this] { report_opening(refusal()); }); // After its steps have begun.
         if (life_.is(phase::closing) && (!has_core() || core_->is_drained()))
             close_journals();
@@ -282,8 +284,15 @@ private:
         for (auto& w : std::exchange(refused_, {}))
             submit(std::move(w.command), [](error_code, workflow_applied const&) {});
         journals_->close([self = this->shared_from_this(), who = closing_](error_code ec) {
+            auto const opener = std::exchange(self->opening_, nullptr);
+            auto const closer = who ? who : self->closing_;
+            auto const failure = self->life_.failure();
             self->abandon();
-            who->complete_all(ec);
+            if (opener)
+                opener->complete_all(failure ? failure : error_code(errc::closed),
+                                     std::exchange(self->report_, {}));
+            if (closer)
+                closer->complete_all(ec);
         });
     }
 

@@ -170,7 +170,8 @@ public:
     using Command::Command;
 
     /// Chooses the newest format that all members read.
-    std::vector<std::byte> encode(command_forms const* readers) const override
+    void append_to(std::vector<std::byte>& record, command_forms const* readers,
+                   std::uint16_t version) const override
     {
         using kind = workflow_command::kind;
         format_ = (std::max)(this->command->format, readers ? readers->apply : program->format);
@@ -179,12 +180,13 @@ public:
                                               "the journals have format 1");
         bool const converts = readers && this->command->what == kind::change;
         if (format_ == this->command->format && !converts)
-            return Command::encode(readers);
+            return Command::append_to(record, readers, version);
         auto written = *this->command;
         written.format = format_;
         if (converts)
             program->write_for(written.change, *readers);
-        return workflow_codec::encode(written);
+        auto const bytes = workflow_codec::encode(written);
+        record.insert(record.end(), bytes.begin(), bytes.end());
     }
     void apply(any_state& s, std::uint8_t /*version*/) override
     {
@@ -200,7 +202,7 @@ public:
 
 private:
     std::uint64_t digest_ = 0;
-    mutable std::uint8_t format_ = 0; ///< The format that encode() chose; 0 if it was decoded.
+    mutable std::uint8_t format_ = 0; ///< The format that append_to() chose; 0 if it was decoded.
 };
 
 inline durable_types types_of_workflows(std::shared_ptr<workflow_program const> const& program)

@@ -19,7 +19,7 @@ namespace perdure::detail {
 template <class Socket, class World>
 asio::ip::address any_address(World const& world)
 {
-    asio::ip::address const v4 = asio::ip::address_v4::any();
+    asio::ip::address v4 = asio::ip::address_v4::any();
     asio::ip::address const v6 = asio::ip::address_v6::any();
     Socket first(world);
     Socket second(world);

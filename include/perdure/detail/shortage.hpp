@@ -1,12 +1,14 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_WAL_DETAIL_SHORTAGE_HPP
-#define PERDURE_WAL_DETAIL_SHORTAGE_HPP
+#ifndef PERDURE_DETAIL_SHORTAGE_HPP
+#define PERDURE_DETAIL_SHORTAGE_HPP
 
 #include <perdure/error.hpp>
 
 #include <boost/system/errc.hpp>
+
+#include <system_error>
 
 namespace perdure::detail {
 
@@ -24,6 +26,10 @@ inline bool is_shortage(error_code const& ec) noexcept
     namespace system = boost::system::errc;
     return ec && (ec == system::no_space_on_device || lacks_descriptors(ec) ||
                   ec == system::not_enough_memory || ec == system::no_buffer_space);
+}
+inline bool is_shortage(std::error_code const& ec) noexcept
+{
+    return is_shortage(error_code(ec));
 }
 
 } // namespace perdure::detail
