@@ -225,8 +225,9 @@ workflow<void> next_round(steps&, std::string)
 workflow<std::string> oversized(steps& run, excess what)
 {
     co_await run("reserve", reserve).undo("release", release);
-    // This step still runs when the coroutine ends.
+    // This step still runs when the coroutine ends. It must have begun, or a failure withdraws it.
     run("charge", charge, 1999, false).undo_even_if_failed("refund", refund, 1999);
+    co_await run.sleep(1ms);
     std::string const text(5000, 'x');
     if (what == excess::arguments)
         co_await run.again(next_round, text);
@@ -265,7 +266,7 @@ TEST_CASE("workflow: it is undone if its end is too large, whenever the process 
         REQUIRE(order == std::vector<std::string>{"reserve", "charge", "refund", "release"});
         CHECK(booked.empty());
     }
-    CHECK(moment > 20);
+    CHECK(moment > 30);
 }
 
 workflow<std::string> longer_now(steps& run)
