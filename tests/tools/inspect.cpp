@@ -7,6 +7,7 @@
 #include "checking.hpp"
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
+#include <perdure/wal/detail/log_lock.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -254,10 +255,12 @@ void states()
     auto const copied = standby::read_epochs(files, (root / "volume").string(), unwritten);
     check(copy["manifest"] == original.at("manifest") && copied.common(50, epochs, 50) == 40,
           "a copy has the manifest, and the epochs up to its end", r);
-    check(value_in("volume") == 40 && fs::exists(root / "volume/lost+found"), "a volume is filled", r);
+    check(value_in("volume") == 40 && fs::exists(root / "volume/lost+found"), "a volume is filled",
+          r);
     expect("restore named volume", 3);
     fs::create_directories(root / "interrupted/log/wal-lock");
-    check(expect("verify interrupted", 3).says("unfinished"), "an unfinished copy is called so", {});
+    check(expect("verify interrupted", 3).says("unfinished"), "an unfinished copy is called so",
+          {});
     expect("restore named interrupted", 0);
     fs::create_directory(root / "empty");
     expect("restore clean empty --position 7", 0);
@@ -410,7 +413,8 @@ void unknown()
         boost::asio::io_context io;
         perdure::snapshot_store store(io, (root / "sealed").string(), sealed);
         counter const value;
-        store.async_save(value, 1, [](perdure::error_code ec, auto const&) { failures += ec.failed(); });
+        store.async_save(value, 1,
+                         [](perdure::error_code ec, auto const&) { failures += ec.failed(); });
         io.run();
     }
     expect("verify sealed", 0);
@@ -469,6 +473,14 @@ void torn()
     r = expect("dump torn --json", 1);
     check(r.lines() == 49, "what stands before a torn tail is printed", r);
     expect("verify torn --mode strict", 2);
+    { // The same bytes are a write in flight while a program has the log open.
+        perdure::error_code ec;
+        perdure::posix_files<> files;
+        perdure::detail::log_lock<perdure::posix_files<>> lock;
+        lock.take(files, (root / "torn").string(), ec);
+        expect("verify torn", 0);
+        expect("verify torn --mode strict", 0);
+    }
     r = expect("repair torn", 1);
     check(contents(root / "torn") == before, "a dry run changes nothing", r);
     r = expect("repair torn --mode tail --apply", 0);

@@ -5,6 +5,7 @@
 #define PERDURE_TOOLS_INSPECT_LOG_DIRECTORY_HPP
 
 #include <perdure/wal/detail/log_directories.hpp>
+#include <perdure/wal/detail/log_lock.hpp>
 #include <perdure/wal/log_reader.hpp>
 #include <perdure/wal/lz4.hpp>
 #include <perdure/wal/recovery.hpp>
@@ -33,7 +34,7 @@ inline bool is_gone(error_code const& ec)
     return ec == boost::system::errc::no_such_file_or_directory;
 }
 
-/** The segments of a log in a directory, for reading only: nothing is locked, synced or changed.
+/** The segments of a log in a directory, for reading only: nothing is synced or changed.
  *
  *  The log may be in use. What is read is the log as it was at one moment, load(): what was appended since is hidden,
  *  because an end that is read before, and what was written behind it after, would look like a loss in between.
@@ -55,7 +56,20 @@ public:
         auto now = look(ec);
         segments_ = std::move(now.segments);
         written_ = std::move(now.written);
+        // A trim notes this before it removes segments, so it is read after them.
+        removed_before_ = lock::peek(files_, path()).removed_before;
         file_ = {};
+    }
+    /// See recovery_options.
+    position removed_before() const { return removed_before_; }
+    /// Whether a program has had the log open since it was loaded, as far as that shows. The test
+    /// takes the lock for a moment.
+    bool is_in_use()
+    {
+        error_code ec;
+        if (!in_use_)
+            lock().take_for_reading(files_, path(), ec);
+        return in_use_ = in_use_ || ec == perdure::errc::locked || changed();
     }
     /// Stays at the moment that is loaded.
     void settle() { settled_ = true; }
@@ -94,6 +108,8 @@ public:
     }
 
 private:
+    using lock = perdure::detail::log_lock<files>;
+
     struct moment {
         std::vector<perdure::stored_segment> segments;
         std::map<std::uint64_t, std::uint64_t> written; // Up to where: behind it are zeros.
@@ -151,7 +167,8 @@ private:
 
     files files_;
     perdure::detail::log_directories in_;
-    bool loaded_ = false, settled_ = false;
+    bool loaded_ = false, settled_ = false, in_use_ = false;
+    position removed_before_ = 0;
     std::vector<perdure::stored_segment> segments_;
     std::map<std::uint64_t, std::uint64_t> written_;
     files::file file_;
@@ -190,6 +207,7 @@ perdure::recovered_log read_log(log_directory& source, perdure::recovery_mode mo
     std::optional<log_recovery<log_directory>> recovery;
     // Of a log in use the last group may be half written, and a segment half made: a moment later it is whole.
     for (int attempt = 0;; ++attempt) {
+        options.removed_before = source.removed_before();
         log = recovery.emplace(source, options).run();
         bool const doubtful = log.error || log.report.reason != wal_damage::none;
         if (!doubtful || attempt == 4 || !source.changed())
@@ -199,6 +217,19 @@ perdure::recovered_log read_log(log_directory& source, perdure::recovery_mode mo
             log.error = ec;
             return log;
         }
+    }
+    // The writer may pause within a group for any time, so only its lock tells that from a crash.
+    if (log.report.reason != wal_damage::none && log.report.proof == recovery_proof::none &&
+        source.is_in_use()) {
+        options.mode = mode == recovery_mode::strict ? recovery_mode::tail : mode;
+        if (log.error)
+            log = recovery.emplace(source, options).run();
+        if (log.report.outcome == recovery_outcome::torn_tail) {
+            log.report.outcome = recovery_outcome::recovered;
+            log.report.reason = wal_damage::none;
+            log.report.bytes_lost = 0;
+        }
+        log.report.mode = mode;
     }
     source.settle();
     if (log.error)

@@ -5,6 +5,7 @@
 #define PERDURE_TOOLS_INSPECT_LOG_WRITER_HPP
 
 #include "log_directory.hpp"
+#include <perdure/wal/detail/segment_frames.hpp>
 #include <perdure/wal/group_builder.hpp>
 
 #include <algorithm>
@@ -40,8 +41,7 @@ public:
     {
         if (p > next_)
             gap({next_, p - 1}, ec);
-        if (group_.size() != 0 &&
-            (ms != written_ms_ || group_.size() + bytes.size() > group_bytes))
+        if (group_.size() != 0 && (ms != written_ms_ || group_.size() + bytes.size() > group_bytes))
             flush(ec);
         written_ms_ = ms;
         group_.add_record(bytes);
@@ -67,21 +67,17 @@ public:
 private:
     static constexpr std::size_t group_bytes = 256 * 1024;
 
-    void begin_segment(std::uint64_t after, perdure::wal_format::link_reason reason,
-                       error_code& ec)
+    void begin_segment(std::uint64_t after, perdure::wal_format::link_reason reason, error_code& ec)
     {
         using namespace perdure::wal_format;
         perdure::wal_format::link const l{after, used_, next_ - 1, digest_, reason};
-        header_ = {};
-        header_.log = id_;
-        header_.sequence = after + 1;
-        header_.after = after;
-        header_.salt = (std::uint64_t{random_()} << 32) + random_();
-        header_.allocated_bytes = page_bytes;
-        header_.checksum = options_.checksum;
-        header_.record_bytes_max = options_.record_bytes_max;
-        header_.group_bytes_max =
-            std::max<std::uint32_t>(options_.record_bytes_max, 2 * group_bytes) + 4096;
+        perdure::wal_options o;
+        o.checksum = options_.checksum;
+        o.record_bytes_max = options_.record_bytes_max;
+        o.waiting_bytes_max = 2 * group_bytes;
+        auto const salt = (std::uint64_t{random_()} << 32) + random_();
+        header_ = perdure::detail::header_for(o, id_, 0, {after + 1, after, salt});
+        header_.allocated_bytes = page_bytes; // The file grows as it is written.
         if (!ec)
             file_ = files_.open(directory_ + '/' + segment_name(header_.sequence),
                                 perdure::open_mode::create_new, ec);

@@ -70,6 +70,15 @@ public:
         return ec == errc::locked;
     }
 
+    /// The notes of a log that may be in use. A missing or unreadable file has the defaults.
+    static lock_notes peek(Files& fs, std::string const& directory)
+    {
+        log_lock unlocked;
+        error_code ec;
+        unlocked.file_ = fs.open(path(directory), open_mode::read, ec);
+        return unlocked.read(ec);
+    }
+
     /// Entries that are missing or damaged have their defaults.
     lock_notes read(error_code& ec)
     {
