@@ -9,6 +9,7 @@
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_world.hpp>
+#include <perdure/wal/closed_log.hpp>
 #include <perdure/world/faulty_calls.hpp>
 #include <perdure/world/system_world.hpp>
 
@@ -223,6 +224,31 @@ TEST_CASE("opening: damage that a snapshot covers costs nothing", "[durable][sim
         CHECK(p.entries() == entries);
         p.write(1);
     }
+}
+
+TEST_CASE("opening: damage brings back no commands that were cut off", "[durable][sim]")
+{
+    disk d;
+    auto o = options();
+    o.log.verify_everything = true;
+    auto const write = [&](int count) {
+        process p(d, o);
+        REQUIRE(!p.open());
+        p.write(count);
+        REQUIRE(!p.close());
+    };
+    write(4);
+    disk_files files(d);
+    auto log = o.log;
+    log.directory = "d/log";
+    error_code ec;
+    REQUIRE(perdure::cut_log(files, log, 2, "", 99, ec).count() == 2);
+    auto const cut = paths_with(d, ".seg").back();
+    write(4);
+    d.flip(cut, perdure::wal_format::page_bytes + 40); // Only this link excludes those commands.
+    auto const before = image_of(d);
+    CHECK(process(d, o).open() == errc::acknowledged_data_lost);
+    CHECK((image_of(d) == before));
 }
 
 TEST_CASE("opening: a state whose log is gone does not begin anew", "[durable][sim]")

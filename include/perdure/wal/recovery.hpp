@@ -378,7 +378,7 @@ private:
             out_.last = rewrite_last_;
             report.lost = found.readable.missing_from({expected, out_.last});
             salvage_ = true;
-            out_.uncertain = is_uncertain();
+            out_.uncertain = report.uncertain = is_uncertain();
             salvage_step_ = damage_step_;
             salvage_offset_ = damage_at_.offset;
         }

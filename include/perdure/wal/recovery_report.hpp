@@ -129,6 +129,9 @@ struct recovery_report {
     /// There was no space for a new segment, and nothing was written. The log can be read; appends fail with errc::no_space
     /// until there is space.
     bool no_space = false;
+    /// Salvage could not read where a segment ends. Records that were cut off may count again, in
+    /// place of later ones at their positions, although `lost` does not list these.
+    bool uncertain = false;
 
     /// How many positions are in `lost`.
     std::uint64_t positions_lost() const noexcept

@@ -123,6 +123,11 @@ public:
         }
         if (first_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
             return refuse_gap();
+        if (first_scan_ && report.log.uncertain) {
+            report.detail = "damage hides where a segment ends, so commands that were cut off "
+                            "could count again: restore a backup";
+            return started(errc::acknowledged_data_lost);
+        }
         // Salvage also accepts the loss of a second directory, whose records it cannot list.
         bool const is_own_salvage =
             lost_ranges_ || (first_scan_ && options_.mode == recovery_mode::tail);
