@@ -247,6 +247,9 @@ private:
         }
         // Each snapshot that is kept must be usable, so all but the oldest may rot.
         cluster_.fault("rot_snapshots", 1, [this](random_stream& random) {
+            // Earlier damage may have left the newest snapshot as the only copy.
+            if (std::exchange(has_rotted_, true))
+                return;
             machine_.cut_power();
             auto const all = machine_.paths(".snap");
             auto const spare = std::min<std::size_t>(all.size(), options_.snapshots.generations);

@@ -102,6 +102,7 @@ protected:
         auto const* const history =
             std::exchange(last_error_, ec) ? "after a failed opening; " : "";
         is_open_ = !ec && !is_closing_;
+        has_opened_ |= !ec;
         if (!ec || is_closing_)
             return !ec;
         if (log_options().mode == perdure::recovery_mode::strict && ec != errc::locked &&
@@ -154,6 +155,7 @@ protected:
     bool is_open_ = false;
     bool is_damaged_ = false;
     bool has_disk_failed_ = false;
+    bool has_rotted_ = false;
 
     void reopen()
     {
@@ -258,7 +260,8 @@ private:
                                 [this] { machine_.faults.read_only.clear(); });
         });
         cluster_.fault("unmount", 2, [this](random_stream&) {
-            if (log_options().second_directory.empty())
+            // A first opening would create the second directory on the empty mount point.
+            if (log_options().second_directory.empty() || !has_opened_)
                 return;
             file_set hidden;
             auto const unmount = [&] {
@@ -277,6 +280,7 @@ private:
                     undo = machine_.rot(
                         all[all.size() - 1 - random.below(std::min(among, all.size()))], random);
             };
+            has_rotted_ = true;
             restart_with(rot, [&] { undo(); });
         });
     }
@@ -284,7 +288,7 @@ private:
     bool const keeps_old_objects_;
     std::map<std::uint64_t, std::shared_ptr<void>> old_objects_; ///< By generation.
     std::uint64_t generation_ = 0, openings_ = 0;
-    bool is_closing_ = false, is_closed_ = false;
+    bool is_closing_ = false, is_closed_ = false, has_opened_ = false;
     error_code last_error_;
 };
 
