@@ -186,3 +186,15 @@ TEST_CASE("replica: leadership that was handed over long ago breaks no lease", "
     g.heal();
     CHECK(g.works(late));
 }
+
+TEST_CASE("election: a late request of an earlier leader does not replace a lease",
+          "[replicated][core]")
+{
+    perdure::election e(timeout, 1);
+    perdure::time_point const now{1h};
+    perdure::ballot const earlier{1, 1}, present{2, 2};
+    e.lease(present, now + 80ms);
+    e.lease(earlier, now + 90ms);
+    CHECK(e.free_at(earlier.member, {}) == now + 80ms);
+    CHECK(e.free_at(present.member, {}) < now);
+}

@@ -64,6 +64,8 @@ private:
     {
         if (m.may_stop)
             return std::make_unique<ledger_member_of<new_ledger<true>>>(m.host.world(), o);
+        if (!m.role && old_members() == 0) // The group writes new forms by now.
+            old_.erase(m.id);
         if (old_.contains(m.id))
             return std::make_unique<ledger_member_of<old_ledger, old_command>>(m.host.world(), o);
         return std::make_unique<ledger_member_of<new_ledger<false>>>(m.host.world(), o);
@@ -116,6 +118,8 @@ private:
         note("  it takes the address of a member of the second group");
         if (options_.group.empty())
             send(report::used, "address_of_unnamed_group");
+        if (options_.group.empty() && joins_ == 0)
+            send(report::used, "without_joins");
         if (random.chance(0.5))
             neighbours_.erase(neighbour);
         else
@@ -192,11 +196,17 @@ private:
         if (!old_.empty())
             cluster_.work("change_program", 2, [this](random_stream& random) {
                 auto& m = any_member(random);
+                if (is_changing() && old_members() == 1)
+                    return; // A member that is being added may have the old program.
                 if (old_.erase(m.id) == 0 && may_go_back())
                     old_.insert(m.id);
                 note(old_.contains(m.id) ? "  to the old one" : "  to the new one");
                 m.host.restart();
             });
+    }
+    std::ptrdiff_t old_members()
+    {
+        return std::ranges::count_if(group(), [this](member* m) { return old_.contains(m->id); });
     }
     bool may_go_back()
     {
@@ -250,7 +260,7 @@ private:
         m.host.start();
         auto const& other = group().front() == &m ? *group().back() : *group().front();
         auto const is_back = [&](auto const& seen) {
-            return seen.id == m.id && seen.reachable && seen.lag == 0;
+            return seen.id == m.id && seen.role == m.role && seen.reachable && seen.lag == 0;
         };
         if (!poll([&] { return m.is_open && std::ranges::any_of(other.status().members, is_back); },
                   15s))

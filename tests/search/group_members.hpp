@@ -239,6 +239,7 @@ protected:
     bool grows_ = false; ///< The group gets more members before the faults begin.
     /// A disk was set back to an image. The manual then promises neither one history nor progress.
     bool is_set_back_ = false;
+    std::uint64_t joins_ = 0; ///< The group's identity, once the operator gives it to members.
 
 private:
     static void drop(member& m)
@@ -292,6 +293,7 @@ private:
     {
         auto o = m.options;
         o.self = m.id;
+        o.joins = joins_;
         if (!keeps_lists_)
             o.members = addresses();
         std::erase_if(o.members, [&](auto const& other) { return other.id == m.id; });
@@ -314,7 +316,11 @@ private:
         if (is_passing(e.cause))
             return reopen_later(m);
         m.is_open = false;
-        require(m.may_stop || is_set_back_, "a member stops: ", e.cause, "; ", e.detail,
+        // The group no longer holds back new forms for a member that it has removed.
+        auto const is_outdated =
+            e.cause == errc::unsupported_version &&
+            std::ranges::count(m.status().members, m.id, &perdure::member_status::id) == 0;
+        require(m.may_stop || is_set_back_ || is_outdated, "a member stops: ", e.cause, "; ", e.detail,
                 statuses());
     }
 

@@ -113,6 +113,8 @@ protected:
         if (change_ || is_set_back_ || !poll(is_calm, bound))
             return false;
         has_lost_disks_ = has_changed_ = false;
+        if (gives_identity_)
+            joins_ = group().front()->status().identity;
         settled();
         return true;
     }
@@ -475,6 +477,7 @@ private:
                             [this] { cluster_.simulator().heal(); });
     }
 
+    bool const gives_identity_ = run_.has("joins", 3);
     std::optional<change> change_;
     bool has_faults_in_changes_ = false, calls_must_succeed_ = false;
     std::vector<std::pair<std::string, mishap>> mishaps_;

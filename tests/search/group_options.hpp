@@ -31,7 +31,7 @@ inline void draw(run const& r, cluster&, perdure::peer_link_options& o)
 
 inline void draw(run const& r, cluster& c, perdure::replica_options& o)
 {
-    // Not drawn: self, members, because the group fills them in.
+    // Not drawn: self, members, joins, because the group fills them in.
     // Not drawn: sizes, because they depend on replicated_options::members, and are drawn there.
     r.draw("consensus.election_timeout", o.election_timeout, {200ms, 600ms});
     // The option asks for at least ten round trips.
@@ -54,6 +54,7 @@ inline void draw(run const& r, cluster& c, perdure::replica_options& o)
 inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
 {
     // Not drawn: directory, self, because each member has its own.
+    // Not drawn: joins, because group_members sets it once the group exists.
     r.draw("group", o.group, {"ledgers"});
     r.draw("listen", o.listen, {"0.0.0.0"});
     r.draw("patience", o.patience, {500ms, 2s}, 3);

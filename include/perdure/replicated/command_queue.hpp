@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <utility>
 #include <vector>
 
@@ -47,11 +48,30 @@ public:
         auto const at =
             std::lower_bound(waiting_.begin(), waiting_.end(), ticket,
                              [](command const& c, std::uint64_t t) { return c.ticket < t; });
-        if (at == waiting_.end() || at->ticket != ticket ||
-            static_cast<std::size_t>(at - waiting_.begin()) < numbered_)
+        if (at == waiting_.end() || at->ticket != ticket)
+            return false;
+        at->withdrawn = true;
+        if (static_cast<std::size_t>(at - waiting_.begin()) < numbered_)
             return false;
         bytes_ -= at->bytes.size();
         waiting_.erase(at);
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        return true;
+    }
+
+    /// Marks a withdrawn command in flight as one that must soon not be sent any more. Further
+    /// commands wait until it is applied, or until drop_expired() succeeds.
+    void expire(std::uint64_t ticket) { expired_ = (std::max)(expired_, ticket); }
+    /// Drops the commands in flight, if one has expired and all are withdrawn.
+    /// @returns whether it did. Numbers then begin at 1 again, so the caller needs a new boot.
+    bool drop_expired()
+    {
+        auto const end = waiting_.begin() + static_cast<std::ptrdiff_t>(numbered_);
+        if (!has_expired() || !std::all_of(waiting_.begin(), end, std::mem_fn(&command::withdrawn)))
+            return false;
+        waiting_.erase(waiting_.begin(), end);
+        bytes_ -= std::exchange(numbered_bytes_, 0);
+        numbered_ = sent_ = applied_ = 0;
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return true;
     }
@@ -70,7 +90,7 @@ public:
             auto const& c = waiting_[sent_];
             if (sent_ == numbered_) {
                 if (numbered_ != 0 &&
-                    (numbered_ >= most || numbered_bytes_ + c.bytes.size() > most_bytes))
+                    (numbered_ >= most || numbered_bytes_ + c.bytes.size() > most_bytes || has_expired()))
                     return;
                 ++numbered_;
                 numbered_bytes_ += c.bytes.size();
@@ -124,7 +144,10 @@ private:
     struct command {
         std::uint64_t ticket = 0;
         shared_bytes bytes{};
+        bool withdrawn = false;
     };
+
+    bool has_expired() const { return numbered_ != 0 && waiting_.front().ticket <= expired_; }
 
     // The number of the first invariant that does not hold; 0 if all do.
     int check_invariants() const
@@ -147,6 +170,7 @@ private:
     std::size_t numbered_bytes_ = 0;
     std::uint64_t applied_ = 0;
     std::uint64_t tickets_ = 0;
+    std::uint64_t expired_ = 0; // the ticket of the last command that has expired
 };
 
 } // namespace perdure

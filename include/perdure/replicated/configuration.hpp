@@ -80,6 +80,26 @@ struct configuration {
     friend bool operator==(configuration const&, configuration const&) = default;
 };
 
+namespace detail {
+
+/// The number of voters for whose ids `counts` is true.
+template <class Predicate>
+std::size_t count_voters(configuration const& c, Predicate counts)
+{
+    return static_cast<std::size_t>(std::ranges::count_if(c.members, [&](configured_member const& m) {
+        return m.role == member_role::voter && counts(m.id);
+    }));
+}
+
+/// Whether those voters are more than half of all voters.
+template <class Predicate>
+bool is_majority(configuration const& c, Predicate counts)
+{
+    return 2 * count_voters(c, counts) > count_voters(c, [](member_id) { return true; });
+}
+
+} // namespace detail
+
 /** Whether `after` may follow `before`: every promise quorum of either intersects every acceptance
  *  quorum of the other. A member that knows only one of them then still finds all entries that were
  *  chosen under both.

@@ -82,8 +82,11 @@ public:
 
     /// Grants a read lease. Until `until`, only the leader with ballot `to` may get a promise, so
     /// that it can answer reads alone. A default ballot means that the holder is no longer known.
+    /// A late request of an earlier leader has no effect.
     void lease(ballot to, time_point until)
     {
+        if (to && to < leased_to_)
+            return;
         leased_to_ = to;
         leased_until_ = until;
     }
@@ -98,7 +101,11 @@ public:
     // -- for programs written for 0.2
 
     /// Grants the lease to a leader, whatever its ballot.
-    void lease(member_id to, time_point until) { lease(ballot{1, to}, until); }
+    void lease(member_id to, time_point until)
+    {
+        leased_to_ = {1, to};
+        leased_until_ = until;
+    }
     /// Whether free_at() has come.
     bool free_for(member_id who, time_point now) const { return now >= free_at(who, {}); }
 

@@ -105,14 +105,15 @@ public:
     }
 
     /// Handles a heartbeat interval without progress. Asks the members that are ahead, each in
-    /// turn.
-    void stuck(log_index have, pulse const& others, replicated_log const& log, outbox& out)
+    /// turn. With `group`, asks only the members of that group.
+    void stuck(log_index have, pulse const& others, replicated_log const& log, outbox& out,
+               std::uint64_t group = 0)
     {
         owes_promise_ |= log.accepted() < log.promised();
         auto const& reports = others.reports();
         for (std::size_t i = 0; i != reports.size() && fetching_ == 0; ++i) {
             auto const& r = reports[++teacher_ % reports.size()];
-            if (r.chosen > have)
+            if (r.chosen > have && r.diverged == 0 && (group == 0 || r.group == group))
                 return ask(r.id, have, log, out);
         }
     }
@@ -137,6 +138,9 @@ public:
 
     /// A snapshot was fetched, or could not be.
     void fetched() { fetching_ = 0; }
+    /// A fetched snapshot has replaced the state. The leader waits for a promise before it sends
+    /// later entries, and asks for one ever more rarely.
+    void installed(replicated_log const& log) { owes_promise_ |= log.promised() != ballot(); }
 
 private:
     std::size_t size_;

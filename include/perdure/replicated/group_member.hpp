@@ -45,8 +45,8 @@ class group_member {
 
 public:
     /** Adds a member, or gives it another address or role. Completes when the group has it (a
-     *  voter: when it has caught up), and the voters that answer know that. If they do not know it
-     *  within `patience`, it is enough that the change is final.
+     *  voter: when it has caught up), and a quorum of the new voters has stored that. Within
+     *  `patience`, it also waits for the other voters that answer.
      *
      *  Start the new member with itself and the others in its options. To replace a machine that is
      *  gone, start a new one with the old id and an empty directory: the group adds it by itself.
@@ -54,7 +54,7 @@ public:
      *  @par Completion signature        void(error_code)
      *  @par Errors                      timed_out: the change is not complete yet; asking again is
      *                                   safe. asio::error::invalid_argument: it cannot be, and
-     *                                   nothing was changed. closed.
+     *                                   nothing was changed; what() gives the reason. closed.
      *  @par Per-operation cancellation  none. `patience` limits the wait.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>

@@ -10,6 +10,7 @@
 #include <perdure/replicated/entry.hpp>
 #include <perdure/replicated/following.hpp>
 #include <perdure/replicated/log.hpp>
+#include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/message.hpp>
 #include <perdure/replicated/outbox.hpp>
 #include <perdure/replicated/quorum.hpp>
@@ -21,6 +22,7 @@
 #include <cstdint>
 #include <functional>
 #include <iterator>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -130,6 +132,7 @@ public:
             next.back().votes = m.role == member_role::voter;
         }
         followers_ = std::move(next);
+        end_of_log_.reset();
     }
 
     /// Sends a prepare to the members that have not answered yet.
@@ -216,12 +219,27 @@ public:
                         std::make_move_iterator(commands.end()));
     }
 
+    /// Drops the queued commands that would have no effect after those in the log: above all the
+    /// copies that members resend while nothing is chosen. The log would grow without bound, and
+    /// its unchosen part must fit into one message. `applied` is the point of this member's state.
+    void drop_duplicates(log_point const& applied, replicated_log const& log)
+    {
+        if (waiting_.empty() || !appends(log))
+            return;
+        if (!end_of_log_) {
+            end_of_log_ = applied;
+            for (auto i = applied.index; i++ < log.length();)
+                pass(log[i]);
+        }
+        std::erase_if(waiting_, [this](log_entry const& e) { return !pass(e); });
+    }
+
     /// Sends each follower the entries that it lacks. `size` is the approximate size of a message.
     /// `most` limits the messages in flight to one follower.
     void bring_log(replicated_log& log, following const& teacher, outbox& out, std::size_t size,
                    std::size_t most)
     {
-        if (!log.changes_members() && !waits_for_heir())
+        if (appends(log))
             for (auto& e : std::exchange(waiting_, {})) {
                 e.proposed = attempt_;
                 log.append(std::move(e));
@@ -357,6 +375,22 @@ private:
         return const_cast<follower_progress*>(find(id, disk));
     }
 
+    bool appends(replicated_log const& log) const
+    {
+        return !log.changes_members() && !waits_for_heir();
+    }
+
+    // Advances end_of_log_ by an entry. Returns whether that takes effect.
+    bool pass(log_entry const& e)
+    {
+        if (e.kind == entry_kind::command)
+            return end_of_log_->take(e.from);
+        error_code ec;
+        if (auto members = decode_configuration(e.bytes.view(), ec); !ec)
+            end_of_log_->members = std::move(members);
+        return !ec;
+    }
+
     bool waits_for_heir() const
     {
         return std::any_of(
@@ -371,25 +405,29 @@ private:
         f.under_way.clear();
     }
 
-    // Sends the log that this ballot began with. If the follower lacks many chosen entries, sends
-    // some of those instead.
-    static void begin(follower_progress& f, replicated_log const& log, following const& teacher,
-                      outbox& out, std::size_t size)
+    // Sends the log that this ballot began with. If the follower lacks many chosen entries of that
+    // log, sends some of those instead.
+    void begin(follower_progress& f, replicated_log const& log, following const& teacher,
+                      outbox& out, std::size_t size) const
     {
         BOOST_ASSERT(!f.synced && f.through == 0); // Only acceptances of this log count.
         auto m = out.make(message_kind::sync, log);
         m.first = f.chosen + 1;
         if (f.chosen >= log.base())
             m.entries = log.entries(m.first, log.chosen(), size);
-        if (f.chosen + m.entries.size() < log.chosen())
+        auto const reached = f.chosen + m.entries.size();
+        bool const lags = reached < log.chosen();
+        // All or nothing: half of the inherited log must not count as this ballot's.
+        if (lags && (reached < inherited_ || f.chosen < log.base()))
             return teacher.teach(f.id, m.first, log, out);
-        // All or nothing: half a log must not count as this ballot's.
-        auto rest = log.entries(m.first + m.entries.size(), log.length());
+        // Under load a follower may always lag by more than a message. It gets the rest as accepts.
+        auto const last = lags ? reached : log.length();
+        auto rest = log.entries(reached + 1, last);
         m.entries.insert(m.entries.end(), rest.begin(), rest.end());
         f.synced = true;
         f.told = m.chosen;
-        f.next = log.length() + 1;
-        f.under_way = {log.length()};
+        f.next = last + 1;
+        f.under_way = {last};
         out.send(f.id, std::move(m));
     }
 
@@ -405,6 +443,7 @@ private:
     std::vector<log_entry> best_entries_;
     log_index inherited_ = 0;
     std::vector<log_entry> waiting_;
+    std::optional<log_point> end_of_log_; // the numbers of commands once the whole log is applied
     member_id heir_ = 0;
     log_index heir_from_ = 0;
     bool handed_over_ = false;

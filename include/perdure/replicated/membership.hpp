@@ -84,7 +84,9 @@ inline configuration without_member(configuration c, member_id id)
  *  A member with a new disk replaces its old entry and joins anew, once the old disk has been
  *  silent for four times `timeout`. A member that has caught up gets its vote.
  *
- *  @returns the same members if there is nothing to do.
+ *  @param chosen  the entries that count as caught up. Under load, a member with a slower disk
+ *                 never has the latest commit index, so pass that of a moment ago.
+ *  @returns       the same members if there is nothing to do.
  */
 inline configuration tended(configuration const& c, leadership const& lead, log_index chosen,
                             pulse const& others, time_point now, std::chrono::nanoseconds timeout)

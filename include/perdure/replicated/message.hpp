@@ -53,7 +53,7 @@ struct message {
     log_index length = 0;
     log_index chosen = 0; ///< All but submit: the sender's commit index.
     /// promise, sync, accept, learned: the index of the first of `entries`. learn: the first index
-    /// wanted.
+    /// wanted. answer: 1 more than the commit index on the sender's disk; 0 up to release 0.3.0.
     log_index first = 0;
     std::uint64_t round = 0; ///< ask, answer: the heartbeat's round, which is never reused.
     /// ask, answer: when the heartbeat was sent, in nanoseconds of its sender's clock.
@@ -61,14 +61,17 @@ struct message {
     /// ask: for this many nanoseconds, the receiver must promise only to the sender.
     std::int64_t lease = 0;
     /// answer: the last leader that the sender knows of. prepare: the leader that handed over to
-    /// the sender, whose lease therefore does not matter.
+    /// the sender, whose lease therefore does not matter. Other kinds: the leader that proposed
+    /// the sender's last chosen entry; the default if that is unknown.
     ballot leader{};
     /// answer: nanoseconds since that leader was certainly in touch with a quorum.
     std::int64_t silence = 0;
-    /// learned: the requested entries are only in the snapshot at this index.
+    /// learned: the requested entries are only in the snapshot at this index. answer: the group
+    /// that sends heartbeats to the sender, which has no group yet.
     log_index snapshot = 0;
     /// answer: the sender leads, and has chosen every entry that earlier ballots may have chosen.
-    /// promise: it lacks some accepted entries, so it must not be counted.
+    /// promise: it lacks some accepted entries, so it must not be counted. learned: sender and
+    /// receiver have chosen different entries at `first`.
     bool flag = false;
     bool leased = false;              ///< answer: the sender leads, and holds a read lease.
     std::vector<log_entry> entries{}; ///< The entries of promise, sync, accept, learned and submit.

@@ -45,7 +45,7 @@ struct replicated_options {
     /// The timeout: a command or a query tries at least this long to reach a majority.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 
-    /// Options of the consensus protocol; `self` and `members` are filled in.
+    /// Options of the consensus protocol; `self`, `members` and `joins` are filled in.
     replica_options consensus{};
     /** Options of the connections; `self`, `listen`, `cluster`, `peers` and `welcomes_strangers`
      *  are filled in.
@@ -64,6 +64,10 @@ struct replicated_options {
     /// Groups that share this object use one port, and one connection to each other process. Empty:
     /// this group has its own.
     std::shared_ptr<shared_connections> connections{};
+    /// The replicated_status::identity of an existing group. With an empty directory, this member
+    /// then joins that group, and never founds or joins another. Another group's directory fails
+    /// to open with errc::wrong_cluster. 0: `members` may found a group.
+    std::uint64_t joins = 0;
 };
 
 namespace detail {
@@ -135,8 +139,13 @@ inline replicated_options checked(replicated_options o)
     require(own != nullptr, "self", o.self, "one of members, which name this member too");
     o.storage.directory = o.directory;
     o.storage = checked(std::move(o.storage));
+    // A repeat that is given in time must still find its key. A client may take one `patience` to
+    // deliver it, and a member two: see replica::expire.
+    if (auto& kept = o.storage.sessions.keys_for; kept < std::chrono::hours(24 * 365))
+        kept += std::chrono::ceil<std::chrono::milliseconds>(3 * o.patience);
 
     o.consensus.self = o.self;
+    o.consensus.joins = o.joins;
     o.consensus.members.clear();
     for (auto const& m : o.members) {
         validate(m);

@@ -50,6 +50,7 @@ public:
         m.attempt = log.promised();
         m.length = log.length();
         m.chosen = log.chosen();
+        m.leader = log.proposed(log.chosen());
         return m;
     }
 
@@ -79,6 +80,8 @@ public:
     ballot stored_promise() const { return last_.promised; }
     /// The commit index that is on disk.
     log_index stored_chosen() const { return last_.chosen; }
+    /// The count of starts that is on disk; see replicated_log::boot.
+    std::uint32_t stored_boot() const { return last_.boot; }
     /// How much of the log that was accepted at this ballot is on disk.
     log_index stored_length(ballot accepted) const
     {
@@ -102,7 +105,7 @@ public:
             next_.begins_anew = log.begins_anew();
             next_.trim = log.take_records(size, next_.records, part);
             next_.change = ++change_;
-            saves_.push_back({change_, log.promised(), log.accepted(), log.length(), log.chosen()});
+            saves_.push_back({change_, log.promised(), log.accepted(), log.length(), log.chosen(), log.boot()});
         }
         for (; !held_.empty(); held_.pop_front()) {
             auto* const m = held_.front().message(written_);
@@ -121,6 +124,7 @@ private:
         ballot accepted{};
         log_index length = 0;
         log_index chosen = 0;
+        std::uint32_t boot = 0;
     };
 
     // The number of the first invariant that does not hold; 0 if all do.

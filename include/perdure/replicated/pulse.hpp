@@ -15,6 +15,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <utility>
 #include <vector>
 
 namespace perdure {
@@ -47,6 +48,13 @@ struct member_report {
     bool reachable = true;
     /// The leader that it cannot reach; the default: it can.
     ballot misses{};
+
+    /// The commit index on its disk. Up to release 0.3.0, members report only `chosen`.
+    log_index stored = 0;
+    /// While it has no group: the group that sends it heartbeats, or 0.
+    std::uint64_t called_by = 0;
+    /// An index at which it has chosen another entry than this member; 0: none is known.
+    log_index diverged = 0;
 };
 
 /** Heartbeats to all members, in rounds, and their responses.
@@ -88,7 +96,8 @@ public:
         if (!r || m.round <= first_ || m.round > round_ ||
             (m.round < r->round && r->disk == m.disk))
             return nullptr;
-        r->disk = m.disk;
+        if (std::exchange(r->disk, m.disk) != m.disk && r->round != 0)
+            r->diverged = 0;
         r->group = m.group;
         r->round = m.round;
         r->asked = time_point(std::chrono::nanoseconds(m.asked));
@@ -98,6 +107,8 @@ public:
         r->leads = m.flag;
         r->leased = m.leased;
         r->misses = m.accepted;
+        r->stored = m.first != 0 ? m.first - 1 : m.chosen;
+        r->called_by = m.snapshot;
         if (members.find(m.from, m.disk))
             r->known = r->asked;
         return r;
@@ -114,6 +125,13 @@ public:
     {
         if (auto* const r = report(id))
             r->misses = leader;
+    }
+
+    /// Records that this member has chosen another entry at this index.
+    void diverged(member_id id, log_index at)
+    {
+        if (auto* const r = report(id))
+            r->diverged = at;
     }
 
     /// One for each other member, whether it answered or not.

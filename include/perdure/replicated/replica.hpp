@@ -9,6 +9,7 @@
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/command_queue.hpp>
 #include <perdure/replicated/configuration.hpp>
+#include <perdure/replicated/detail/discovery.hpp>
 #include <perdure/replicated/election.hpp>
 #include <perdure/replicated/entry.hpp>
 #include <perdure/replicated/following.hpp>
@@ -27,6 +28,7 @@
 #include <perdure/time.hpp>
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <chrono>
 #include <cstddef>
@@ -86,6 +88,7 @@ public:
         : options_((validate(options), std::move(options))),
           random_(random),
           out_(options_.self),
+          discovery_(options_.election_timeout),
           election_(options_.election_timeout, random),
           following_(options_.message_bytes)
     {
@@ -103,6 +106,16 @@ public:
     /// Records between those before and those after cannot be read.
     void replay_gap() { log_.replay_gap(); }
 
+    /// Promises a ballot above `highest` and its own promise, so that the group elects a leader
+    /// anew. That leader then assumes nothing about this member's log.
+    void outbid(ballot highest)
+    {
+        log_.promise((std::max)(highest, log_.promised()).next(options_.self));
+    }
+    /// Founds no group before this time. Meanwhile an existing group can contact its members that
+    /// have lost their disks.
+    void found_after(time_point t) { discovery_.found_after(t); }
+
     /// Ends recovery. From now on the other members hear of this one.
     void start(time_point now)
     {
@@ -111,9 +124,7 @@ public:
         log_.begin(random_ | 1);
         pulse_.begin(random_);
         election_.seen({}, now);
-        // An earlier run of this process may have granted a lease.
-        if (options_.read_lease.count() != 0)
-            election_.lease({}, now + obligation());
+        discovery_.start(now);
         next_pulse_ = started_ = now;
         enter(point_.members);
     }
@@ -138,6 +149,15 @@ public:
     /// Withdraws a command that no caller waits for any more. @returns true if it will have no
     /// effect; else its outcome is still unknown.
     bool withdraw(std::uint64_t ticket) { return commands_.withdraw(ticket); }
+    /// As withdraw(), for a command that must not take effect much later. This member stops sending
+    /// it once all commands in flight are withdrawn. Further commands wait for that.
+    bool expire(std::uint64_t ticket)
+    {
+        if (commands_.withdraw(ticket))
+            return true;
+        commands_.expire(ticket);
+        return false;
+    }
 
     /// Starts a linearizable read, which waits until the state holds every command that was
     /// acknowledged before now.
@@ -147,8 +167,7 @@ public:
     /// A message came from another member.
     void receive(message m, time_point now)
     {
-        auto const group = point_.members.group;
-        if (out_.silent() || m.from == options_.self || (m.group && group && m.group != group))
+        if (out_.silent() || m.from == options_.self || is_other_group(m.group) || diverges(m))
             return;
         // Non-members may send heartbeats and catch up. So may a new member that others do not know
         // yet.
@@ -180,7 +199,7 @@ public:
         } else if (m.kind == message_kind::submit) {
             handle_submit(std::move(m));
         } else if (m.kind == message_kind::prepare && leads &&
-                   now >= election_.free_at(m.from, m.leader)) {
+                   now >= free_at(m.from, m.leader)) {
             promise(m.attempt, now);
             following_.promised(m);
         } else if ((m.kind == message_kind::sync || m.kind == message_kind::accept) && leads &&
@@ -232,6 +251,7 @@ public:
                     out_.next().ended.push_back({commands_.applied(), true});
         point_ = std::move(p);
         enter(point_.members);
+        following_.installed(log_);
         return true;
     }
     /// The snapshot could not be fetched; another member will be asked.
@@ -307,12 +327,14 @@ public:
             // The entries that came with the transfer are applied by now.
             if (auto const by = std::exchange(handed_to_me_, {});
                 by && by == log_.promised() && may_lead() &&
-                now >= election_.free_at(options_.self, by))
+                now >= free_at(options_.self, by))
                 stand(now, by);
             pass_on_commands(now);
-            if (lead_.leading())
+            if (lead_.leading()) {
+                lead_.drop_duplicates(point_, log_);
                 lead_.bring_log(log_, following_, out_, options_.message_bytes,
                                 options_.messages_under_way);
+            }
             if (std::exchange(removed_, false))
                 leave();
             if (reads_.wants_round())
@@ -346,6 +368,17 @@ public:
     log_point const& point() const { return point_; }
     /// The configuration as of the last entry that was given out to be applied.
     configuration const& members() const { return point_.members; }
+    /// Whether a message that names this group is for another one than this member's.
+    bool is_other_group(std::uint64_t group) const
+    {
+        auto const own = point_.members.group != 0 ? point_.members.group : options_.joins;
+        return group != 0 && own != 0 && group != own;
+    }
+    /// While this member has no group: a group that has sent it heartbeats lately, or 0.
+    std::uint64_t called_by(time_point now) const
+    {
+        return point_.members.index == 0 ? discovery_.caller(now) : 0;
+    }
     /// Whether this member would still know members() after a restart.
     bool has_stored_members() const { return out_.stored_chosen() >= point_.members.index; }
     /// This member's part of the log.
@@ -397,6 +430,35 @@ private:
             static_cast<double>(options_.read_lease.count()) * (1 + options_.clock_drift)));
     }
 
+    // The time from which a promise to `who` breaks no lease. An earlier run of this process may
+    // have granted one, and its holder is unknown.
+    time_point free_at(member_id who, ballot agreed) const
+    {
+        auto const free = election_.free_at(who, agreed);
+        return options_.read_lease.count() == 0 ? free : (std::max)(free, started_ + obligation());
+    }
+
+    // Whether the sender has chosen another entry than this member. That takes a disk that was set
+    // back. The two then ignore each other, because later entries would hide the difference.
+    bool diverges(message const& m)
+    {
+        if (m.kind == message_kind::learned && m.flag) {
+            pulse_.diverged(m.from, m.first);
+            return true;
+        }
+        if (m.kind == message_kind::answer || m.kind == message_kind::prepare || !m.leader ||
+            m.chosen < log_.base() || m.chosen > log_.chosen())
+            return false;
+        if (auto const own = log_.proposed(m.chosen); !own || own == m.leader)
+            return false;
+        pulse_.diverged(m.from, m.chosen);
+        auto notice = out_.make(message_kind::learned, log_);
+        notice.flag = true;
+        notice.first = m.chosen;
+        out_.send(m.from, std::move(notice));
+        return true;
+    }
+
     // -- heartbeats, and the work that they trigger
 
     void ask_all(time_point now)
@@ -421,9 +483,9 @@ private:
         if (m.lease > 0 && m.attempt >= log_.promised())
             election_.lease(m.attempt, now + std::chrono::nanoseconds(m.lease));
         pulse_.misses(m.from, m.accepted);
-        // A member with an empty disk knows no group yet, and all on its list may have left.
-        if ((m.group == point_.members.group || point_.members.index == 0) &&
-            m.chosen > point_.index && !pulse_.find(m.from))
+        if (point_.members.index == 0 && m.group != 0)
+            discovery_.called(m.group, now);
+        if (m.group == group_to_follow(now) && m.chosen > point_.index && !pulse_.find(m.from))
             stranger_ = m.from;
         count_missing(now);
         auto a = out_.make(message_kind::answer, log_);
@@ -431,6 +493,8 @@ private:
         a.round = m.round;
         a.asked = m.asked;
         a.accepted = missed_leader();
+        a.first = out_.stored_chosen() + 1;
+        a.snapshot = called_by(now);
         a.flag = own.leads;
         a.leased = own.leased;
         a.leader = election_.leader();
@@ -499,12 +563,15 @@ private:
             lead_.hand_over(0, log_);
         lead_.look_after(log_);
         lead_.ask_for_promises(log_, out_);
+        auto const chosen_lately =
+            std::exchange(chosen_at_beats_[++beats_ % chosen_at_beats_.size()], log_.chosen());
         if (lead_.settled(log_))
-            propose(tended(point_.members, lead_, log_.chosen(), pulse_, now,
-                           options_.election_timeout),
+            propose(tended(point_.members, lead_, (std::max)(chosen_lately, point_.members.index),
+                           pulse_, now, options_.election_timeout),
                     now);
-        if (std::exchange(index_at_beat_, point_.index) == point_.index && !lead_.leading()) {
-            following_.stuck(point_.index, pulse_, log_, out_);
+        if (auto const group = group_to_follow(now);
+            std::exchange(index_at_beat_, point_.index) == point_.index && !lead_.leading() && group != 0) {
+            following_.stuck(point_.index, pulse_, log_, out_, group);
             learn_from_stranger(now);
         }
         // Commands that make no progress are sent again, after an election timeout, two, four, and
@@ -516,8 +583,17 @@ private:
             commands_.rewind();
             ++relay_; // The previous relay does not reach the leader either.
         }
-        if (point_.members.index == 0 && log_.length() == 0)
+        if (point_.members.index == 0 && log_.length() == 0 && options_.joins == 0 &&
+            discovery_.may_found(pulse_, now))
             found(now);
+    }
+
+    // The group from which this member may catch up; 0: none yet.
+    std::uint64_t group_to_follow(time_point now) const
+    {
+        if (point_.members.index != 0)
+            return point_.members.group;
+        return options_.joins != 0 ? options_.joins : discovery_.group_to_join(pulse_, now);
     }
 
     // All members that this one knows may have been replaced. Then it can catch up only from
@@ -582,7 +658,7 @@ private:
     // The time from which this member may campaign, unless it hears of a leader.
     time_point due() const
     {
-        auto const free = election_.free_at(options_.self, {});
+        auto const free = free_at(options_.self, {});
         if (lead_.now_in() == leadership::phase::none && quorum_ &&
             (quorum_->members().size() == 1 ||
              (!log_.promised() && point_.members.group == log_.disk())))
@@ -687,7 +763,10 @@ private:
         else if (r && recent(*r, now))
             caught_up_ = r->asked >= started_ && point_.index >= r->chosen;
         else // Only others reach the leader, if anybody does.
-            caught_up_ = now >= started_ + options_.election_timeout;
+            caught_up_ = now >= started_ + options_.election_timeout && point_.members.index != 0 &&
+                         std::ranges::none_of(pulse_.reports(), [&](member_report const& other) {
+                             return other.chosen > point_.index && recent(other, now);
+                         });
         if (!caught_up_)
             return false;
         auto const own =
@@ -704,6 +783,11 @@ private:
     void pass_on_commands(time_point now)
     {
         if (!caught_up(now))
+            return;
+        // The group ignores copies of the dropped commands once it has applied one of a later boot.
+        if (commands_.drop_expired())
+            log_.begin_behind(log_.boot());
+        if (out_.stored_boot() != log_.boot())
             return;
         auto const to = lead_.leading() ? options_.self : way_to_leader(now);
         if (std::pair const by(election_.leader(), to); std::exchange(served_by_, by) != by)
@@ -823,11 +907,14 @@ private:
     time_point started_{};
     bool caught_up_ = false; // with the entries that were chosen at the start
     outbox out_;
+    detail::discovery discovery_;
 
     pulse pulse_;
     time_point next_pulse_{};
     time_point asked_ = (time_point::min)(); // when the last heartbeats were sent
     log_index index_at_beat_ = 0;
+    std::array<log_index, 16> chosen_at_beats_{}; // a ring that spans four election timeouts
+    std::size_t beats_ = 0;
     member_id stranger_ = 0; // a recent sender of heartbeats that is ahead, and not in members()
     std::uint64_t applied_at_beat_ = 0;
     unsigned quiet_ = 0; // heartbeats since a command of this member was applied

@@ -62,6 +62,9 @@ struct replica_options {
     /// After a snapshot, the entries that follow it are written to the log again, this many bytes
     /// at a time. 0: all at once; a `replicated` state then takes 4 MiB.
     std::size_t rewrite_bytes = 0;
+    /// If not 0, this member never founds a group, and hears only the one that has this
+    /// configuration::group.
+    std::uint64_t joins = 0;
 };
 
 /// @throws std::invalid_argument that names the field, its value and the rule.

@@ -114,6 +114,13 @@ public:
         return differs ? halve(from, after, theirs.up_to) : halve(from, theirs.up_to, up_to);
     }
 
+    /// Forgets a member's difference, because it has begun anew with an empty disk.
+    void forget(member_id who)
+    {
+        differing_.erase(who);
+        searches_.erase(who);
+    }
+
     /// The members that disagree with this one, each with the first command that differs.
     std::map<member_id, log_index> const& differing() const { return differing_; }
 

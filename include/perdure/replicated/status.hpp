@@ -45,7 +45,7 @@ struct member_status {
     /// The number of entries that are known here to be chosen, and that it lacked then.
     std::uint64_t lag = 0;
     /// The first command whose result there differs from the one here; 0: none is known. If it is
-    /// set, check that both run the same program.
+    /// set, check that both run the same program, and that no disk was restored from a copy.
     log_index differs = 0;
     /// Its program cannot read all schema versions of the commands that this member's program
     /// writes. Until it can, commands are written in older versions.
@@ -68,6 +68,9 @@ struct replicated_status {
     /// This member's disk is full. It acknowledges nothing until there is space; the others
     /// continue.
     bool no_space = false;
+    /// The random number that identifies the group, for replicated_options::joins; 0: this member
+    /// has no group yet.
+    std::uint64_t identity = 0;
 };
 
 /// On one line, for people.

@@ -36,6 +36,8 @@ struct command_forms {
     /// The forms of commands that these carry as bytes: the changes that workflows make.
     std::vector<command_forms> inside{};
     bool keys = false; ///< Commands may come with an idempotency key.
+    /// Commands may come with a client's number. Members conclude it from `keys`, and do not send it.
+    bool numbers = true;
 
     friend bool operator==(command_forms const&, command_forms const&) = default;
 };

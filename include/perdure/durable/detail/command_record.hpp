@@ -56,7 +56,7 @@ void encode_command(std::vector<std::byte>& record, Types const& types, any_comm
         }
     }
     if (readers) {
-        if (!readers->keys && !command.key.text.empty())
+        if ((!readers->keys && !command.key.text.empty()) || (!readers->numbers && header.from))
             return void(ec = errc::unsupported_version);
         header.version = (std::min)(header.version, readers->version);
         header.apply = readers->apply;

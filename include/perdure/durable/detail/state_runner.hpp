@@ -484,6 +484,9 @@ private:
             if (refused) {
                 core_.halt(ec = refused);
                 tell({durable_event_kind::stopped, c.at, refused, "the command " + reason, {}});
+            } else if (ec == errc::result_forgotten && log()) {
+                // Members keep different numbers of results, so others may know this one.
+                log()->arrived(c.at, state.digest());
             } else if (was_whole && log()) {
                 log()->applied(c.at, ec ? ~std::uint64_t(0) : command.plain().digest(),
                                state.digest());

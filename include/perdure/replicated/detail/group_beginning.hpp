@@ -5,19 +5,25 @@
 #define PERDURE_REPLICATED_DETAIL_GROUP_BEGINNING_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/replicated/detail/group_message.hpp>
+#include <perdure/replicated/detail/tail_recovery.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/replica.hpp>
 #include <perdure/time.hpp>
 
+#include <optional>
+#include <string>
 #include <utility>
 
 namespace perdure::detail {
 
 /* Decides when a replica starts to take part.
  *
- * Whoever would begin a group alone listens first whether one exists that has this member. Its disk may be new, and its list of
- * members that of the group's first day: that it knows of nobody does not say that there is nobody.
+ * One or two founders first listen whether a group exists that has them as members. Their disks may
+ * be new, and their list of members may be that of the group's first day.
+ *
+ * A member with a damaged tail first hears the others, as tail_recovery says.
  *
  * Invariant: only a replica that has not started and has no entries joins.
  */
@@ -27,15 +33,34 @@ public:
     {
     }
 
+    /// The log has dropped a damaged tail. Call it before open().
+    void lost_tail(configuration newest)
+    {
+        tail_.emplace(std::move(newest), options_.self, replica_.log().disk());
+        if (tail_->decide() != tail_recovery::verdict::new_disk)
+            return;
+        replica_.replay_gap(); // It has no vote to keep.
+        tail_.reset();
+    }
+    /// Null unless it waits because of a damaged tail.
+    tail_recovery const* tail() const noexcept { return tail_ ? &*tail_ : nullptr; }
+
     /// @param incomplete  This disk has lost a part of the log.
     void open(time_point now, bool incomplete)
     {
+        if (tail_) {
+            begins_at_ = (time_point::max)();
+            return recover_tail(now);
+        }
         // Others call again after retry_max at the latest.
         auto const to_be_called = options_.network.retry_max + options_.consensus.election_timeout;
-        if (begins_group_alone())
+        if (may_found(1)) {
             begins_at_ = incomplete ? (time_point::max)() : now + to_be_called;
-        else
-            begin(now);
+            return;
+        }
+        if (may_found(2)) // Two founders are a minority of a group that has grown to five.
+            replica_.found_after(now + to_be_called);
+        begin(now);
     }
 
     void begin_if_due(time_point now)
@@ -44,7 +69,59 @@ public:
             begin(now);
     }
 
-    /// A member of this group calls: what it has been is to be learned from it, or from those that are listed.
+    /// Handles a message that arrives before the replica has begun.
+    void hear(message const& m, time_point now)
+    {
+        if (!tail_) {
+            if (m.group != 0)
+                join(m, now);
+        } else if (m.kind == message_kind::ask && (m.group == 0 || m.group == tail_->members().group)) {
+            tail_->hear(m.from, m.disk, m.attempt, false);
+            recover_tail(now);
+        }
+    }
+    void hear(member_id from, group_message::damaged_tail const& d, time_point now)
+    {
+        if (!tail_ || d.group != tail_->members().group)
+            return;
+        tail_->hear(from, d.disk, d.promised, true);
+        recover_tail(now);
+    }
+    /// The message for the other voters, if one is due.
+    std::optional<group_message::damaged_tail> announcement(time_point now)
+    {
+        if (!tail_ || now < announces_at_)
+            return std::nullopt;
+        announces_at_ = now + options_.consensus.election_timeout / 4;
+        return {{tail_->members().group, replica_.log().disk(), replica_.log().promised()}};
+    }
+
+    bool begun() const noexcept { return begun_; }
+    /// Until then it listens; the maximum: until a member calls.
+    time_point begins_at() const noexcept { return begins_at_; }
+    /// Empty once it has begun.
+    std::string why_it_waits() const
+    {
+        if (begun_)
+            return "";
+        if (tail_)
+            return "the end of this disk's log is damaged, so it waits for member " +
+                   tail_->silent_voters() + "; if the group works, start this member empty";
+        return begins_at_ == (time_point::max)()
+                   ? "the log of this disk is lost, and no other member has called"
+                   : "it listens whether there is a group that has this member";
+    }
+
+private:
+    /// Whether it may found a group of this size, at an address that an earlier group may know.
+    bool may_found(std::size_t founders) const
+    {
+        return replica_.members().index == 0 && replica_.log().length() == 0 &&
+               options_.joins == 0 && options_.members.size() == founders && !options_.network.listen.empty() &&
+               !options_.network.listen.ends_with(":0");
+    }
+
+    /// A member of this group calls. It has the log, or the listed members have it.
     void join(message const& m, time_point now)
     {
         BOOST_ASSERT(!begun_ && replica_.log().length() == 0);
@@ -57,25 +134,17 @@ public:
         begin(now);
     }
 
-    bool begun() const noexcept { return begun_; }
-    /// Until then it listens; the maximum: until a member calls.
-    time_point begins_at() const noexcept { return begins_at_; }
-    /// Empty once it has begun.
-    char const* why_it_waits() const noexcept
+    void recover_tail(time_point now)
     {
-        if (begun_)
-            return "";
-        return begins_at_ == (time_point::max)()
-                   ? "the log of this disk is lost, and no other member has called"
-                   : "it listens whether there is a group that has this member";
-    }
-
-private:
-    bool begins_group_alone() const
-    {
-        return replica_.members().index == 0 && replica_.log().length() == 0 &&
-               options_.members.size() == 1 && !options_.network.listen.empty() &&
-               !options_.network.listen.ends_with(":0");
+        auto const verdict = tail_->decide();
+        if (verdict == tail_recovery::verdict::wait)
+            return;
+        if (verdict == tail_recovery::verdict::new_disk)
+            replica_.replay_gap();
+        else
+            replica_.outbid(tail_->highest());
+        tail_.reset();
+        begin(now);
     }
 
     void begin(time_point now)
@@ -88,6 +157,8 @@ private:
     replicated_options const& options_;
     bool begun_ = false;
     time_point begins_at_{};
+    std::optional<tail_recovery> tail_;
+    time_point announces_at_ = (time_point::min)();
 };
 
 } // namespace perdure::detail

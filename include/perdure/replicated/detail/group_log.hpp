@@ -11,6 +11,7 @@
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/client_service.hpp>
+#include <perdure/replicated/detail/damaged_tail.hpp>
 #include <perdure/replicated/detail/forms_file.hpp>
 #include <perdure/replicated/detail/group_beginning.hpp>
 #include <perdure/replicated/detail/group_message.hpp>
@@ -23,6 +24,7 @@
 #include <perdure/replicated/detail/member_wishes.hpp>
 #include <perdure/replicated/detail/own_requests.hpp>
 #include <perdure/replicated/detail/peer_engine.hpp>
+#include <perdure/replicated/detail/peer_identities.hpp>
 #include <perdure/replicated/detail/replica_writer.hpp>
 #include <perdure/replicated/detail/replicated_engine.hpp>
 #include <perdure/replicated/detail/result_exchange.hpp>
@@ -127,12 +129,15 @@ public:
         error_code ec;
         if (phase_ != phase::open || leaving_)
             ec = phase_ == phase::stopped ? stopped_by_ : error_code(errc::closed);
+        else if (wish.who == 0 && wish.what != member_wish::kind::remove)
+            ec = explained(asio::error::invalid_argument, "a member's id, which must not be 0");
         else if (!wish.address.empty() && !host_port().parse(wish.address))
             ec = explained(asio::error::invalid_argument,
                            "a member's address, which must be host:port, such as 10.0.0.2:7001");
         if (ec)
             return as_waiting(who, executor_)->complete_all(ec);
-        wishes_.add(std::move(wish), who, after(world_.now_with_suspend(), options_.patience));
+        auto const now = world_.now_with_suspend();
+        wishes_.add(std::move(wish), who, now, after(now, options_.patience));
         wake();
     }
 
@@ -212,7 +217,23 @@ public:
             if (auto const self = weak.lock(); self && self->owner_)
                 self->owner_->not_trimmed(ec);
         };
-        log_->begin_writing(report.log, std::move(done));
+        auto const& last = replica_->log();
+        world_.async_file_job(
+            [directory = options_.directory, found = report.log, disk = last.disk(),
+             boot = last.boot()](auto& files, error_code& ec) {
+                return note_damaged_tail(files, directory, found, disk, boot, ec);
+            },
+            asio::bind_executor(executor_, [self = this->shared_from_this(), &report,
+                                            done = std::move(done)](error_code ec,
+                                                                    bool is_damaged) mutable {
+                if (!self->log_)
+                    return;
+                if (ec)
+                    return done(ec);
+                if (is_damaged)
+                    self->beginning_.lost_tail(self->replay_.newest_members());
+                self->log_->begin_writing(report.log, std::move(done));
+            }));
     }
 
     void start(durable_report&, done_function done) override
@@ -240,11 +261,12 @@ public:
         auto const patience =
             leaving_ ? (std::min)(options_.patience, 2 * options_.consensus.election_timeout)
                      : options_.patience;
-        requests_.add_command(ticket, after(world_.now_with_suspend(), patience));
-        if (forms_.guesses())
-            if (auto const r = decode_durable_record(record);
-                r && !(r->key.text.empty() && r->state.empty()))
-                last_guess_ = ticket;
+        auto const r = decode_durable_record(record);
+        bool const has_key = r && !r->key.text.empty();
+        requests_.add_command(ticket, after(world_.now_with_suspend(), patience), has_key);
+        if (forms_.guesses() && r &&
+            (has_key || !r->state.empty() || r->apply != codec_.types.apply_version))
+            last_guess_ = ticket;
         wake();
     }
     bool waits_for_others() const override { return true; }
@@ -368,7 +390,7 @@ private:
     void replayed(error_code ec)
     {
         if (owner_)
-            started(ec ? ec : replay_.end(log_->next_position(), *owner_, options_.self));
+            started(ec ? ec : replay_.end(log_->next_position(), *owner_, options_.self, options_.joins));
     }
 
     // -- the beginning
@@ -398,6 +420,8 @@ private:
                 report_->detail += ", where groups need different names and one executor";
             return;
         }
+        if (auto const* const tail = beginning_.tail())
+            call_members(*peers_, tail->members(), options_);
         phase_ = phase::open;
         snapshots_.begin_at(replica_->point());
     }
@@ -429,6 +453,7 @@ private:
         });
         beginning_.begin_if_due(now);
         if (!beginning_.begun()) {
+            announce_damage(now);
             prepare_closing(now);
             if (phase_ == phase::open)
                 sleep(
@@ -454,6 +479,8 @@ private:
         }
         if (todo.fetch != 0)
             snapshots_.exchange().fetch(todo.fetch_from, todo.fetch);
+        if (wishes_.confirmed(todo.reads))
+            wake();
         // The program is told last: it may do anything with us.
         auto const reads = todo.reads;
         auto const until = todo.deadline;
@@ -461,6 +488,8 @@ private:
             fail(ec, {});
         if (phase_ == phase::open && requests_.has_questions(reads) && owner_->confirmed(reads, {}))
             requests_.end_questions(reads);
+        if (phase_ == phase::open)
+            compare_logs();
         if (phase_ == phase::open)
             prepare_closing(now);
         if (phase_ == phase::open)
@@ -518,8 +547,12 @@ private:
             return run_on(executor_, [self = this->shared_from_this(), ec] {
                 self->fail(ec, "the log of this member");
             });
-        if (writer_.unwritten_bytes() >= options_.consensus.bytes_waiting_max && log_->is_full())
-            peers_->set_reading(false); // What others say would go to memory until there is space.
+        // A disk that is full or stalls would leave all that the others send in memory.
+        auto const now = world_.now_with_suspend();
+        writing_since_ = (std::min)(writing_since_, now);
+        if (writer_.unwritten_bytes() >= options_.consensus.bytes_waiting_max &&
+            (log_->is_full() || now - writing_since_ > 4 * options_.consensus.election_timeout))
+            peers_->set_reading(false);
     }
 
     void written(error_code ec, position first, std::size_t count) override
@@ -530,6 +563,8 @@ private:
             ec = writer_.written(first, count, *log_);
         if (ec)
             return fail(ec, "the log of this member");
+        writing_since_ =
+            writer_.unwritten_bytes() == 0 ? (time_point::max)() : world_.now_with_suspend();
         peers_->set_reading(true);
         turn();
     }
@@ -541,12 +576,36 @@ private:
         auto const differs = results_.hear(with, theirs);
         if (differs == 0)
             return;
-        auto const all = replica_->members().voters().size();
-        bool const stops = options_.stops_when_different && results_.differing().size() > all / 2;
+        bool const stops = options_.stops_when_different &&
+                           is_majority(replica_->members(), [this](member_id id) {
+                               return results_.differing().contains(id);
+                           });
         owner_->differs(differs, "member " + std::to_string(with) +
                                      " came to another result; do both have the same program?");
         if (stops)
             fail(errc::wrong_type, "the results of this member differ from those of a majority",
+                 std::chrono::milliseconds(50));
+    }
+
+    void announce_damage(time_point now)
+    {
+        if (auto const d = beginning_.announcement(now))
+            for (auto const id : beginning_.tail()->members().voters())
+                if (id != options_.self)
+                    peers_->send(id, 0, encode_fields(group_message::kind::damaged_tail, *d));
+    }
+
+    void compare_logs()
+    {
+        if (is_majority(replica_->members(), [this](member_id id) {
+                auto const* const r = replica_->others().find(id);
+                return r && r->diverged != 0;
+            }))
+            fail(explained(errc::acknowledged_data_lost,
+                           "the log of this member, which differs from that of a majority"),
+                 "a majority has chosen other entries than this member, so a member's disk was "
+                 "restored from a copy; keep this directory for its commands, and start this "
+                 "member with an empty one",
                  std::chrono::milliseconds(50));
     }
 
@@ -564,8 +623,22 @@ private:
     /// Members, or what they read, may be others than before.
     void look_at_forms()
     {
+        auto const before = forms_.apply_version();
         if (replica_->has_caught_up() && forms_.look(replica_->members().members))
             forms_file_->write();
+        if (forms_.apply_version() != before) // Others may not be connected to all members.
+            for (auto const& m : replica_->members().members)
+                if (m.id != options_.self)
+                    send_forms(m.id);
+    }
+
+    void send_forms(member_id to)
+    {
+        auto forms = group_message::begin(group_message::kind::forms);
+        byte_writer out(forms);
+        out.bytes(forms_.said());
+        out.u64(identity());
+        peers_->send(to, 0, forms);
     }
 
     /// Commands that were written for the forms that a new disk has guessed must not reach members that read less.
@@ -587,26 +660,14 @@ private:
         if (all.empty() || phase_ != phase::open)
             return;
         auto const bytes = all.subspan(1);
-        switch (static_cast<group_message::kind>(all.front())) {
-        case group_message::kind::consensus: {
-            error_code ec;
-            auto m = decode_message(shared_bytes::copy(bytes), ec);
-            if (ec || m.from != from)
-                return;
-            if (forms_.guesses() && !forms_.has_heard(from)) {
-                if (group_message::channel_of(m.kind) == 0) // Its forms would have come first.
-                    correct_guess([this] { forms_.hear_nothing(); });
-                else if (last_guess_ != 0)
-                    return; // They may still come. It is sent again.
-                if (phase_ != phase::open)
-                    return;
-            }
-            if (beginning_.begun())
-                replica_->receive(std::move(m), world_.now_with_suspend());
-            else if (m.group != 0)
-                beginning_.join(m, world_.now_with_suspend());
+        auto const kind = static_cast<group_message::kind>(all.front());
+        if (kind == group_message::kind::forms)
+            identities_.names_group(from, group_message::decode_group(bytes));
+        if (kind != group_message::kind::consensus && is_of_other_group(from))
             return;
-        }
+        switch (kind) {
+        case group_message::kind::consensus:
+            return consensus_received(from, bytes);
         case group_message::kind::snapshot_ask:
             return snapshots_.give(from, bytes);
         case group_message::kind::snapshot_part:
@@ -627,14 +688,46 @@ private:
         case group_message::kind::forms:
             correct_guess([&] { forms_.hear(from, bytes); });
             return phase_ == phase::open ? look_at_forms() : void();
+        case group_message::kind::damaged_tail:
+            if (auto const d = decode_fields<group_message::damaged_tail>(bytes))
+                beginning_.hear(from, *d, world_.now_with_suspend());
+            return;
         case group_message::kind::hello:
         case group_message::kind::command:
         case group_message::kind::query:
-            return clients_->received(from, static_cast<group_message::kind>(all.front()), bytes);
+            return clients_->received(from, kind, bytes);
         case group_message::kind::welcome:
         case group_message::kind::answer:
             return;
         }
+    }
+    bool is_of_other_group(member_id peer) const
+    {
+        return replica_->is_other_group(identities_.group_of(peer));
+    }
+    void consensus_received(member_id from, std::span<std::byte const> bytes)
+    {
+        error_code ec;
+        auto m = decode_message(shared_bytes::copy(bytes), ec);
+        if (ec || m.from != from)
+            return;
+        identities_.names_group(from, m.group);
+        if (is_of_other_group(from))
+            return;
+        if (identities_.names_disk(from, m.disk))
+            results_.forget(from);
+        if (forms_.guesses() && !forms_.has_heard(from)) {
+            if (group_message::channel_of(m.kind) == 0) // Its forms would have come first.
+                correct_guess([this] { forms_.hear_nothing(); });
+            else if (last_guess_ != 0)
+                return; // They may still come. It is sent again.
+            if (phase_ != phase::open)
+                return;
+        }
+        if (beginning_.begun())
+            replica_->receive(std::move(m), world_.now_with_suspend());
+        else
+            beginning_.hear(m, world_.now_with_suspend());
     }
     void messages_end() override
     {
@@ -643,14 +736,13 @@ private:
     }
     void peer_connected(member_id who, std::uint64_t /*boot*/) override
     {
-        auto forms = group_message::begin(group_message::kind::forms);
-        byte_writer(forms).bytes(forms_.said());
-        peers_->send(who, 0, forms);
+        send_forms(who);
         reachable(who, true);
     }
     void peer_disconnected(member_id who) override
     {
         forms_.disconnected(who);
+        identities_.disconnected(who);
         clients_->disconnected(who);
     }
     void peer_written(member_id who) override { clients_->written(who); }
@@ -734,6 +826,7 @@ private:
     own_requests requests_{*replica_};
     result_exchange results_{options_.self, *replica_, *peers_};
     member_wishes wishes_;
+    peer_identities identities_;
     std::shared_ptr<forms_file<World>> forms_file_;
     member_forms& forms_ = forms_file_->forms;
     std::uint64_t last_guess_ = 0; ///< The ticket of a command; see correct_guess().
@@ -741,6 +834,7 @@ private:
     phase phase_ = phase::initial;
     error_code stopped_by_;
     bool awake_ = false; ///< A turn was posted.
+    time_point writing_since_ = (time_point::max)(); ///< The disk has not answered since then.
     std::vector<std::byte> buffer_;
     alarm<World> timer_;
     typename World::timer last_words_; ///< No alarm, because it also acts when it is cancelled.

@@ -31,7 +31,9 @@
  *   6 results        2 size of the rest, and the fields of a result_digest: this is what my commands came to
  *   7 results_ask    the same, without a sum: what did yours come to?
  *   8 forms          the forms of commands that I read, and those that I use: member_forms.hpp
+ *                    8 my group, or 0. Releases up to 0.3.0 leave it out
  *   9 to 13          between clients and members: client_message.hpp
+ *  14 damaged_tail   8 group, 8 disk, 12 promised ballot: I am up, but take no part yet: tail_recovery.hpp
  *
  * What a newer version adds behind the fields of 2 and 4 to 8 is skipped, as is what begins with another byte.
  */
@@ -50,7 +52,8 @@ enum class kind : std::uint8_t {
     welcome,
     command,
     query,
-    answer
+    answer,
+    damaged_tail
 };
 
 /// Neither snapshots nor the log hold up the rest: who waits for long entries still hears that the leader lives.
@@ -92,6 +95,13 @@ struct numbered_wish {
     {
         io(w.number, w.wish.what, w.wish.who, w.wish.role, w.wish.address);
     }
+};
+
+struct damaged_tail {
+    std::uint64_t group = 0;
+    std::uint64_t disk = 0;
+    ballot promised{};
+    static void fields(auto& io, auto& d) { io(d.group, d.disk, d.promised); }
 };
 
 /// On shared connections, a process's groups by the numbers that it has given them: see shared_link.
@@ -159,6 +169,16 @@ inline std::optional<result_digest> decode_results(std::span<std::byte const> by
     byte_reader in(bytes);
     auto const d = get_fields<result_digest>(in);
     return in.ok() && d.after < d.up_to ? std::optional(d) : std::nullopt;
+}
+
+/// The group that a message of forms names; 0: none.
+inline std::uint64_t decode_group(std::span<std::byte const> forms)
+{
+    byte_reader in(forms);
+    in.sized_bytes(in.remaining());
+    in.sized_bytes(in.remaining());
+    auto const group = in.u64();
+    return in.ok() ? group : 0;
 }
 
 inline std::optional<snapshot_ask> decode_ask(std::span<std::byte const> bytes)

@@ -15,6 +15,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <span>
 #include <string>
 #include <typeinfo>
@@ -66,15 +67,27 @@ public:
     }
 
     /// @param next  the position after the log's last record.
-    error_code end(position next, log_owner& owner, member_id self)
+    error_code end(position next, log_owner& owner, member_id self, std::uint64_t joins)
     {
         if (!failed_) {
             pass_gap(next);
             examine_commands(owner);
         }
         if (!failed_)
-            examine_disk(self);
+            examine_disk(self, joins);
         return failed_;
+    }
+
+    /// The last configuration on this disk, which may not be chosen.
+    configuration newest_members() const
+    {
+        auto const& all = replica_.log();
+        auto newest = replica_.members();
+        error_code ignored;
+        for (auto i = (std::max)(all.base(), loaded_); i++ < all.length();)
+            if (all[i].kind == entry_kind::configuration)
+                newest = decode_configuration(all[i].bytes.view(), ignored);
+        return newest;
     }
 
     /// The last entry of the snapshot.
@@ -108,14 +121,17 @@ private:
     }
 
     /// With another member's directory, this one would count as lost, and two members would number their commands alike.
-    void examine_disk(member_id self)
+    void examine_disk(member_id self, std::uint64_t joins)
     {
         auto const& all = replica_.log();
-        auto newest = replica_.members();
-        error_code ignored;
-        for (auto i = (std::max)(all.base(), loaded_); i++ < all.length();)
-            if (all[i].kind == entry_kind::configuration)
-                newest = decode_configuration(all[i].bytes.view(), ignored);
+        auto const newest = newest_members();
+        if (joins != 0 && newest.group != 0 && newest.group != joins) {
+            failed_ = errc::wrong_cluster;
+            report_->detail = "it is a directory of group " + std::to_string(newest.group) +
+                              ", but joins is " + std::to_string(joins) +
+                              "; correct joins, or give this member an empty directory";
+            return;
+        }
         for (auto const& m : newest.members)
             if (m.id != self && m.disk != 0 && m.disk == all.disk()) {
                 failed_ = errc::wrong_member;

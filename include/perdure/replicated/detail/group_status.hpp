@@ -16,6 +16,24 @@
 
 namespace perdure::detail {
 
+/// The reason why a member with an empty disk has no group yet. Empty if a founding is to come.
+inline std::string why_not_joined(replica const& r, replica_options const& o, time_point now)
+{
+    if (o.joins != 0)
+        return "this member is empty, and waits for a member of group " + std::to_string(o.joins);
+    auto group = r.called_by(now);
+    for (auto const& other : r.others().reports())
+        if (other.group != 0)
+            return "this member is empty, and joins the group of member " + std::to_string(other.id);
+        else if (group == 0)
+            group = other.called_by;
+    if (group == 0)
+        return {};
+    return "group " + std::to_string(group) +
+           " has a member at an address of this list; to join it, set `joins`, and to found a new "
+           "group, remove that member there";
+}
+
 /// @param lost  So many voters have another disk than the group knows.
 inline std::string why_no_leader(replica const& r, member_id self, std::size_t all,
                                  std::size_t reachable, std::size_t lost)
@@ -46,6 +64,7 @@ inline replicated_status status_of(replica const& r, replica_options const& o, t
     auto const& members = r.members();
     replicated_status s;
     s.self = o.self;
+    s.identity = members.group;
     s.leader = open ? r.leader(now) : 0;
     s.applied = r.point().index;
     s.chosen = r.log().chosen();
@@ -61,19 +80,24 @@ inline replicated_status status_of(replica const& r, replica_options const& o, t
         one.role = m.role;
         one.length = r.log().length();
         one.reachable = open;
+        if (m.id == o.self && members.index != 0 && m.disk != r.log().disk() &&
+            m.role == member_role::voter)
+            one.role = member_role::joining;
         if (m.id != o.self) {
             auto const* const said = r.others().find(m.id);
             one.length = said ? said->length : 0;
             one.reachable = said && said->asked >= now - o.election_timeout;
+            one.differs = said ? said->diverged : 0;
             if (one.reachable && said->disk != m.disk)
                 one.role = member_role::joining; // The voter was its machine with the disk before.
         }
-        lost += m.role == member_role::voter && members.index != 0 &&
-                (m.id == o.self ? r.log().disk() != m.disk : one.role != m.role);
+        lost += m.role == member_role::voter && members.index != 0 && one.role != m.role;
         one.lag = s.chosen - (std::min)(s.chosen, one.length);
         reachable += one.reachable && m.role == member_role::voter;
     }
-    if (s.leader == 0)
+    if (s.leader == 0 && open && members.index == 0)
+        s.why_no_leader = why_not_joined(r, o, now);
+    if (s.leader == 0 && s.why_no_leader.empty())
         s.why_no_leader =
             open ? why_no_leader(r, o.self, s.members.size(), reachable, lost) : stands_still;
     return s;

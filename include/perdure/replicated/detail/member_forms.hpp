@@ -74,14 +74,21 @@ public:
         if (!reads || !uses)
             return;
         connected_[from] = std::move(*reads);
-        if (kept_ || silent_member_)
+        if (silent_member_)
             return;
+        // A member uses an apply_version only once all members know it. So one witness is enough.
         auto common = used_;
+        auto const apply = (std::max)(used_.apply, (std::min)(uses->apply, own_.apply));
+        if (kept_) {
+            common.apply = apply;
+            return use(std::move(common));
+        }
         common.keys = own_.keys;
         for (auto const& state : own_.beside)
             if (!find_forms(common.beside, state.name))
                 common.beside.push_back(state); // If that one uses it.
         restrict_to(common, *uses);
+        common.apply = apply;
         for (auto const& [id, forms] : connected_)
             restrict_to(common, forms);
         use(std::move(common));
@@ -89,6 +96,7 @@ public:
     /// It is not known yet what the group uses, so used() may have more than others read.
     bool guesses() const noexcept { return !kept_; }
     bool has_heard(member_id who) const { return connected_.contains(who); }
+    std::uint8_t apply_version() const noexcept { return used_.apply; }
     /// While it guesses: a member has begun with another message, so it has perdure 0.2.
     void hear_nothing()
     {
@@ -111,9 +119,9 @@ public:
             common = used_;
             raise_to(common, known);
         }
+        bool const outdated = kept_ != common || !written_;
+        kept_ = common;
         use(std::move(common));
-        bool const outdated = kept_ != used_ || !written_;
-        kept_ = used_;
         written_ = true;
         return outdated;
     }
@@ -122,7 +130,7 @@ public:
     void not_written() { written_ = false; }
 
     /// What commands are written in; null: as this program would.
-    command_forms const* used() const noexcept { return as_own_ ? nullptr : &used_; }
+    command_forms const* used() const noexcept { return as_own_ ? nullptr : &writable_; }
 
     /// Whether a member's program does not read all that this one could write.
     bool is_older(member_id who) const
@@ -173,13 +181,29 @@ private:
     void use(command_forms forms)
     {
         used_ = std::move(forms);
-        as_own_ = used_ == own_;
+        writable_ = used_;
+        as_own_ = used_ == own_; // That includes `keys`.
+        if (kept_)
+            restrict_numbers(*kept_);
+        for (auto const& [id, forms] : connected_)
+            restrict_numbers(forms);
+    }
+
+    /// Release 0.2 reads numbered commands, and tells nothing. So these are held back only for a
+    /// program that has said that it lacks exactly_once.
+    void restrict_numbers(command_forms const& reads)
+    {
+        writable_.numbers = writable_.numbers && (reads.keys || !own_.keys);
+        for (auto& state : writable_.beside)
+            if (auto const* const theirs = find_forms(reads.beside, state.name))
+                state.numbers = state.numbers && theirs->keys;
     }
 
     member_id self_;
     command_forms own_;
     command_forms used_;
-    bool as_own_ = false;               ///< They are equal. Each command asks for it.
+    command_forms writable_; ///< used_, and whether numbered commands are read.
+    bool as_own_ = false;               ///< used_ equals own_. Each command asks for it.
     std::optional<command_forms> kept_; ///< In the file, once it is known what the group uses.
     bool written_ = true;
     bool silent_member_ = false;                   ///< See hear_nothing().

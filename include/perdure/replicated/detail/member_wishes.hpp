@@ -8,6 +8,7 @@
 #include <perdure/replicated/detail/replicated_engine.hpp>
 #include <perdure/replicated/replica.hpp>
 #include <perdure/time.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -17,13 +18,18 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/* How an operator wants the members to be, until they are so. Only the leader can bring that about, so others ask it, again and again:
- * asking twice is asking once.
+/* An operator's requests to change the members or the leader, each until it has an outcome.
+ *
+ * A request begins with a read barrier, so that it is never judged by an outdated configuration.
+ * Only the leader can carry it out, so other members send it there again and again. A repeated
+ * request has no further effect.
  */
 class member_wishes {
 public:
@@ -35,41 +41,34 @@ public:
 
     bool empty() const { return all_.empty(); }
 
-    void add(member_wish wish, arriving<>& who, time_point deadline)
+    void add(member_wish wish, arriving<>& who, time_point now, time_point deadline)
     {
         auto& w = *all_.emplace_back(std::make_unique<open_wish>(executor_));
         w.asked = {++last_, std::move(wish)};
+        w.barrier = replica_->read();
+        w.began = now;
         w.deadline = deadline;
         w.waiting.push_made(who);
+    }
+
+    /// The replica has confirmed the reads up to this ticket. @returns whether a request waited for that.
+    bool confirmed(std::uint64_t ticket)
+    {
+        auto const before = std::exchange(confirmed_, ticket);
+        return std::ranges::any_of(
+            all_, [&](auto const& w) { return w->barrier > before && w->barrier <= ticket; });
     }
 
     /// Does what can be done now. `send(leader, numbered_wish)` passes one on.
     template <class Send>
     void fulfil(time_point now, Send send)
     {
-        auto const leader = replica_->leader(now);
-        for (auto i = all_.begin(); i != all_.end();) {
-            auto& w = **i;
-            error_code ec;
-            bool done = fulfilled(w.asked.wish, now);
-            if (done) {
-                done = w.asked.wish.what == member_wish::kind::lead || now >= w.deadline ||
-                       (replica_->has_stored_members() && others_know_members(now));
-            } else if (now >= w.deadline) {
-                ec = errc::timed_out;
-                done = true;
-            } else if (now >= w.next_try && leader != 0) {
-                w.next_try = now + pause_;
-                done = leader == self_ && !grant(w.asked.wish, now);
-                if (done)
-                    ec = asio::error::invalid_argument;
-                else if (leader != self_)
-                    send(leader, w.asked);
-            }
-            if (done)
-                w.waiting.complete_all(ec);
-            i = done ? all_.erase(i) : i + 1;
-        }
+        std::erase_if(all_, [&](auto const& w) {
+            auto const outcome = advance(*w, now, send);
+            if (outcome)
+                w->waiting.complete_all(*outcome);
+            return outcome.has_value();
+        });
     }
 
     /// Begins it, if this member leads. @returns false if it never can be.
@@ -98,7 +97,7 @@ public:
     {
         std::erase_if(all_, [&](auto const& w) {
             if (w->asked.number == number)
-                w->waiting.complete_all(asio::error::invalid_argument);
+                w->waiting.complete_all(refusal_of(w->asked.wish));
             return w->asked.number == number;
         });
     }
@@ -115,7 +114,9 @@ private:
     struct open_wish {
         explicit open_wish(asio::any_io_executor const& e) : waiting(e) {}
         group_message::numbered_wish asked{};
-        time_point deadline{}, next_try{};
+        std::uint64_t barrier = 0; ///< The ticket of its read.
+        time_point began{}, deadline{}, next_try{};
+        bool is_sent = false; ///< The leader may have begun it.
         waiter_queue<void(error_code)> waiting;
     };
 
@@ -133,13 +134,91 @@ private:
         return true;
     }
 
-    /* Until they know that a change is chosen, they need a quorum of the members before it. The operator may switch one of these off
-     * as soon as we answer.
+    /// @returns the outcome, if the request has one by now.
+    template <class Send>
+    std::optional<error_code> advance(open_wish& w, time_point now, Send& send)
+    {
+        auto const& wish = w.asked.wish;
+        bool const is_late = now >= w.deadline;
+        bool const is_current = w.barrier <= confirmed_;
+        if (is_current && fulfilled(wish, now)) {
+            if (wish.what == member_wish::kind::lead ||
+                (is_stored_by_quorum() && (is_late || others_know_members(now))))
+                return error_code();
+            return is_late ? std::optional<error_code>(errc::timed_out) : std::nullopt;
+        }
+        if (is_late)
+            return errc::timed_out;
+        auto const leader = replica_->leader(now);
+        if (!is_current || leader == 0 || now < w.next_try)
+            return std::nullopt;
+        if (auto const* const holder = holder_of_address(wish); holder && !w.is_sent) {
+            auto const* const r = replica_->others().find(holder->id);
+            if (!r || r->asked >= w.began)
+                return explained(asio::error::invalid_argument,
+                                 "the address " + wish.address + ", at which member " +
+                                     std::to_string(holder->id) +
+                                     " answers; give each member its own");
+            if (now < w.began + pause_)
+                return std::nullopt; // Its silence does not say yet that it is gone.
+        }
+        w.next_try = now + pause_;
+        w.is_sent = true;
+        if (leader != self_)
+            send(leader, w.asked);
+        else if (!grant(wish, now))
+            return refusal_of(wish);
+        return std::nullopt;
+    }
+
+    /// The member that has the address which a new one shall get; null if there is none.
+    configured_member const* holder_of_address(member_wish const& w) const
+    {
+        auto const& all = replica_->members();
+        if (w.address.empty() || w.address.ends_with(":0") || all.find(w.who))
+            return nullptr;
+        auto const holder = std::ranges::find(all.members, w.address, &configured_member::address);
+        return holder == all.members.end() ? nullptr : &*holder;
+    }
+
+    /// The error for a request that the leader has refused.
+    error_code refusal_of(member_wish const& w) const
+    {
+        auto text = "member " + std::to_string(w.who);
+        auto const* const m = replica_->members().find(w.who);
+        if (w.what == member_wish::kind::lead)
+            text += m ? ", which has no vote; hand over to a voter"
+                      : ", which is not in the group; hand over to a voter";
+        else if (w.what == member_wish::kind::remove || w.role != member_role::voter)
+            text += ", without whose vote the group would have no quorum; add a voter first";
+        else
+            text += ", whose vote consensus.sizes does not allow; add it as an observer";
+        return explained(asio::error::invalid_argument, std::move(text));
+    }
+
+    /* Voters that do not know that a change is chosen still need a quorum of the earlier members.
+     * The operator may switch one of those off as soon as the call succeeds. So a quorum of the new
+     * voters must know it, also after a power cut.
      */
+    bool is_stored_by_quorum() const
+    {
+        auto const& all = replica_->members();
+        if (all.index == 0 || !replica_->has_stored_members())
+            return false;
+        auto const stored = count_voters(all, [&](member_id id) {
+            auto const* const r = replica_->others().find(id);
+            return r ? pulse::counts(*r, all) && r->stored >= all.index
+                     : all.find(id, replica_->log().disk()) != nullptr;
+        });
+        auto const [promises, acceptances] = quorum_system(all.voters(), all.sizes).sizes();
+        return stored >= (std::max)(promises, acceptances);
+    }
+
+    /// Whether all voters that answer know the change. Then the group can lose any one of them.
     bool others_know_members(time_point now) const
     {
         return std::ranges::all_of(replica_->others().reports(), [&](member_report const& r) {
-            return r.asked < now - pause_ || r.chosen >= replica_->members().index ||
+            return r.asked < now - pause_ || r.stored >= replica_->members().index ||
                    !pulse::counts(r, replica_->members());
         });
     }
@@ -150,6 +229,7 @@ private:
     std::chrono::nanoseconds pause_; ///< Before the leader is asked again.
     std::vector<std::unique_ptr<open_wish>> all_;
     std::uint64_t last_ = 0;
+    std::uint64_t confirmed_ = 0; ///< The ticket of the last read that is done.
 };
 
 } // namespace perdure::detail

@@ -29,10 +29,12 @@ class own_requests {
 public:
     explicit own_requests(replica& r) : replica_(r) {}
 
-    void add_command(std::uint64_t ticket, time_point deadline)
+    /// @param expires  The command has an idempotency key. A copy that came after the group has
+    ///                 forgotten that key would take effect again.
+    void add_command(std::uint64_t ticket, time_point deadline, bool expires = false)
     {
         BOOST_ASSERT(ticket > (commands_.empty() ? 0 : commands_.back().ticket));
-        commands_.push_back({ticket, deadline});
+        commands_.push_back({ticket, deadline, expires});
     }
     void add_question(std::uint64_t ticket, time_point deadline)
     {
@@ -106,9 +108,11 @@ public:
     std::vector<decided_command>& end_overdue_commands(time_point now)
     {
         decided_.clear();
-        for (; !commands_.empty() && commands_.front().deadline <= now; commands_.pop_front())
-            end_command(replica_.withdraw(commands_.front().ticket) ? errc::unavailable
-                                                                    : errc::timed_out);
+        for (; !commands_.empty() && commands_.front().deadline <= now; commands_.pop_front()) {
+            auto const& c = commands_.front();
+            bool const unsent = c.expires ? replica_.expire(c.ticket) : replica_.withdraw(c.ticket);
+            end_command(unsent ? errc::unavailable : errc::timed_out);
+        }
         return decided_;
     }
     std::vector<decided_command>& end_all_commands()
@@ -141,6 +145,7 @@ private:
     struct waiting {
         std::uint64_t ticket;
         time_point deadline;
+        bool expires = false;
     };
 
     /// The first of ours, without a result.

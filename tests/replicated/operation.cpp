@@ -1,0 +1,461 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// Groups under an operator's calls and mistakes, and with disks that are lost, damaged or set back.
+
+#include "support/catch.hpp"
+#include <perdure/replicated/replicated.hpp>
+#include <perdure/simulation/cluster.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+using namespace perdure;
+using namespace std::chrono_literals;
+
+namespace {
+
+/// Counts the bytes of its commands.
+struct letters {
+    static constexpr bool exactly_once = true;
+    long count = 0;
+    long apply(std::string const& text) { return count += static_cast<long>(text.size()); }
+    void serialize(auto& archive, unsigned) { archive & count; }
+};
+
+struct ending {
+    std::optional<error_code> ec{};
+    long value = 0;
+};
+using pending = std::shared_ptr<ending>;
+using tuning = std::function<void(replicated_options&)>;
+
+/// Members on simulated machines, whose names are their ids. Member 1 leads at first.
+struct site {
+    using member = basic_replicated<letters, std::string, simulation::world>;
+
+    explicit site(member_id count, tuning t = {}) : tune(std::move(t))
+    {
+        for (member_id id = 1; id <= count; ++id)
+            listed.push_back(address(id));
+        for (member_id id = 1; id <= count; ++id)
+            install(id);
+        pass(2s);
+        REQUIRE(!wait(hand_over(1, 1)).ec->failed());
+    }
+
+    static std::string name(member_id id) { return std::to_string(id); }
+    member_address address(member_id id)
+    {
+        return {id, machines.address(name(id)).to_string() + ":7000"};
+    }
+    /// The machine keeps the list of members that it has now.
+    void install(member_id id)
+    {
+        machines.add(name(id), [this, id, list = listed](simulation::world const& w) {
+            replicated_options o{.directory = "state", .self = id, .members = list, .patience = 3s};
+            if (tune)
+                tune(o);
+            auto m = std::make_shared<member>(w, std::move(o));
+            members[id] = m;
+            m->async_open([this, id](error_code ec, replicated_report const&) { opened[id] = ec; });
+            return m;
+        });
+    }
+    member& operator[](member_id id)
+    {
+        REQUIRE(machines.run_until([&] { return opened.contains(id); }, 10s));
+        return *members.at(id).lock();
+    }
+    void start(member_id id)
+    {
+        opened.erase(id);
+        machines.restart(name(id));
+    }
+    void crash(member_id id) { machines.crash(name(id)); }
+    void wipe(member_id id)
+    {
+        crash(id);
+        machines.wipe(name(id));
+    }
+    void grow(member_id id)
+    {
+        listed.push_back(address(id));
+        install(id);
+        REQUIRE(!wait(add(1, address(id))).ec->failed());
+    }
+    void pass(simulation::duration time) { machines.run_for(time); }
+
+    template <class Start>
+    static pending call(Start start)
+    {
+        auto e = std::make_shared<ending>();
+        start([e](error_code ec, auto... value) { *e = {ec, value...}; });
+        return e;
+    }
+    pending execute(member_id on, std::size_t size)
+    {
+        return call([&](auto done) { (*this)[on].async_execute(std::string(size, 'x'), done); });
+    }
+    template <class Identity>
+    pending once(member_id on, Identity const& identity, std::size_t size)
+    {
+        return call([&](auto done) {
+            (*this)[on].async_execute_once(identity, std::string(size, 'x'), done);
+        });
+    }
+    pending query(member_id on)
+    {
+        return call([&](auto done) {
+            (*this)[on].async_query([](letters const& l) { return l.count; }, done);
+        });
+    }
+    pending add(member_id on, member_address const& who)
+    {
+        return call([&](auto done) { (*this)[on].async_add_member(who, member_role::voter, done); });
+    }
+    pending remove(member_id on, member_id who)
+    {
+        return call([&](auto done) { (*this)[on].async_remove_member(who, done); });
+    }
+    pending hand_over(member_id on, member_id to)
+    {
+        return call([&](auto done) { (*this)[on].async_hand_over(to, done); });
+    }
+    ending wait(pending const& p)
+    {
+        REQUIRE(machines.run_until([&] { return p->ec.has_value(); }, 30s));
+        return *p;
+    }
+    /// The result of an operation that must succeed.
+    long result(pending const& p)
+    {
+        auto const e = wait(p);
+        REQUIRE(*e.ec == error_code());
+        return e.value;
+    }
+    member_status seen(member_id by, member_id id) { return (*this)[by].status().members.at(id - 1); }
+
+    /// Flips a bit in the last write of a member's log.
+    void damage_tail(member_id id)
+    {
+        auto& disk = machines.disk(name(id));
+        std::pair<std::string, std::size_t> last;
+        for (auto const& path : disk.paths()) {
+            auto const bytes = disk.contents(path);
+            auto const end = std::find_if(bytes.rbegin(), bytes.rend(),
+                                          [](std::byte b) { return b != std::byte{}; });
+            if (auto const used = static_cast<std::size_t>(bytes.rend() - end);
+                path.ends_with(".seg") && used > wal_format::page_bytes + 512)
+                last = std::max(last, std::pair(path, used));
+        }
+        REQUIRE(last.second != 0);
+        disk.flip(last.first, last.second - 200);
+    }
+    /// Keeps a member's disk busy for about so many milliseconds.
+    void occupy_disk(member_id id, int milliseconds, std::function<void()> const& then)
+    {
+        machines.world_of(name(id)).async_file_job(
+            [milliseconds](auto& files, error_code& ec) {
+                for (int i = 0; i != milliseconds; ++i)
+                    files.sync_directory("state", ec);
+            },
+            [then](error_code) { then(); });
+    }
+
+    tuning tune;
+    std::vector<member_address> listed;
+    std::map<member_id, std::weak_ptr<member>> members;
+    std::map<member_id, error_code> opened;
+    simulation::cluster machines{1};
+};
+
+} // namespace
+
+TEST_CASE("operation: every member refuses an impossible change, and names the reason")
+{
+    site s(3);
+    member_id const on = GENERATE(1U, 2U);
+    auto const reason = [&](pending const& p) {
+        auto const before = s.machines.now();
+        auto const ec = *s.wait(p).ec;
+        CHECK(ec == asio::error::invalid_argument);
+        CHECK(s.machines.now() - before < 100ms);
+        return ec.what();
+    };
+    CHECK_THAT(reason(s.add(on, {0, s.address(4).address})), Catch::Contains("must not be 0"));
+    CHECK_THAT(reason(s.add(on, {4, s.address(3).address})), Catch::Contains("member 3 answers"));
+    CHECK_THAT(reason(s.hand_over(on, 9)), Catch::Contains("member 9, which is not in the group"));
+    CHECK(s[1].status().members.size() == 3);
+}
+
+TEST_CASE("operation: a member that lags does not judge a change by its old list")
+{
+    site s(3);
+    s.crash(3);
+    s.grow(4);
+    s.start(3);
+    s.result(s.remove(3, 4));
+    CHECK(s[1].status().members.size() == 3);
+}
+
+TEST_CASE("operation: a removal succeeds only once a quorum of the new voters has stored it")
+{
+    site s(2);
+    auto const removal = s.remove(1, 1);
+    REQUIRE(s.machines.run_until([&] { return s[1].status().members.size() == 1; }, 1s));
+    s.crash(2);
+    CHECK(*s.wait(removal).ec == errc::timed_out);
+    s.start(2);
+    s.result(s.remove(1, 1));
+    s.crash(1);
+    s.start(2);
+    CHECK(s.result(s.execute(2, 5)) == 5);
+}
+
+TEST_CASE("operation: a new disk gets its vote under load, although it always lags")
+{
+    auto const message_bytes = GENERATE(std::size_t{100}, std::size_t{100'000});
+    std::function<void()> load, delay;
+    site s(3, [=](replicated_options& o) { o.consensus.message_bytes = message_bytes; });
+    load = [&] {
+        s.members[1].lock()->async_execute(std::string(200, 'x'), [&](error_code ec, long) {
+            if (!ec)
+                load();
+        });
+    };
+    delay = [&] { s.occupy_disk(3, 5, delay); };
+    s.wipe(3);
+    load();
+    load();
+    s.start(3);
+    s[3];
+    delay();
+    s.pass(500ms);
+    CHECK(s.seen(1, 3).role == member_role::joining);
+    CHECK(s.seen(3, 3).role == member_role::joining);
+    CHECK(s.machines.run_until([&] { return s.seen(1, 3).role == member_role::voter; }, 2s));
+    delay = [] {};
+}
+
+TEST_CASE("operation: a member whose disk stalls stops reading")
+{
+    site s(3, [](replicated_options& o) { o.consensus.bytes_waiting_max = 10'000; });
+    s.occupy_disk(3, 8'000, [] {});
+    for (int i = 0; i != 40; ++i, s.pass(100ms))
+        s.result(s.execute(1, 1'000));
+    CHECK(s[3].state().count < 20'000);
+    s.pass(10s);
+    CHECK(s.result(s.query(3)) == 40'000);
+}
+
+TEST_CASE("operation: the leader's log does not grow by commands that are sent again")
+{
+    site s(3, [](replicated_options& o) { o.patience = 1min; });
+    s.pass(1s);
+    auto const before = s.seen(1, 1).length;
+    s.occupy_disk(2, 10'000, [] {});
+    s.occupy_disk(3, 10'000, [] {});
+    auto const stalled = s.execute(2, 5);
+    s.pass(8s);
+    CHECK(s.seen(1, 1).length == before + 1);
+    CHECK(s.result(stalled) == 5);
+}
+
+TEST_CASE("operation: a member learns that it was removed while it was down")
+{
+    auto const needs_snapshot = GENERATE(false, true);
+    site s(3, [=](replicated_options& o) {
+        o.consensus.bytes_kept = 0;
+        o.storage.snapshot_every_bytes = needs_snapshot ? 100 : 1'000'000;
+    });
+    member_id const gone = GENERATE(1U, 3U);
+    s.crash(gone);
+    s.result(s.remove(2, gone));
+    for (int i = 0; i != 10; ++i, s.pass(200ms))
+        s.result(s.execute(2, 500));
+    s.start(2);
+    s.start(4 - gone);
+    s.pass(3s);
+    s.start(gone);
+    s.pass(5s);
+    auto const listed = s[gone].status().members;
+    CHECK(std::ranges::count(listed, gone, &member_status::id) == 0);
+}
+
+TEST_CASE("operation: founders that have lost their disks join their group again")
+{
+    site s(2);
+    s.result(s.execute(1, 100));
+    for (member_id const id : {3U, 4U, 5U})
+        s.grow(id);
+    s.wipe(1);
+    s.wipe(2);
+    s.pass(20s);
+    s.start(1);
+    s.start(2);
+    s.pass(5s);
+    CHECK(s.result(s.query(1)) == 100);
+    CHECK(s[1].status().identity == s[3].status().identity);
+}
+
+TEST_CASE("operation: with `joins`, members found no group and take no other")
+{
+    site s(3);
+    s.result(s.execute(1, 7));
+    auto const identity = s[1].status().identity;
+    auto joins = identity + 1;
+    s.tune = [&](replicated_options& o) { o.joins = joins; };
+    s.start(3);
+    s[3];
+    CHECK(s.opened[3] == errc::wrong_cluster);
+
+    s.wipe(3);
+    s.start(3);
+    s.pass(5s);
+    CHECK(s[3].status().identity == 0);
+    CHECK_THAT(s[3].status().why_no_leader, Catch::Contains("waits for a member of group"));
+
+    joins = identity;
+    s.start(3);
+    CHECK(s.result(s.query(3)) == 7);
+
+    for (member_id const id : {1U, 2U, 3U})
+        s.wipe(id);
+    for (member_id const id : {1U, 2U, 3U})
+        s.start(id);
+    s.pass(5s);
+    CHECK(*s.wait(s.execute(1, 1)).ec == errc::unavailable);
+}
+
+TEST_CASE("operation: an empty member follows no caller that the others on its list do not know")
+{
+    site s(3);
+    s.result(s.execute(1, 7));
+    // Machine 3 is given to a new group, but the old one still has it as a member.
+    s.wipe(3);
+    s.listed = {s.address(3), s.address(4), s.address(5)};
+    s.tune = [&](replicated_options& o) { o.members = s.listed; };
+    s.install(4);
+    s.pass(2s);
+    s.start(3);
+    s.pass(3s);
+    s.install(5);
+    s.pass(3s);
+    CHECK(s[3].status().identity == 0);
+    CHECK_THAT(s[4].status().why_no_leader, Catch::Contains("remove that member there"));
+    s.result(s.remove(1, 3));
+    s.pass(3s);
+    CHECK(s.result(s.execute(3, 1)) == 1);
+    CHECK(s.result(s.query(1)) == 7);
+}
+
+TEST_CASE("operation: a command that has timed out does not come back after its key has expired")
+{
+    std::chrono::nanoseconds clock = 1000h;
+    site s(3, [&](replicated_options& o) {
+        o.storage.sessions.keys_for = 1min;
+        o.storage.wall_clock = [&] { return clock.count(); };
+    });
+    s.pass(1s);
+    s.machines.isolate("3");
+    auto const first = s.once(3, std::string("pay"), 100);
+    s.pass(1s);
+    auto const unsent = s.execute(3, 1000);
+    CHECK(*s.wait(first).ec == errc::timed_out);
+    CHECK(s.result(s.once(1, std::string("pay"), 100)) == 100);
+    CHECK(*s.wait(unsent).ec == errc::unavailable);
+    clock += 2min;
+    s.result(s.once(1, std::string("another"), 0));
+    s.machines.heal();
+    s.pass(3s);
+    CHECK(s.result(s.execute(3, 1)) == 101);
+}
+
+TEST_CASE("operation: members that keep different numbers of results do not differ")
+{
+    site s(3, [](replicated_options& o) {
+        o.stops_when_different = true;
+        o.storage.sessions.results = o.self == 3 ? 1 : 8;
+    });
+    for (std::uint64_t const number : {1U, 2U, 3U, 1U})
+        s.result(s.once(1, client_command{7, number}, 1));
+    s.pass(3s);
+    CHECK(s.seen(1, 3).differs == 0);
+    CHECK(s.result(s.query(3)) == 3);
+}
+
+TEST_CASE("operation: a member stops if a majority has chosen other entries")
+{
+    site s(3);
+    s.pass(1s);
+    std::map<std::string, std::vector<std::byte>> image;
+    for (auto const& path : s.machines.disk("2").paths())
+        image[path] = s.machines.disk("2").contents(path);
+    s.machines.isolate("3");
+    s.result(s.execute(1, 5));
+    s.machines.isolate("1");
+    s.wipe(2);
+    for (auto const& [path, bytes] : image)
+        s.machines.disk("2").put(path, bytes);
+    s.start(2);
+    s.pass(3s);
+    CHECK(s.result(s.execute(3, 5)) == 5); // The results are equal, so only the logs show it.
+    s.machines.heal();
+    s.pass(3s);
+    CHECK(*s.wait(s.query(1)).ec == errc::acknowledged_data_lost);
+    CHECK(s.seen(3, 1).differs != 0);
+
+    s.wipe(1);
+    s.start(1);
+    s.pass(5s);
+    CHECK(s.result(s.execute(1, 1)) == 6);
+    CHECK(s.seen(3, 1).differs == 0);
+}
+
+TEST_CASE("operation: a member with a damaged tail does not vouch for what it dropped")
+{
+    site s(3);
+    s.machines.isolate("3");
+    s.result(s.execute(1, 1000));
+    s.crash(2);
+    s.machines.isolate("1");
+    s.damage_tail(2);
+    for (int starts = 0; starts != 2; ++starts) { // The second one finds an intact log.
+        s.start(2);
+        s.pass(2s);
+        CHECK(*s.wait(s.query(3)).ec == errc::unavailable);
+        CHECK_THAT(s[2].status().why_no_leader, Catch::Contains("waits for member 1;"));
+    }
+    s.machines.heal();
+    s.pass(5s);
+    CHECK(s.result(s.query(2)) == 1000);
+    CHECK(s.seen(3, 2).role == member_role::voter);
+}
+
+TEST_CASE("operation: a group continues if too few members have an intact tail")
+{
+    auto const [count, damaged] = GENERATE(std::pair(1U, 1U), std::pair(2U, 1U), std::pair(3U, 3U),
+                                           std::pair(5U, 5U));
+    site s(count);
+    s.result(s.execute(1, 10));
+    s.pass(1s);
+    s.result(s.execute(1, 1000));
+    for (member_id id = 1; id <= count; ++id)
+        s.crash(id);
+    for (member_id id = 1; id <= damaged; ++id)
+        s.damage_tail(id);
+    for (member_id id = 1; id <= count; ++id)
+        s.start(id);
+    s.pass(5s);
+    CHECK(s.result(s.execute(1, 1)) >= (damaged == count ? 11 : 1011));
+}
