@@ -27,11 +27,17 @@ namespace perdure::detail::client_message {
 
 using group_message::kind;
 
-/// The answer to `hello`: this member serves clients.
+/// Identifies a configuration. Both fields are 0 while a member belongs to no group.
+struct configuration_id {
+    std::uint64_t group = 0;
+    std::uint64_t index = 0;
+};
+/// The answer to `hello`: this member serves clients. It is sent again when the members change.
 struct welcome {
     member_id leader = 0;
     std::vector<member_address> members{};
     command_forms forms{}; ///< The schema versions that its program reads.
+    std::optional<configuration_id> configuration{}; ///< Members of perdure 0.3 send none.
 };
 /// A command or a query. The client has chosen its number.
 struct request {
@@ -64,6 +70,8 @@ inline std::vector<std::byte> encode(welcome const& w)
     for (auto const& m : w.members)
         field_writer<byte_writer>{out}(m.id, m.address);
     out.sized_bytes(detail::encode(w.forms));
+    if (w.configuration)
+        field_writer<byte_writer>{out}(w.configuration->group, w.configuration->index);
     return bytes;
 }
 inline std::optional<welcome> decode_welcome(std::span<std::byte const> bytes)
@@ -75,6 +83,8 @@ inline std::optional<welcome> decode_welcome(std::span<std::byte const> bytes)
         w.members.push_back({id, std::string(in.sized_text(255))});
     }
     auto forms = decode_command_forms(in.sized_bytes(in.remaining()));
+    if (in.remaining() != 0)
+        w.configuration = configuration_id{.group = in.u64(), .index = in.u64()};
     if (!in.ok() || !forms)
         return std::nullopt;
     w.forms = std::move(*forms);

@@ -24,6 +24,7 @@
 #include <exception>
 #include <map>
 #include <memory>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -36,7 +37,9 @@ namespace perdure::detail {
  *
  * It decodes a command with the member's own program, and executes it as if it had been given here. So the log never gets a client's bytes.
  *
- * Invariant: a client is listed only while refusals wait for it, at most unsent_max.
+ * Invariants:
+ * 1. A client is in `unsent_` only while refusals wait for it, at most unsent_max.
+ * 2. A client that has said hello was sent the present members, or is in `unwelcomed_`.
  */
 template <class World>
 class client_service : public std::enable_shared_from_this<client_service<World>> {
@@ -57,15 +60,25 @@ public:
         if (!state)
             return;
         if (what == client_message::kind::hello)
-            return welcome(client, *state);
+            return welcome(client);
         if (auto const r = client_message::decode_request(what, bytes))
             what == client_message::kind::query ? query(client, *r, *state)
                                                 : execute(client, *r, *state);
     }
 
-    /// The connection may have room for refusals that it did not take before.
+    /// Sends the new configuration to all clients. Otherwise an idle client would lose the group
+    /// once all members that it knows have moved or left.
+    void members_changed()
+    {
+        for (auto const client : clients_)
+            welcome(client);
+    }
+
+    /// The connection may have room for messages that it did not take before.
     void written(member_id client)
     {
+        if (unwelcomed_.erase(client) != 0)
+            welcome(client);
         auto const at = unsent_.find(client);
         if (at == unsent_.end())
             return;
@@ -77,20 +90,32 @@ public:
             unsent_.erase(at);
     }
     /// The client asks again.
-    void disconnected(member_id client) { unsent_.erase(client); }
+    void disconnected(member_id client)
+    {
+        clients_.erase(client);
+        unwelcomed_.erase(client);
+        unsent_.erase(client);
+    }
 
 private:
     /// The most calls that a client can have in flight; see
     /// replicated_client_options::under_way_max.
     static constexpr std::size_t unsent_max = 4096;
 
-    void welcome(member_id client, state_engine const& state)
+    void welcome(member_id client)
     {
+        auto const state = state_.lock();
+        if (!state)
+            return;
+        auto const& known = replica_->members();
         client_message::welcome w{.leader = replica_->leader(world_.now_with_suspend()),
-                                  .forms = forms_in(state.types())};
-        for (auto const& m : replica_->members().members)
+                                  .forms = forms_in(state->types()),
+                                  .configuration = {{known.group, known.index}}};
+        for (auto const& m : known.members)
             w.members.push_back({m.id, m.address});
-        peers_->send(client, 0, client_message::encode(w));
+        clients_.insert(client);
+        if (peers_->send(client, 0, client_message::encode(w)) == errc::overloaded)
+            unwelcomed_.insert(client);
     }
 
     /// Null for the first state, and for one that this program does not have.
@@ -187,6 +212,8 @@ private:
     std::weak_ptr<state_engine> state_;
     std::shared_ptr<replica const> replica_;
     std::shared_ptr<peer_engine> peers_;
+    std::set<member_id> clients_;    ///< The connected clients that have said hello.
+    std::set<member_id> unwelcomed_; ///< Clients whose welcome waits for room in their connection.
     /// Refusals that wait for room in their connection, by client.
     std::map<member_id, std::deque<std::vector<std::byte>>> unsent_;
 };

@@ -57,6 +57,7 @@ public:
         : base(world),
           type_(options.state, types),
           forms_(types.forms()),
+          listed_(options.members),
           calls_(options, world_.entropy()),
           peers_(connect(options)),
           alarm_(world),
@@ -288,11 +289,29 @@ private:
                                    [who](auto const& p) { return p.peer == who; });
     }
 
+    /// Dials the members at the addresses of the newest configuration. An address in the options
+    /// stays in use too, because this client may reach a member in another way than its peers do.
+    void learn_addresses(client_message::welcome const& w)
+    {
+        if (w.configuration) {
+            if (w.configuration->index < newest_configuration_)
+                return;
+            newest_configuration_ = w.configuration->index;
+        }
+        for (auto const& m : w.members) {
+            if (m.id == 0 || !host_port().parse(m.address))
+                continue;
+            auto const own = std::ranges::find(listed_, m.id, &member_address::id);
+            if (own == listed_.end() || *own == m)
+                peers_->put_peer(m);
+            else
+                peers_->put_peer(*own, m.address);
+        }
+    }
+
     void welcomed(member_id by, client_message::welcome const& w)
     {
-        for (auto const& m : w.members)
-            if (m.id != 0 && host_port().parse(m.address) && !knows(m.id))
-                peers_->put_peer(m);
+        learn_addresses(w);
         greeted_.erase(by);
         agree_on_forms(by, w.forms);
         calls_.welcomed(by, w.leader);
@@ -300,7 +319,7 @@ private:
 
     void answered(member_id by, client_message::answer const& a)
     {
-        // With a new leader there may be new members.
+        // With a new leader there may be new members, which perdure 0.3 does not announce.
         if (std::exchange(leader_, a.leader) != a.leader && a.leader != 0 && !knows(a.leader))
             greet(by);
         if (auto const ec = calls_.answered(by, a.number, a.ec, a.leader, world_.now()))
@@ -314,6 +333,8 @@ private:
 
     named_types const type_;
     command_forms const forms_;
+    std::vector<member_address> const listed_;
+    std::uint64_t newest_configuration_ = 0; ///< The index of the one whose addresses are dialled.
     client_calls calls_;
     std::shared_ptr<peer_engine> peers_;
     std::map<member_id, member_reads> readers_; ///< Of those that have welcomed us.
