@@ -245,6 +245,28 @@ TEST_CASE("client: it learns of the other members, and continues without the one
     CHECK(s.wait(c.async_query(&ledger::size)) == result(2));
 }
 
+TEST_CASE("client: it follows members that move, even while it is idle", "[replicated][sim]")
+{
+    bool const shared = GENERATE(false, true);
+    auto const port = [shared] {
+        return shared ? std::make_shared<shared_connections>() : nullptr;
+    };
+    served s(1, [&](replicated_options& o) { o.connections = port(); });
+    auto o = s.options();
+    o.members.pop_back();
+    o.connections = port();
+    client c(s.outside(), o);
+    CHECK(s.wait(c.async_execute(1)) == result(1));
+    for (member_id const id : {1U, 2U, 3U, 1U, 2U, 3U}) {
+        ++s.listed[id - 1].address.back(); // The next port.
+        s.machines.restart(s.name(id));
+        REQUIRE(!s.wait(s.at(id % 3 + 1).async_add_member(id, s.listed[id - 1].address)).first);
+        s.machines.run_for(3s);
+    }
+    CHECK(s.wait(c.async_execute(2)) == result(2));
+    CHECK(std::ranges::count(c.status(), true, &peer_link_status::connected) == 3);
+}
+
 TEST_CASE("client: large answers that come together all arrive", "[replicated][sim]")
 {
     served s(1);
@@ -470,6 +492,9 @@ TEST_CASE("client: the bytes of its messages", "[replicated][core][format]")
     namespace message = perdure::detail::client_message;
     CHECK(hex(message::encode(message::welcome{2, {{1, "a:1"}}, {}})) ==
           "0a02000000010000000100000003000000613a310f000000010100010000000000000000000000");
+    CHECK(hex(message::encode(message::welcome{2, {}, {}, {{7, 9}}})) ==
+          "0a02000000000000000f000000010100010000000000000000000000"
+          "07000000000000000900000000000000");
     CHECK(hex(message::encode(message::request{.number = 5, .bytes = as_bytes("r")})) ==
           "0b050000000000000072");
     CHECK(hex(message::encode(message::request{message::kind::query, 5, "s", 1, as_bytes("a")})) ==

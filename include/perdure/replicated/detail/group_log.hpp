@@ -476,6 +476,7 @@ private:
         if (todo.members_changed) {
             look_at_forms();
             call_members(*peers_, replica_->members(), options_);
+            clients_->members_changed();
         }
         if (todo.fetch != 0)
             snapshots_.exchange().fetch(todo.fetch_from, todo.fetch);
