@@ -114,6 +114,19 @@ public:
         return *got;
     }
 
+    /// Starts another group of this name, whose only member has this id, on a machine.
+    std::shared_ptr<member> other_group(std::string const& machine, member_address const& m,
+                                        std::shared_ptr<shared_connections> connections = {})
+    {
+        auto other = std::make_shared<member>(
+            machines.world_of(machine),
+            replicated_options{.directory = "other", .self = m.id, .members = {m}, .group = "books",
+                               .connections = std::move(connections)});
+        REQUIRE(!wait<replicated_report>(other->async_open()).first);
+        REQUIRE(!wait(other->async_execute(100)).first);
+        return other;
+    }
+
     std::vector<member_address> listed;
     error_code opened; ///< Of the member that started last.
 
@@ -265,6 +278,72 @@ TEST_CASE("client: it follows members that move, even while it is idle", "[repli
     }
     CHECK(s.wait(c.async_execute(2)) == result(2));
     CHECK(std::ranges::count(c.status(), true, &peer_link_status::connected) == 3);
+}
+
+TEST_CASE("client: it stays with its group when another one gets an address", "[replicated][sim]")
+{
+    bool const shared = GENERATE(false, true);
+    auto const port = [shared] {
+        return shared ? std::make_shared<shared_connections>() : nullptr;
+    };
+    served s(1, [&](replicated_options& o) { o.connections = port(); });
+    auto o = s.options();
+    o.connections = port();
+    client early(s.outside(), o);
+    CHECK(s.wait(early.async_execute(1)) == result(1));
+
+    ++s.listed[0].address.back();
+    s.machines.restart("a");
+    REQUIRE(!s.wait(s.at(2).async_add_member(1, s.listed[0].address)).first);
+    auto const other = s.other_group("a", o.members[0], port());
+
+    // This client has the old list too, and the other group answers it first.
+    o.connections = port();
+    client late(s.outside(), o);
+    std::optional<std::pair<error_code, std::uint64_t>> got;
+    for (auto const* const name : {"b", "c"})
+        s.machines.freeze(name);
+    late.async_execute(2, [&](error_code ec, std::uint64_t n) { got.emplace(ec, n); });
+    s.machines.run_for(100ms);
+    for (auto const* const name : {"b", "c"})
+        s.machines.thaw(name);
+    s.machines.run_for(5s);
+    CHECK(got == result(2));
+
+    // A list that names both groups equally often is no reason to use either.
+    o.members.pop_back();
+    o.connections = port();
+    client undecided(s.outside(), o);
+    CHECK_THAT(s.wait(undecided.async_execute(3)).first.what(), Catch::Contains("several groups"));
+
+    for (auto const* const name : {"b", "c"})
+        s.machines.kill(name);
+    for (client* const c : {&early, &late})
+        CHECK(s.wait(c->async_query(&ledger::size)).first == errc::unavailable);
+    CHECK(other->state().all == std::vector<long>{100});
+}
+
+TEST_CASE("client: it uses only the group whose identity it was given", "[replicated][sim]")
+{
+    served s(1);
+    auto o = s.options();
+    o.identity = 7;
+    client c(s.outside(), o);
+    auto const refused = s.wait(c.async_execute(1)).first;
+    CHECK(refused == errc::unavailable);
+    CHECK_THAT(refused.what(), Catch::Contains("another"));
+}
+
+TEST_CASE("client: it waits for a group that is not founded yet", "[replicated][sim]")
+{
+    served s(1);
+    member_address const m{1, s.machines.address("a").to_string() + ":8000"};
+    member fresh(s.machines.world_of("a"), {.directory = "other", .self = 1, .members = {m}});
+    fresh.async_open([](error_code, replicated_report const&) {});
+    client hasty(s.outside(), {.members = {m}, .patience = 200ms});
+    CHECK_THAT(s.wait(hasty.async_execute(1)).first.what(), Catch::Contains("no group yet"));
+    s.machines.run_for(3s);
+    CHECK(s.wait(hasty.async_execute(2)) == result(1));
 }
 
 TEST_CASE("client: large answers that come together all arrive", "[replicated][sim]")

@@ -40,6 +40,9 @@ namespace perdure {
  *  another one, and the command still takes effect once. For that, State::exactly_once must be
  *  true. See basic_commands for the functions that execute commands.
  *
+ *  It follows members that move, and never changes to another group that gets one of their
+ *  addresses. So construct it again if the group was founded anew.
+ *
  *  @par Commands       that are in flight together take effect in any order. They had no effect
  *                      with unavailable: no member with a majority answered in time; overloaded;
  *                      too_large; unsupported_version: a member's program is older, or has no such

@@ -39,6 +39,10 @@ struct replicated_client_options {
     member_id id = 0;
     /// Set it if the members share their connections. Clients of different groups may have the same one, and then use one connection to each process.
     std::shared_ptr<shared_connections> connections{};
+    /// The group's replicated_status::identity. The client then uses no other group, even if all of
+    /// `members` are outdated. 0: it stays with the group that most of `members` belong to at its
+    /// first call.
+    std::uint64_t identity = 0;
 };
 
 } // namespace perdure

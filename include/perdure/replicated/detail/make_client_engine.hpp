@@ -13,6 +13,7 @@
 #include <perdure/replicated/client_options.hpp>
 #include <perdure/replicated/detail/client_calls.hpp>
 #include <perdure/replicated/detail/client_engine.hpp>
+#include <perdure/replicated/detail/client_group_choice.hpp>
 #include <perdure/replicated/detail/client_message.hpp>
 #include <perdure/replicated/detail/link_share.hpp>
 #include <perdure/replicated/options.hpp>
@@ -44,6 +45,7 @@ namespace perdure::detail {
 /// Invariants:
 /// 1. A request is a command or a query, and ends once.
 /// 2. A command has one identity.
+/// 3. A member that names a group gets requests only if that is the chosen one.
 template <class World>
 class client_driver final : public client_engine,
                             private peer_listener,
@@ -58,6 +60,7 @@ public:
           type_(options.state, types),
           forms_(types.forms()),
           listed_(options.members),
+          group_(options),
           calls_(options, world_.entropy()),
           peers_(connect(options)),
           alarm_(world),
@@ -165,13 +168,17 @@ private:
     void step()
     {
         auto const now = world_.now();
-        auto const until = calls_.step(
+        if (group_.choose(now))
+            for (auto const& [by, w] : std::exchange(set_aside_, {}))
+                welcomed(by, w);
+        auto const calls_due = calls_.step(
             now,
             [this](std::uint64_t number, member_id to,
                    std::optional<client_command> const& session) {
                 return send(number, to, session);
             },
             [this](std::uint64_t number, error_code ec) { end(number, with_cause(ec), {}); });
+        auto const until = (std::min)(calls_due, group_.deadline());
         if (!ended_ && !alarm_.rings_by(until))
             alarm_.set(until, this->on_loop([this] { step(); }));
     }
@@ -244,9 +251,18 @@ private:
             return ec;
         std::string text;
         for (auto const& p : peers_->status())
-            text += p.address + ": " + (p.cause && !p.connected ? p.cause.message() : "no answer") +
-                    ", ";
+            text += p.address + ": " + why_unused(p) + ", ";
         return explained(ec, text + "so no member of the group was asked");
+    }
+    std::string why_unused(peer_link_status const& p) const
+    {
+        auto const w = set_aside_.find(p.peer);
+        if (w == set_aside_.end())
+            return p.cause && !p.connected ? p.cause.message() : "no answer";
+        if (w->second.configuration->group == 0)
+            return "it has no group yet";
+        return group_.chosen() != 0 ? "a member of another group"
+                                    : "a member of one of several groups that answer";
     }
 
     /// Repeats the hello until the member answers, because a full connection drops a hello or a welcome.
@@ -265,6 +281,7 @@ private:
     void peer_disconnected(member_id who) override
     {
         greeted_.erase(who);
+        set_aside_.erase(who);
         readers_.erase(who);
         calls_.disconnected(who);
         step();
@@ -311,8 +328,15 @@ private:
 
     void welcomed(member_id by, client_message::welcome const& w)
     {
-        learn_addresses(w);
         greeted_.erase(by);
+        // A member without a group would give our commands to whichever group it joins.
+        if (auto const& c = w.configuration; c && (c->group == 0 || c->group != group_.chosen())) {
+            group_.heard(by, c->group, w.members, world_.now());
+            set_aside_[by] = w;
+            return;
+        }
+        set_aside_.erase(by);
+        learn_addresses(w);
         agree_on_forms(by, w.forms);
         calls_.welcomed(by, w.leader);
     }
@@ -335,9 +359,12 @@ private:
     command_forms const forms_;
     std::vector<member_address> const listed_;
     std::uint64_t newest_configuration_ = 0; ///< The index of the one whose addresses are dialled.
+    client_group_choice group_;
+    /// The welcomes of connected members that are not known to belong to our group.
+    std::map<member_id, client_message::welcome> set_aside_;
     client_calls calls_;
     std::shared_ptr<peer_engine> peers_;
-    std::map<member_id, member_reads> readers_; ///< Of those that have welcomed us.
+    std::map<member_id, member_reads> readers_; ///< Of the members that get requests.
     std::set<member_id> greeted_;               ///< They have not answered our last hello.
     std::map<std::uint64_t, request> requests_;
     member_id leader_ = 0;
