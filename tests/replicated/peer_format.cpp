@@ -97,6 +97,30 @@ TEST_CASE("peer format: the bytes of version 1.0", "[replicated][core]")
     CHECK(hex(std::span(two).subspan(32768, 16)) == "1e21f2624c1c03002e353c434a51585f");
 }
 
+TEST_CASE("peer format: version 1.1 adds an identity", "[replicated][core]")
+{
+    auto expected = greeting_of_two();
+    expected[5] = std::byte{1};
+    expected[6] = static_cast<std::byte>(expected.size() + 8);
+    expected.insert(expected.end() - 4, 8, std::byte{7});
+    expected = mended(expected);
+    format::greeting g;
+    error_code ec;
+    REQUIRE(decode(expected, g, ec) == expected.size());
+    CHECK(g.identity == 0x0707070707070707);
+    g.minor = 0;
+    std::array<std::byte, format::greeting_bytes_max> room;
+    CHECK(copy(encode(g, room)) == expected);
+
+    peer_outbox out(1 << 20);
+    out.put_beat(9);
+    auto const beat = write_all(out);
+    CHECK(hex(std::span(beat).subspan(4)) == "080000000900000000000000");
+    format::frame f;
+    REQUIRE(decode(beat, f, ec) == beat.size());
+    CHECK(identity_in(f) == 9);
+}
+
 TEST_CASE("peer format: a greeting is believed whole or not at all", "[replicated][core]")
 {
     auto const good = greeting_of_two();

@@ -120,6 +120,8 @@ public:
             link_->listen(group_, yes);
     }
 
+    void set_identity(std::uint64_t) override {} // A connection serves several groups.
+
     void put_peer(member_address const& m, std::string const& or_at) override
     {
         if (m.id == options_.self)

@@ -67,6 +67,7 @@ public:
           greet_again_(world),
           waiting_(std::make_shared<waiting_state>(executor_))
     {
+        peers_->set_identity(group_.chosen());
     }
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
@@ -168,9 +169,11 @@ private:
     void step()
     {
         auto const now = world_.now();
-        if (group_.choose(now))
+        if (group_.choose(now)) {
+            peers_->set_identity(group_.chosen());
             for (auto const& [by, w] : std::exchange(set_aside_, {}))
                 welcomed(by, w);
+        }
         auto const calls_due = calls_.step(
             now,
             [this](std::uint64_t number, member_id to,

@@ -68,6 +68,7 @@ struct peer_connection {
     member_id peer = 0; ///< 0 until it is known.
     std::string address{};
     std::uint64_t boot = 0;              ///< The peer's; 0 until it has answered.
+    std::uint64_t identity = 0;          ///< Of the peer's cluster; 0 until it has named one.
     std::uint32_t message_bytes_max = 0; ///< The longest message that the peer accepts.
     unsigned heard = 0;                  ///< The turn in which it last did something.
     unsigned doubted = 0;                ///< The turn in which another process claimed its id.

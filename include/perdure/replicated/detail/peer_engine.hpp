@@ -75,6 +75,13 @@ public:
     /// buffers.
     virtual void set_reading(bool) = 0;
 
+    /** Sets the number that tells this cluster from others of its name; 0: it is not known yet.
+     *
+     *  Peers that name another one are refused, and lose their connection with their next frame.
+     *  Such a connection would keep out the cluster's own member with that id.
+     */
+    virtual void set_identity(std::uint64_t) = 0;
+
     /// `or_at` is an alternative address, which is tried in turn with the main one. Empty: none.
     virtual void put_peer(member_address const&, std::string const& or_at = {}) = 0;
     virtual void remove_peer(member_id) = 0;

@@ -10,6 +10,7 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/ballot.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -22,8 +23,9 @@
  *                5  1  minor version           20  4  size of the largest message that it takes
  *                6  2  size of the greeting    24  8  boot id
  *                8  1  answer                  32  C  name of the cluster
- *                9  1  1: a guest              ..     fields of later minor versions
- *               10  2  size C                  ..  4  CRC-32C over all earlier bytes
+ *                9  1  1: a guest              ..  8  identity of the cluster, since 1.1
+ *               10  2  size C                  ..     fields of later minor versions
+ *                                              ..  4  CRC-32C over all earlier bytes
  *
  *     frame      0  4  CRC-32C over the rest of the frame
  *                4  2  size S of the payload
@@ -36,6 +38,7 @@ namespace perdure::detail::peer_format {
 inline constexpr std::uint32_t magic = 0x6c706470; // "pdpl"
 inline constexpr std::uint8_t major_version = 1;
 inline constexpr std::uint8_t minor_version = 0;
+inline constexpr std::uint8_t minor_with_identity = 1; ///< Written only if there is an identity.
 
 inline constexpr std::size_t greeting_start = 8; ///< Up to its size: the same in every version.
 inline constexpr std::size_t greeting_fixed = 32;
@@ -67,10 +70,11 @@ struct greeting {
     std::uint64_t boot = 0;
     std::string_view cluster{};
     bool guest = false; ///< See peer_link_options::guest.
+    std::uint64_t identity = 0; ///< See peer_engine::set_identity.
 };
 
 enum class kind : std::uint8_t {
-    beat = 0,    ///< Says only that the peer lives.
+    beat = 0,    ///< Shows that the peer lives, and has its identity if it knows one.
     message = 1, ///< A whole one.
     first = 2,   ///< The size of a message in four bytes, and its first part.
     more = 3,    ///< Its next part.
@@ -89,8 +93,9 @@ inline std::span<std::byte const> encode(greeting const& g, std::span<std::byte>
     span_writer out(to);
     out.u32(magic);
     out.u8(major_version);
-    out.u8(g.minor);
-    out.u16(static_cast<std::uint16_t>(greeting_fixed + g.cluster.size() + 4));
+    out.u8(g.identity == 0 ? g.minor : (std::max)(g.minor, minor_with_identity));
+    std::size_t const identity_bytes = g.identity == 0 ? 0 : sizeof g.identity;
+    out.u16(static_cast<std::uint16_t>(greeting_fixed + g.cluster.size() + identity_bytes + 4));
     out.u8(static_cast<std::uint8_t>(g.answer));
     out.u8(g.guest ? 1 : 0);
     out.u16(static_cast<std::uint16_t>(g.cluster.size()));
@@ -99,6 +104,8 @@ inline std::span<std::byte const> encode(greeting const& g, std::span<std::byte>
     out.u32(g.message_bytes_max);
     out.u64(g.boot);
     out.bytes(as_bytes(g.cluster));
+    if (g.identity != 0)
+        out.u64(g.identity);
     out.u32(crc32c(out.written()));
     return out.written();
 }
@@ -141,11 +148,21 @@ inline std::size_t decode(std::span<std::byte const> bytes, greeting& to, error_
     to.message_bytes_max = in.u32();
     to.boot = in.u64();
     to.cluster = as_text(in.bytes(cluster_bytes));
+    bool const has_identity =
+        to.minor >= minor_with_identity && in.remaining() >= sizeof to.identity;
+    to.identity = has_identity ? in.u64() : 0;
     if (!in.ok() || cluster_bytes > cluster_bytes_max || to.from == 0) {
         ec = errc::malformed;
         return 0;
     }
     return size;
+}
+
+/// The identity in a beat; 0: the frame has none.
+inline std::uint64_t identity_in(frame const& f) noexcept
+{
+    bool const has = static_cast<kind>(f.kind) == kind::beat && f.payload.size() >= 8;
+    return has ? load_little<std::uint64_t>(f.payload.data()) : 0;
 }
 
 /// Puts the header before a payload of `size` bytes that stands at `frame + frame_header`.

@@ -64,6 +64,7 @@ class peer_network final : public peer_engine,
     /// The most callers whose handshake is unfinished. Others wait in the system's queue.
     static constexpr std::size_t strangers_max = 64;
     static constexpr std::size_t told_max = 64;
+    static constexpr char const* same_name = "it is of another group with this name";
 
     struct peer {
         explicit peer(World const& w) : retry(w), since(w.now()) {}
@@ -202,6 +203,8 @@ public:
     }
 
     // -- peers
+
+    void set_identity(std::uint64_t identity) override { identity_ = identity; }
 
     void put_peer(member_address const& m, std::string const& or_at = {}) override
     {
@@ -372,7 +375,8 @@ private:
                                 .message_bytes_max = options_.message_bytes_max,
                                 .boot = boot_,
                                 .cluster = options_.cluster,
-                                .guest = options_.guest});
+                                .guest = options_.guest,
+                                .identity = identity_});
         write(c);
     }
 
@@ -386,6 +390,7 @@ private:
             return false;
         c->begin += n;
         c->boot = g.boot;
+        c->identity = g.identity;
         c->message_bytes_max = g.message_bytes_max;
         if (c->peer != 0)
             return answered(c, g, ec);
@@ -409,9 +414,14 @@ private:
         return false;
     }
 
+    bool is_foreign(std::uint64_t identity) const noexcept
+    {
+        return identity != 0 && identity_ != 0 && identity != identity_;
+    }
+
     answer answer_to(peer_format::greeting const& g)
     {
-        if (g.cluster != options_.cluster)
+        if (g.cluster != options_.cluster || is_foreign(g.identity))
             return answer::other_cluster;
         if (g.to != options_.self)
             return answer::other_member;
@@ -444,13 +454,15 @@ private:
     {
         if (!ec)
             ec = error_of(g.answer);
+        if (!ec && is_foreign(g.identity))
+            ec = errc::wrong_cluster; // Ours was not known yet when we greeted.
         if (!ec && g.from != c->peer)
             ec = errc::wrong_member; // Systems can connect a port to itself.
         if (ec) {
             lose(c, ec, g.boot == boot_ ? "it is this process" : whois(g, ec));
             return false;
         }
-        c->outbox.put_beat(); // It waits for a sign that the call still stands.
+        c->outbox.put_beat(identity_); // It waits for a sign that the call still stands.
         write(c);
         establish(c);
         return true;
@@ -524,6 +536,10 @@ private:
             if (n == 0)
                 break;
             c->begin += n;
+            if (auto const named = peer_format::identity_in(f); named != 0)
+                c->identity = named;
+            if (is_foreign(c->identity))
+                lose(c, errc::wrong_cluster, same_name);
             if (c->stage == stage::welcomed)
                 establish(c);
             std::span<std::byte const> message;
@@ -698,7 +714,7 @@ private:
             if (c->stage == stage::open && !reads_)
                 c->heard = turn_; // It may have spoken.
             if (c->stage == stage::open && c->outbox.waiting() == 0) {
-                c->outbox.put_beat();
+                c->outbox.put_beat(identity_);
                 write(c);
             }
             if (turn_ - c->heard > silent_turns_max)
@@ -744,7 +760,8 @@ private:
     std::string whois(peer_format::greeting const& g, error_code ec) const
     {
         if (ec == errc::wrong_cluster)
-            return "it is of '" + std::string(g.cluster) + "'";
+            return g.cluster == options_.cluster ? same_name
+                                                 : "it is of '" + std::string(g.cluster) + "'";
         if (ec != errc::wrong_member)
             return {};
         return g.to == options_.self ? "it is member " + std::to_string(g.from)
@@ -815,6 +832,7 @@ private:
     typename World::acceptor acceptor_;
     endpoint listen_{};
     std::uint64_t boot_;
+    std::uint64_t identity_ = 0;
     state state_ = state::unopened;
     bool reads_ = true;
     bool accepting_ = false;

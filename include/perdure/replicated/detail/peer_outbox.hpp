@@ -53,7 +53,12 @@ public:
         return sum;
     }
 
-    void put_beat() { put(0, peer_format::kind::beat, {}, {}); }
+    void put_beat(std::uint64_t identity = 0)
+    {
+        std::array<std::byte, sizeof identity> payload{};
+        store_little(payload.data(), identity);
+        put(0, peer_format::kind::beat, {}, identity == 0 ? bytes() : bytes(payload));
+    }
     /// The greeting, which comes before all frames.
     void put_greeting(peer_format::greeting const& g)
     {
