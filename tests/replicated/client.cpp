@@ -114,13 +114,14 @@ public:
         return *got;
     }
 
-    /// Starts another group of this name, whose only member has this id, on a machine.
+    /// Starts another group, whose only member has this id, on a machine.
     std::shared_ptr<member> other_group(std::string const& machine, member_address const& m,
-                                        std::shared_ptr<shared_connections> connections = {})
+                                        std::shared_ptr<shared_connections> connections = {},
+                                        std::string const& group = "books")
     {
         auto other = std::make_shared<member>(
             machines.world_of(machine),
-            replicated_options{.directory = "other", .self = m.id, .members = {m}, .group = "books",
+            replicated_options{.directory = "other", .self = m.id, .members = {m}, .group = group,
                                .connections = std::move(connections)});
         REQUIRE(!wait<replicated_report>(other->async_open()).first);
         REQUIRE(!wait(other->async_execute(100)).first);
@@ -320,6 +321,42 @@ TEST_CASE("client: it stays with its group when another one gets an address", "[
         s.machines.kill(name);
     for (client* const c : {&early, &late})
         CHECK(s.wait(c->async_query(&ledger::size)).first == errc::unavailable);
+    CHECK(other->state().all == std::vector<long>{100});
+}
+
+TEST_CASE("client: it reaches a member whose old address another group has, as members do",
+          "[replicated][sim]")
+{
+    bool const shared = GENERATE(false);
+    std::string const name = GENERATE("books", "boots");
+    auto const port = [shared] {
+        return shared ? std::make_shared<shared_connections>() : nullptr;
+    };
+    served s(1, [&](replicated_options& o) { o.connections = port(); });
+    auto o = s.options();
+    o.connections = port();
+    client c(s.outside(), o);
+    CHECK(s.wait(c.async_execute(1)) == result(1));
+
+    // The others call the old address while the member is down. It returns with a new one.
+    REQUIRE(!s.wait(s.at(1).async_close()).first);
+    s.machines.isolate("a"); // An empty member would join the group that calls it.
+    auto const other = s.other_group("a", s.listed[0], port(), name);
+    s.machines.heal();
+    s.machines.run_for(5s);
+    ++s.listed[0].address.back();
+    member moved(s.machines.world_of("a"),
+                 {.directory = "ledger", .self = 1, .members = s.listed, .group = "books",
+                  .connections = port()});
+    member second(moved, "second");
+    REQUIRE(!s.wait<replicated_report>(moved.async_open()).first);
+    CHECK(s.wait(moved.async_execute(2)) == result(2));
+    REQUIRE(!s.wait(moved.async_add_member(1, s.listed[0].address)).first);
+    s.machines.run_for(5s);
+
+    s.machines.block("client", "b");
+    s.machines.block("client", "c");
+    CHECK(s.wait(c.async_execute(3)) == result(3));
     CHECK(other->state().all == std::vector<long>{100});
 }
 

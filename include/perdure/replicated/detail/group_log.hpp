@@ -475,6 +475,7 @@ private:
             write(todo);
         if (todo.members_changed) {
             look_at_forms();
+            peers_->set_identity(identity());
             call_members(*peers_, replica_->members(), options_);
             clients_->members_changed();
         }
