@@ -327,7 +327,7 @@ TEST_CASE("client: it stays with its group when another one gets an address", "[
 TEST_CASE("client: it reaches a member whose old address another group has, as members do",
           "[replicated][sim]")
 {
-    bool const shared = GENERATE(false);
+    bool const shared = GENERATE(false, true);
     std::string const name = GENERATE("books", "boots");
     auto const port = [shared] {
         return shared ? std::make_shared<shared_connections>() : nullptr;
@@ -352,7 +352,7 @@ TEST_CASE("client: it reaches a member whose old address another group has, as m
     REQUIRE(!s.wait<replicated_report>(moved.async_open()).first);
     CHECK(s.wait(moved.async_execute(2)) == result(2));
     REQUIRE(!s.wait(moved.async_add_member(1, s.listed[0].address)).first);
-    s.machines.run_for(5s);
+    s.machines.run_for(12s);
 
     s.machines.block("client", "b");
     s.machines.block("client", "c");

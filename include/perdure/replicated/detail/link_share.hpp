@@ -120,7 +120,11 @@ public:
             link_->listen(group_, yes);
     }
 
-    void set_identity(std::uint64_t) override {} // A connection serves several groups.
+    void set_identity(std::uint64_t identity) override
+    {
+        if (std::exchange(group_->identity, identity) != identity && link_)
+            link_->list_changed();
+    }
 
     void put_peer(member_address const& m, std::string const& or_at) override
     {

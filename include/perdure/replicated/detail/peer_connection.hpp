@@ -72,6 +72,7 @@ struct peer_connection {
     std::uint32_t message_bytes_max = 0; ///< The longest message that the peer accepts.
     unsigned heard = 0;                  ///< The turn in which it last did something.
     unsigned doubted = 0;                ///< The turn in which another process claimed its id.
+    unsigned unused = 0;                 ///< The turn since which it is of no use; 0: it is used.
     bool reading = false;
     bool writing = false;
 

@@ -82,6 +82,11 @@ public:
      */
     virtual void set_identity(std::uint64_t) = 0;
 
+    /** Reports whether the connection to a peer is of no use, because it may lead to the wrong
+     *  process. It then gives way to another caller with that id, and is dialled anew after a while.
+     */
+    virtual void set_unused(member_id, bool) {}
+
     /// `or_at` is an alternative address, which is tried in turn with the main one. Empty: none.
     virtual void put_peer(member_address const&, std::string const& or_at = {}) = 0;
     virtual void remove_peer(member_id) = 0;

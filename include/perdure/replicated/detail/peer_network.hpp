@@ -61,6 +61,7 @@ class peer_network final : public peer_engine,
     using event = peer_link_event_kind;
 
     static constexpr unsigned silent_turns_max = 4;
+    static constexpr unsigned unused_turns_max = 10;
     /// The most callers whose handshake is unfinished. Others wait in the system's queue.
     static constexpr std::size_t strangers_max = 64;
     static constexpr std::size_t told_max = 64;
@@ -205,6 +206,16 @@ public:
     // -- peers
 
     void set_identity(std::uint64_t identity) override { identity_ = identity; }
+
+    void set_unused(member_id id, bool is_unused) override
+    {
+        auto const found = peers_.find(id);
+        if (found == peers_.end() || !found->second.link)
+            return;
+        auto& since = found->second.link->unused;
+        if (is_unused != (since != 0))
+            since = is_unused ? turn_ : 0;
+    }
 
     void put_peer(member_address const& m, std::string const& or_at = {}) override
     {
@@ -434,7 +445,7 @@ private:
         if (found == peers_.end())
             return answer::unknown_member;
         peer& p = found->second;
-        if (p.link && p.link->boot != g.boot) {
+        if (p.link && p.link->boot != g.boot && p.link->unused == 0) {
             // Either the peer has restarted and the old connection has not noticed, or two
             // processes have this id. In that case the old connection stays active.
             auto& known = *p.link;
@@ -656,7 +667,8 @@ private:
         auto const now = world_.now();
         if (linked) {
             p.link.reset();
-            if (now - p.since >= options_.retry_max / 10)
+            // After a connection of no use, the next address gets its turn.
+            if (now - p.since >= options_.retry_max / 10 && c->unused == 0)
                 p.tries = 0;
             p.since = now;
         }
@@ -719,6 +731,8 @@ private:
             }
             if (turn_ - c->heard > silent_turns_max)
                 lose(c, errc::timed_out);
+            if (c->stage == stage::open && c->unused != 0 && turn_ - c->unused > unused_turns_max)
+                lose(c, errc::wrong_cluster, "it has none of this process's groups");
         }
         std::erase_if(peers_, [this](auto const& known) {
             auto const& p = known.second;

@@ -38,6 +38,7 @@ struct linked_group {
     std::map<member_id, std::pair<std::string, std::string>> peers{};
     /// The number under which others send to it; 0 while it does not listen.
     std::uint32_t number = 0;
+    std::uint64_t identity = 0; ///< See peer_engine::set_identity.
 
     struct numbers {
         std::uint32_t here, there;
@@ -51,6 +52,9 @@ struct linked_group {
  * 4 number, 4 size and the name. A process sends it when it connects and when it changes. Members are connected while both lists name their
  * group, and a new number is a new connection. The list goes over channel 0, so a group's first message there comes after it.
  *
+ * The identities of the groups go ahead of each list, under a number that older releases skip. A
+ * group with another identity counts as missing from the list.
+ *
  * Invariants:
  * 1. A group listens only while it is open, under its own number.
  * 2. Numbers only grow, so none is used twice.
@@ -61,6 +65,7 @@ class shared_link final : private peer_listener,
 public:
     using group_ptr = std::shared_ptr<linked_group>;
     static constexpr std::uint32_t header_bytes = 4;
+    static constexpr std::uint32_t identities_number = 0xffff'ffff;
 
     shared_link(World const& world, peer_link_options options) : soon_(world)
     {
@@ -120,6 +125,10 @@ public:
         g->number = yes ? ++last_number_ : 0;
         if (yes)
             listening_[g->number] = g;
+        list_changed();
+    }
+    void list_changed()
+    {
         for (auto& [id, p] : peers_)
             p.knows_list = false;
         look_soon();
@@ -170,6 +179,7 @@ private:
         bool knows_list = false;                           ///< It has our present list of groups.
         std::uint32_t told_up_to = 0;                      ///< The newest number that it was sent.
         std::optional<group_message::group_list> groups{}; ///< Its groups, once it has sent them.
+        std::map<std::uint32_t, std::uint64_t> identities{}; ///< Of its groups, by their numbers.
         /// The numbers of our groups that found its connection full. Only they hear peer_written().
         std::set<std::uint32_t> without_room{};
     };
@@ -224,7 +234,7 @@ private:
     void compare_lists(member_id id)
     {
         auto& p = peers_.at(id);
-        if (!p.knows_list) {
+        if (!p.knows_list && send_identities(id)) {
             group_message::group_list own;
             for (auto const& [number, g] : listening_)
                 own[g->name] = number;
@@ -234,23 +244,60 @@ private:
             if (p.knows_list)
                 p.told_up_to = last_number_;
         }
-        if (p.groups)
-            tell_all([&](linked_group& g) { compare(g, id, p); });
+        if (!p.groups)
+            return;
+        engine_->set_unused(id, may_be_wrong_process(id, p));
+        tell_all([&](linked_group& g) { compare(g, id, p); });
+    }
+    /// @returns false if they must wait for room.
+    bool send_identities(member_id to)
+    {
+        buffer_.clear();
+        byte_writer out(buffer_);
+        out.u32(identities_number);
+        for (auto const& [number, g] : listening_)
+            if (g->identity != 0) {
+                out.u32(number);
+                out.u64(g->identity);
+            }
+        return buffer_.size() == header_bytes || !engine_->send(to, 0, buffer_);
+    }
+    /// The number that a process has given this group; 0: it does not have the group.
+    static std::uint32_t number_there(linked_group const& g, peer const& p)
+    {
+        auto const there = p.groups->find(g.name);
+        if (there == p.groups->end())
+            return 0;
+        auto const its = p.identities.find(there->second);
+        bool const differs =
+            g.identity != 0 && its != p.identities.end() && its->second != g.identity;
+        return differs ? 0 : there->second;
+    }
+    /// Our groups expect a member there, but the process has only other groups.
+    bool may_be_wrong_process(member_id id, peer const& p) const
+    {
+        bool is_expected = false;
+        for (auto const& [name, g] : groups_) {
+            if (number_there(*g, p) != 0)
+                return false;
+            is_expected = is_expected || g->peers.contains(id);
+        }
+        return is_expected && !p.groups->empty();
     }
     static void compare(linked_group& g, member_id id, peer const& p)
     {
-        auto const there = p.groups->find(g.name);
+        auto const there = number_there(g, p);
         auto const known = g.connected.find(id);
         if (known != g.connected.end() && known->second.here == g.number &&
-            there != p.groups->end() && known->second.there == there->second)
+            known->second.there == there)
             return;
         if (g.connected.erase(id) != 0)
             g.listener->peer_disconnected(id);
         if (!g.listener || g.number == 0 || g.number > p.told_up_to)
             return;
-        if (there != p.groups->end()) {
-            g.connected[id] = {g.number, there->second};
-            g.listener->peer_connected(id, p.boot + there->second);
+        if (there != 0) {
+            g.connected[id] = {g.number, there};
+            g.listener->peer_connected(id, p.boot + there);
         } else if (g.peers.contains(id)) {
             g.listener->peer_unreachable(id);
         }
@@ -310,6 +357,8 @@ private:
         auto const number = in.u32();
         if (in.ok() && number == 0)
             return read_list(from, message.subspan(header_bytes));
+        if (number == identities_number)
+            return read_identities(from, in);
         auto const to = listening_.find(number);
         if (to == listening_.end())
             return; // It was sent before the group closed.
@@ -317,6 +366,15 @@ private:
         if (std::ranges::find(heard_, g) == heard_.end())
             heard_.push_back(g);
         g->listener->message_received(from, message.subspan(header_bytes));
+    }
+    void read_identities(member_id from, byte_reader& in)
+    {
+        auto& all = peers_.at(from).identities;
+        all.clear();
+        while (in.remaining() >= sizeof(std::uint32_t) + sizeof(std::uint64_t)) {
+            auto const number = in.u32();
+            all[number] = in.u64();
+        }
     }
     void read_list(member_id from, std::span<std::byte const> bytes)
     {
