@@ -72,6 +72,22 @@ inline void who_is_cut_off_knows_it_first(machines_of_clients& g)
     CHECK(*refused->ec == errc::lease_expired);
 }
 
+/// Timers stand still while a machine sleeps, so held() must not depend on them.
+inline void a_lease_ends_while_its_machine_sleeps(machines_of_clients& g)
+{
+    auto const a = g.lock(1, "primary");
+    REQUIRE(g.ends(a));
+    bool lost = false;
+    a->value.async_lost([&](error_code ec) { lost = !ec; });
+    auto const b = g.lock(2, "primary");
+    g.machines.suspend("a");
+    REQUIRE(g.ends(b, 20s));
+    g.machines.resume("a");
+    CHECK(b->value.held());
+    CHECK(!a->value.held());
+    CHECK(g.run_until([&] { return lost; }, 2s));
+}
+
 /// How often it was taken.
 inline std::size_t a_lock_has_one_holder_whatever_happens(machines_of_clients& g,
                                                           std::uint64_t seed,

@@ -179,9 +179,10 @@ TEST_CASE("etcd: does what every coordination does", "[replicated][sim]")
 
 TEST_CASE("etcd: whoever holds a lock stops, freezes or is cut off", "[replicated][sim]")
 {
-    group crashing(3), cutting(4);
+    group crashing(3), cutting(4), sleeping(5);
     a_dead_holder_is_followed(crashing);
     who_is_cut_off_knows_it_first(cutting);
+    a_lease_ends_while_its_machine_sleeps(sleeping);
 }
 
 TEST_CASE("etcd: one that got older files back is found out", "[replicated][sim]")
