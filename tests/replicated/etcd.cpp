@@ -19,6 +19,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -42,7 +43,7 @@ struct group final : machines_of_clients {
         for (unsigned id = 4; id <= 6; ++id)
             machines.add(name(id), [this, id](simulation::world const& w) {
                 auto m = std::make_shared<etcd_stand_in::member>(
-                    w, stored, [this, id](std::string const&) { return draw(id); });
+                    w, of_other_cluster.contains(id) ? other : stored, [this, id](std::string const&) { return draw(id); });
                 asio::co_spawn(w.get_executor(), m->serve(), asio::detached);
                 return m;
             });
@@ -62,6 +63,8 @@ struct group final : machines_of_clients {
 
     std::function<mishap(unsigned member)> draw = [](unsigned) { return mishap::none; };
     etcd_stand_in::store stored;
+    etcd_stand_in::store other{[this] { return machines.now(); }};
+    std::set<unsigned> of_other_cluster; ///< These members serve `other` from their next start on.
 
 private:
     std::map<unsigned, std::weak_ptr<client>> clients_;
@@ -219,6 +222,40 @@ TEST_CASE("etcd: one that got older files back is found out", "[replicated][sim]
     REQUIRE(g.ends(lock));
     CHECK(!*lock->ec);
     CHECK(lock->value.epoch() > epoch);
+}
+
+TEST_CASE("etcd: another cluster at the address of a member is not used", "[replicated][sim]")
+{
+    group g(7, {.user = "app"});
+    g.stored.token = g.other.token = "token";
+    g.other.cluster = 5;
+    g.other.revision = 1000;
+    auto const revision = g.set(1, "a", "1");
+    auto const lock = g.lock(1, "primary");
+    REQUIRE(g.ends(lock));
+    g.get(2, "a");
+    auto const watches = g.watch(2, "a", revision);
+    g.run_for(1s);
+
+    g.of_other_cluster = {4};
+    g.machines.restart("d");
+    CHECK(g.set(1, "a", "2") < 1000);
+    REQUIRE(g.ends(watches));
+    CHECK(!*watches->ec);
+    CHECK(watches->value.revision < 1000);
+    g.run_for(10s);
+    CHECK(lock->value.held());
+
+    g.of_other_cluster = {4, 5, 6};
+    g.machines.restart("e");
+    g.machines.restart("f");
+    g.run_for(10s);
+    CHECK(!lock->value.held());
+    auto const refused = g.lock(1, "primary");
+    REQUIRE(g.ends(refused, 20s));
+    CHECK(*refused->ec == errc::wrong_cluster);
+    CHECK(g.other.changes.empty());
+    CHECK(g.other.sign_ins == 0);
 }
 
 TEST_CASE("etcd: the next member is asked where one cannot answer yet", "[replicated][sim]")

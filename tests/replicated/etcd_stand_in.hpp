@@ -63,14 +63,16 @@ public:
 
     explicit store(std::function<std::chrono::nanoseconds()> now) : now_(std::move(now)) {}
 
-    std::uint64_t revision = 1, compacted = 0, term = 2;
+    std::uint64_t revision = 1, compacted = 0, term = 2, cluster = 0xcdf818194e3a8c32;
     std::vector<change> changes{};
     std::string token{}; ///< That its user gets by signing in. Empty: it has no users.
     unsigned sign_ins = 0;
 
     json::object header() const
     {
-        return {{"raft_term", std::to_string(term)}, {"revision", std::to_string(revision)}};
+        return {{"cluster_id", std::to_string(cluster)},
+                {"raft_term", std::to_string(term)},
+                {"revision", std::to_string(revision)}};
     }
 
     answer handle(std::string const& path, json::object const& q)
@@ -311,7 +313,7 @@ private:
                 ++store_.sign_ins;
                 co_await rest(100ms); // A password is slow to check.
                 a.body["token"] = store_.token;
-            } else if (!known) {
+            } else if (!known && !q.empty()) { // An empty transaction needs no rights.
                 a = {401, {{"message", "etcdserver: invalid auth token"}, {"code", 16}}};
             } else if (wrong == mishap::late) {
                 a = {503, {{"message", "etcdserver: request timed out"}, {"code", 14}}};

@@ -43,6 +43,9 @@ struct etcd_answer {
  *
  *  If a member answers late or wrongly, the gateway moves to the next one. So a request may take
  *  effect late, and more than once. Writers must send a condition with it.
+ *
+ *  The gateway stays with the cluster that answers first, because another etcd may get the address
+ *  of a member. Its locks and revisions would have nothing to do with ours.
  */
 class etcd_gateway {
 public:
@@ -59,12 +62,14 @@ public:
     std::chrono::nanoseconds patience() const noexcept { return settings_.patience; }
 
     /// Retries until there is an answer, or until `until`. unavailable: there was no answer.
+    /// wrong_cluster: only another cluster answered.
     asio::awaitable<etcd_answer> ask(std::string_view path, json::object const& request,
                                      time_point until)
     {
         auto const text = json::serialize(request);
         auto const last_member = settings_.members.size() - 1;
         etcd_answer answer;
+        bool only_others = true;
         for (std::size_t attempt = 0;; ++attempt) {
             auto const member = member_;
             auto const round = (std::min)(attempt / settings_.members.size(), std::size_t(8));
@@ -81,6 +86,10 @@ public:
             if (!answer.ec)
                 co_await exchange(*c, path, text, answer);
             c->rest();
+            if (answer.ec == errc::wrong_cluster)
+                answer.ec = errc::unavailable; // Ours may still answer at another address.
+            else
+                only_others = false;
             if (c->stream().is_open() && member == member_ && idle_.size() < idle_max)
                 idle_.push_back(c);
             bool const refused = is_of_one(answer.ec);
@@ -97,7 +106,7 @@ public:
             auto const pause =
                 std::chrono::milliseconds(10) * (1 << (std::min)(attempt, std::size_t(5)));
             if (world_.now() + pause >= until) {
-                answer.ec = errc::unavailable;
+                answer.ec = only_others ? errc::wrong_cluster : errc::unavailable;
                 co_return answer;
             }
             co_await rest(pause);
@@ -118,6 +127,8 @@ public:
         etcd_answer answer;
         co_await connect(*c, settings_.attempt, world_.now() + settings_.patience, answer.ec);
         if (!answer.ec)
+            co_await identify(*c, answer.ec);
+        if (!answer.ec)
             co_await sign_in(*c, {}, answer);
         if (!answer.ec)
             co_await send(*c, "/v3/watch", text, std::uint64_t(-1), answer.ec);
@@ -133,6 +144,8 @@ public:
         c->rest();
         if (answer.ec)
             answer.ec = code_of(*c, answer.ec);
+        if (answer.ec == errc::wrong_cluster)
+            answer.ec = errc::unavailable;
         if (is_of_one(answer.ec))
             leave(member);
         if (answer.ec == condition::transient && !(reached && c->is_late())) {
@@ -147,6 +160,8 @@ public:
 
 private:
     static constexpr std::size_t idle_max = 8;
+    /// An empty transaction, which a member answers without a majority, and without a token.
+    static constexpr std::string_view probe_path = "/v3/kv/txn", probe = "{}";
     static constexpr std::uint64_t answer_bytes_max = std::uint64_t{64} << 20;
     static constexpr std::chrono::nanoseconds stream_longest = std::chrono::minutes(1);
 
@@ -156,6 +171,7 @@ private:
         {
         }
         host_port to;
+        bool is_ours = false; ///< An answer on it has named our cluster.
     };
     using connection_ptr = std::shared_ptr<connection>;
 
@@ -230,16 +246,32 @@ private:
         http_fields fields{{"Host", to_string(c.to)},
                            {"Content-Type", "application/json"},
                            {"Content-Length", std::to_string(body.size())}};
-        if (!token_.empty())
+        bool const is_probe = path == probe_path && body == probe;
+        if (!token_.empty() && !is_probe)
             fields.emplace_back("Authorization", token_);
         auto const head = http_head("POST", path, fields);
         co_await c.ask(head, std::as_bytes(std::span(body)), bytes_max, ec);
     }
 
+    /// Checks the cluster of a new connection, before that gets a write or the password.
+    asio::awaitable<void> identify(connection& c, error_code& ec)
+    {
+        if (cluster_ == 0 || c.is_ours)
+            co_return;
+        std::string const body(probe);
+        etcd_answer probed;
+        co_await post(c, probe_path, body, probed);
+        // A proxy may refuse the probe. Then the answer to the request shows the cluster.
+        if (probed.ec == errc::wrong_cluster || probed.ec == condition::transient)
+            ec = probed.ec;
+    }
+
     asio::awaitable<void> exchange(connection& c, std::string_view path, std::string const& body,
                                    etcd_answer& answer)
     {
-        co_await sign_in(c, {}, answer);
+        co_await identify(c, answer.ec);
+        if (!answer.ec)
+            co_await sign_in(c, {}, answer);
         if (answer.ec)
             co_return;
         auto const token = token_;
@@ -283,13 +315,22 @@ private:
             answer.ec = code_of(c, answer.ec);
         else
             read(body_of(c.answer()), status, answer);
+        if (!answer.ec && cluster_in(answer.body) != 0)
+            c.is_ours = true;
         c.answer() = {}; // An idle connection keeps no large body.
         // With a smaller status than these it was refused before it began.
         bool const began = lost || status >= 500 || status == 408;
         answer.unsure = answer.unsure || (began && answer.ec == condition::transient);
     }
 
-    static void read(std::string_view text, unsigned status, etcd_answer& answer)
+    /// 0: the response names none. Endpoints of streams wrap each response.
+    static std::uint64_t cluster_in(json::object const& body)
+    {
+        auto const& response = body.contains("result") ? object_in(body, "result") : body;
+        return number_in(object_in(response, "header"), "cluster_id");
+    }
+
+    void read(std::string_view text, unsigned status, etcd_answer& answer)
     {
         auto value = json::parse(text, answer.ec);
         bool const understood = !answer.ec && value.is_object();
@@ -299,10 +340,17 @@ private:
             answer.ec = error_of_etcd(status, answer.body);
         else if (!understood)
             answer.ec = errc::malformed;
+        auto const named = cluster_in(answer.body);
+        if (cluster_ == 0)
+            cluster_ = named;
+        if (named != 0 && named != cluster_) {
+            answer.ec = errc::wrong_cluster;
+            answer.body.clear(); // Its revision must not count as seen.
+        }
     }
 
     /// Consumes the stream's complete lines. Returns true if they hold an event, or end the watch.
-    static bool find_event(http_answer& watch, etcd_answer& answer)
+    bool find_event(http_answer& watch, etcd_answer& answer)
     {
         auto& text = watch.body();
         for (std::size_t end; (end = body_of(watch).find('\n')) != std::string_view::npos;) {
@@ -327,7 +375,7 @@ private:
     }
 
     /// A stream ends with an error, or with its member.
-    static void read_end(http_answer const& watch, etcd_answer& answer)
+    void read_end(http_answer const& watch, etcd_answer& answer)
     {
         read(body_of(watch), watch.result_int(), answer);
         if (!answer.ec || answer.ec == errc::malformed)
@@ -339,6 +387,7 @@ private:
     std::size_t member_ = 0;           ///< The member that is asked.
     std::size_t turn_ = 0;             ///< Of the addresses behind a name.
     std::vector<connection_ptr> idle_; ///< To that member.
+    std::uint64_t cluster_ = 0;        ///< The cluster_id of the first answer.
     std::string token_;
     std::weak_ptr<bool> signs_in_; ///< Alive while a request signs in.
 };
