@@ -111,7 +111,7 @@ TEST_CASE("coordination_state: values, leases and queues", "[replicated]")
     write("b", "");
     CHECK(s.list("a/").values.size() == 2);
 
-    // What is bound to a lease goes with it.
+    // Values that are bound to a lease end with it.
     auto const lease = grant("");
     CHECK(write("b", "bound", command::any, lease).revision != 0);
     CHECK(write("c", "not", command::any, lease + 100).ended.contains(lease + 100));
@@ -192,7 +192,7 @@ TEST_CASE("coordination_state: a queue has its own places only", "[replicated]")
 
 namespace {
 
-/// What a state comes to that was given many commands of all kinds, of which most meet others.
+/// The digest of a state after many commands of all kinds, of which most conflict.
 std::uint64_t digest_of_many_commands()
 {
     coordination_state s;
@@ -358,7 +358,7 @@ TEST_CASE("coordination: a program of another type is refused, and what is there
           "[replicated][sim]")
 {
     using counting_member = basic_replicated<counter, long, simulation::world>;
-    // What a program without a name for its type has written is read, too.
+    // The files of a program without a name for its type are read, too.
     using unnamed_member =
         basic_replicated<coordination_state, coordination_command, simulation::world>;
     simulation::cluster machines(8);

@@ -16,7 +16,7 @@
 #include <string>
 #include <utility>
 
-/// What has to hold while machines stop, freeze and are cut off.
+/// The promises that must hold while machines stop, freeze and are cut off.
 namespace coordination_suite {
 
 /// Clients on simulated machines of their own: a, b and c. Behind them there may be others.

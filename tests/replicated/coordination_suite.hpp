@@ -21,13 +21,13 @@
 #include <string>
 #include <utility>
 
-/// What every coordination has to do, whoever keeps it.
+/// The checks that every kind of coordination must pass.
 namespace coordination_suite {
 
 using namespace perdure;
 using namespace std::chrono_literals;
 
-/// What an operation came to.
+/// The outcome of an operation.
 template <class Result>
 struct outcome {
     std::optional<error_code> ec{};
@@ -149,7 +149,7 @@ inline void who_watches_misses_no_last_state(clients& g)
         CHECK(next->value.values[0].value == std::to_string(i));
         now = next;
     }
-    // What changed in between is told at once.
+    // Changes in between are reported at once.
     g.set(2, "settings/b", "1");
     g.get(3, "settings/b");
     auto const late = g.watch(3, "settings/", now->value.revision);

@@ -43,7 +43,8 @@ struct group final : machines_of_clients {
         for (unsigned id = 4; id <= 6; ++id)
             machines.add(name(id), [this, id](simulation::world const& w) {
                 auto m = std::make_shared<etcd_stand_in::member>(
-                    w, of_other_cluster.contains(id) ? other : stored, [this, id](std::string const&) { return draw(id); });
+                    w, of_other_cluster.contains(id) ? other : stored,
+                    [this, id](std::string const&) { return draw(id); });
                 asio::co_spawn(w.get_executor(), m->serve(), asio::detached);
                 return m;
             });

@@ -258,7 +258,7 @@ TEST_CASE("etcd, real: one with users wants to know who asks")
         g.io, etcd_options{.members = g.members, .user = "root", .password = "secret"});
     CHECK(told(3) == error_code());
 
-    // What signing in gave is worth nothing any more when users have changed.
+    // A token becomes invalid when users have changed.
     auto const change = g.watch(3, "users/", g.get(3, "users/a").revision);
     g.ask(1, "/v3/auth/user/add", {{"name", "other"}, {"password", "secret"}}, "root");
     CHECK(told(3) == error_code());

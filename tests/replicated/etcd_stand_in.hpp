@@ -28,7 +28,8 @@
 #include <utility>
 #include <vector>
 
-/// What of etcd's JSON gateway perdure::etcd uses, in simulated processes. tests/replicated/etcd.sh runs the same on the real one.
+/// The part of etcd's JSON gateway that perdure::etcd uses, in simulated processes.
+/// etcd_servers.sh runs the same checks on a real etcd.
 namespace etcd_stand_in {
 
 using namespace std::chrono_literals;
@@ -48,7 +49,7 @@ enum class mishap : std::uint8_t {
     learns, ///< A new member, which refuses all.
 };
 
-/// What all members agree on. They have one disk, so that there is no question of who leads.
+/// The state that all members agree on. They share one disk, so no leader is needed.
 class store {
 public:
     struct answer {

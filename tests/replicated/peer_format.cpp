@@ -196,7 +196,7 @@ TEST_CASE("peer format: messages come out as they were put in, however they are 
                 for (std::size_t i = 0; i != n; ++i)
                     all += parts[i].size();
                 auto left = below(2) ? all : 1 + below(all);
-                // What is put meanwhile changes nothing of it.
+                // Messages that are added meanwhile do not change it.
                 if (below(3) == 0 && out.has_room(0, 5)) {
                     sent[0].push_back(pattern(5, step));
                     out.put_message(0, sent[0].back());
@@ -228,7 +228,7 @@ TEST_CASE("peer format: messages come out as they were put in, however they are 
             wire.erase(wire.begin(), wire.begin() + static_cast<std::ptrdiff_t>(used));
         }
         CHECK(received > 300);
-        // What is neither written nor read is there, and not more.
+        // Exactly the bytes that were neither written nor read are left.
         std::size_t unread = 0;
         for (auto const& row : sent)
             for (auto const& m : row)
@@ -306,7 +306,7 @@ TEST_CASE("peer format: frames that fit no message are refused before they take 
     CHECK(message.size() == 1000);
     CHECK(take(kind::message, {})); // An empty message is one.
 
-    // What a later version says is passed over.
+    // Frames of a later version are skipped.
     CHECK_FALSE(take(static_cast<kind>(77), bytes(9), 200));
     CHECK(!ec);
 }

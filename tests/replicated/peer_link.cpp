@@ -120,7 +120,7 @@ struct group {
             all += std::to_string(who) + ": " + to_string(e) + "\n";
         return all;
     }
-    /// What has come, as text.
+    /// The messages that have arrived, as text.
     std::vector<std::string> read(member_id id)
     {
         std::vector<std::string> all;
@@ -301,7 +301,7 @@ TEST_CASE("peer_link: who speaks another language or says nothing is sent away",
     CHECK(std::string_view(room.data(), 5) == "pdpl\1");
     CHECK(room[8] == 2);
 
-    // What only looks whether the port is open is no event.
+    // A check whether the port is open is no event.
     auto const before = g.events.size();
     open();
     g.c.run_for(100ms);
@@ -328,7 +328,7 @@ TEST_CASE("peer_link: a frozen peer and a link cut in one direction are noticed 
     g.c.run_for(1s);
     REQUIRE(g.all_connected());
 
-    // Who stands still for a while blames nobody, and nobody blames it.
+    // A peer that was frozen for a while blames nobody, and nobody blames it.
     g.c.freeze("m2");
     g.c.run_for(1500ms);
     g.c.thaw("m2");

@@ -65,8 +65,8 @@ struct etcd_options {
  *                      acknowledged_data_lost: the etcd got an older copy of its files back, so its
  *                      revisions are behind those that this process has seen; a change may have
  *                      been made. It ends when they have come to that again. OpenSSL's: no member
- *                      trusts this side, or is trusted. wrong_cluster: all addresses lead to another
- *                      etcd than the one that answered this object first.
+ *                      trusts this side, or is trusted. wrong_cluster: all addresses lead to
+ *                      another etcd than the one that answered this object first.
  *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
  *                      several threads give it a strand.
  *

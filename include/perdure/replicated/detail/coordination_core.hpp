@@ -447,7 +447,7 @@ private:
             look(l->first, l->second, at, leads, none);
             newest_lease_ = l->first;
         }
-        if (looks_.size() > 2 * all.size() + 64) { // Those that ended early.
+        if (looks_.size() > 2 * all.size() + 64) { // Drops leases that ended early.
             auto const gone = [&](std::uint64_t id) { return !all.contains(id); };
             looks_.erase_if(gone);
             std::erase_if(sightings_, [&](auto const& s) { return gone(s.first); });

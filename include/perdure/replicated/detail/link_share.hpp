@@ -74,7 +74,7 @@ public:
     link_share& operator=(link_share const&) = delete;
     ~link_share() override { stop(); }
 
-    /// Those of the first group; the defaults if there is none yet.
+    /// The options of the first group; the defaults if there is none yet.
     static peer_link_options options_of(shared_connections const& c)
     {
         return c.options_.value_or(peer_link_options());

@@ -83,7 +83,7 @@ public:
     virtual void set_identity(std::uint64_t) = 0;
 
     /** Reports whether the connection to a peer is of no use, because it may lead to the wrong
-     *  process. It then gives way to another caller with that id, and is dialled anew after a while.
+     *  process. It then gives way to another caller with that id, and is soon dialled anew.
      */
     virtual void set_unused(member_id, bool) {}
 

@@ -399,7 +399,7 @@ private:
     std::shared_ptr<peer_engine> engine_;
     typename World::timer soon_;
     bool looks_soon_ = false;
-    std::map<std::string, group_ptr> groups_;      ///< That are open.
+    std::map<std::string, group_ptr> groups_;      ///< The open groups.
     std::map<std::uint32_t, group_ptr> listening_; ///< Of them, by their numbers.
     std::uint32_t last_number_ = 0;
     std::vector<group_ptr> heard_; ///< Got messages that came together.
