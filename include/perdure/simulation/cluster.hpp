@@ -70,7 +70,7 @@ public:
 
     /** Adds a process and starts it.
      *
-     *  `main(world)` is called at every start. What it returns is kept until the process crashes,
+     *  `main(world)` is called at every start. Its result is kept until the process crashes,
      *  is killed, or the cluster ends, and is then destroyed; by that time the world is dead.
      *
      *  @throws std::invalid_argument if the name is taken or empty.
@@ -109,9 +109,9 @@ public:
      *          kill() or freeze(). std::logic_error if the process is down.
      */
     void signal(std::string_view name, int number);
-    /// What a program has written to its standard output and standard error, in all its starts.
+    /// The standard output and standard error of a program, from all its starts.
     std::string const& output(std::string_view name) { return program_named(name).output; }
-    /// What the program's last start returned, or 128 and the number of the signal that ended it.
+    /// The exit code of the program's last start, or 128 plus the signal that ended it.
     /// Empty while it runs, and after crash() or kill().
     std::optional<int> exit_status(std::string_view name) { return program_named(name).status; }
 
@@ -307,7 +307,7 @@ public:
     std::uint64_t seed() const noexcept { return all_.seed; }
     /// The faults and times that this cluster draws from.
     simulation::options const& options() const noexcept { return all_.options; }
-    /// What happened so far, and how often.
+    /// The events so far, with their counts.
     simulation::trace& trace() noexcept { return all_.trace; }
     simulation::trace const& trace() const noexcept { return all_.trace; }
     /// How often everything happened so far.
@@ -528,7 +528,7 @@ private:
                 (id == 0 ? "the cluster" : "'" + processes_[id - 1]->name + "'") +
                 "; something posts itself again and again without waiting for time to pass");
     }
-    // What a failed program did, and the last lines that it wrote.
+    // Describes a program's failure, with the last lines that it wrote.
     std::string report(process const& p, std::string const& failure) const
     {
         auto const& output = p.program->output;

@@ -13,7 +13,7 @@
 
 namespace perdure::simulation {
 
-/// What has to be decided about something that was not synced when a power cut came.
+/// A decision about a change that was not synced when a power cut came.
 enum class crash_question : std::uint8_t {
     name,   ///< A creation, rename or removal: 0 lost, 1 kept.
     size,   ///< A file's size: 0 the synced one, then each later one in order.

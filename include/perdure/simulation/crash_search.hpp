@@ -27,16 +27,16 @@ struct crash_search_options {
     std::uint64_t seed = 1; ///< Of the states that are drawn where all are too many.
 };
 
-/// What a crash_search found: the first state in which the check failed, if any.
+/// The result of a crash_search: the first state in which the check failed, if any.
 struct crash_search_report {
     std::size_t cuts = 0;        ///< Places at which the power was cut.
     std::size_t cuts_in_part = 0; ///< Of those, the ones with too many states to try all.
     std::size_t states = 0;      ///< Different states that were checked, summed over the cuts.
 
-    std::string failure;      ///< What the check said; empty if it never failed.
+    std::string failure;      ///< The check's message; empty if it never failed.
     std::size_t cut = 0;      ///< At which cut it failed, from 1.
-    std::string operation;    ///< What the program was about to do then.
-    crash_report power_cut{}; ///< What the power cut took.
+    std::string operation;    ///< The program's next operation at that cut.
+    crash_report power_cut{}; ///< The losses of that power cut.
 
     /// Whether every state passed.
     bool ok() const noexcept { return failure.empty(); }
@@ -111,7 +111,7 @@ public:
     crash_search(crash_search const&) = delete;
     crash_search& operator=(crash_search const&) = delete;
 
-    /// What the program works on. This object outlives it.
+    /// The files that the program works on. This object outlives the program.
     disk_files files()
     {
         return disk_files(*disk_, [this](std::string_view what) { cut(what); });
@@ -143,7 +143,7 @@ public:
         inside_ = false;
     }
 
-    /// What was searched so far.
+    /// The result of the search so far.
     crash_search_report const& report() const noexcept { return report_; }
 
 private:

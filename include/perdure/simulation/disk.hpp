@@ -31,8 +31,8 @@ namespace perdure::simulation {
  *  to a state.
  *
  *  @par Model
- *  - An operation that began after T has not happened. What was synced (file or directory) by a
- *    sync that ended by T stays, exactly.
+ *  - An operation that began after T has not happened. A file or directory stays exactly as a
+ *    sync that ended by T has left it.
  *  - Bytes that were not synced: each 4096-byte page is as after the last sync, or as after any
  *    write to it since, or torn: each of its 512-byte sectors by itself is one of these. A sector
  *    is never torn.
@@ -70,7 +70,7 @@ public:
     // ---- operations, in the order in which they happen. Paths begin at the root with or without
     // '/'.
 
-    /// What has ended by `now` is final. Call it before operations that begin at `now`.
+    /// Makes operations that have ended by `now` final. Call it before those that begin at `now`.
     void settle(duration now)
     {
         settled_ = (std::max)(settled_, now);
@@ -123,7 +123,7 @@ public:
     /// Ends lock().
     void unlock(file_id id) { files_.at(id).locked = false; }
 
-    /// Copies what the file holds from `offset`; how many bytes there were. What cannot be read is
+    /// Copies the file's bytes from `offset`, and returns their number. Unreadable bytes are
     /// zeros.
     std::size_t read(file_id id, std::uint64_t offset, std::span<std::byte> out) const
     {

@@ -118,8 +118,9 @@ public:
 
     files blocking_files() const { return shared_->files; }
 
+    /// A job's result.
     template <class Job>
-    using job_result = std::invoke_result_t<std::decay_t<Job>&, Files&, error_code&>; ///< What a job returns.
+    using job_result = std::invoke_result_t<std::decay_t<Job>&, Files&, error_code&>;
 
     /** Runs `job(files&, error_code&)` from the loop, behind the jobs before it.
      *

@@ -11,7 +11,7 @@
 
 namespace perdure::simulation {
 
-/// What can happen in a simulated cluster. Those from `message_lost` on are faults and their
+/// The events of a simulated cluster. Those from `message_lost` on are faults and their
 /// results.
 enum class event : std::uint8_t {
     handler_ran,

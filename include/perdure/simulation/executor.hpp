@@ -16,7 +16,7 @@ namespace perdure::simulation {
 /** Runs functions in one incarnation of a simulated process, each in an event of its own, in order.
  *
  *  An ordinary Asio executor: coroutines, strands, channels and cancellation run on it unchanged.
- *  What is handed to it after the process has crashed is destroyed and does not run.
+ *  Handlers that it gets after the process has crashed are destroyed and do not run.
  *
  *  @par Thread safety  All objects of one cluster belong to one thread.
  */

@@ -66,7 +66,7 @@ public:
                 return;
             auto const part = path.substr(0, n);
             auto const made = c.disk->make_directory(part, c.when, ec);
-            // Whoever made it may have been killed before its sync, or the sync has failed.
+            // Its creator may have been killed before its sync, or the sync has failed.
             if (made || (!ec && !c.disk->is_name_synced(part)))
                 sync_directory(path.substr(0, begin), ec);
         }

@@ -60,7 +60,7 @@ struct network_options {
 
     /** Per link and direction, drawn once: what is larger than black_hole_bytes never arrives, and
      *  nobody is told, as where a path's MTU is not found out. That is datagrams, and writes to a
-     *  stream, which are sent again until stream_timeout breaks it. What is smaller passes.
+     *  stream, which are sent again until stream_timeout breaks it. Smaller ones pass.
      */
     double black_hole = 0;
     std::uint64_t black_hole_bytes = 1200; ///< The largest that passes, without headers.
@@ -85,7 +85,7 @@ struct disk_options {
         0; ///< Per sync: fails with EIO, and some of the un-synced pages will never be written.
     std::uint64_t capacity = std::uint64_t(1) << 40; ///< Bytes of file contents before "no space".
 
-    // What a power cut does with what was not synced; synced data always stays.
+    // The effects of a power cut on data that was not synced; synced data always stays.
     double page_lost = 0.5; ///< Per 4096-byte page: as after the last sync.
     double page_torn =
         0.3; ///< Per page: each 512-byte sector is old or new. Otherwise the page is kept.
@@ -93,7 +93,7 @@ struct disk_options {
     double size_lost = 0.5; ///< Per file: its size is an older one, cutting off written pages. Kept
                             ///< without its pages it reads as zeros.
 
-    // What outlasts the call in which it happens.
+    // Faults that outlast the call in which they happen.
     double no_space = 0; ///< Per write or allocation: others have the space for now (a shared disk, a
                          ///< quota); errc::no_space after an unknown part, whatever `capacity` says.
     /** Per write that fails: it reports success, as on network file systems and with quotas. A later
@@ -115,7 +115,7 @@ struct disk_options {
     friend bool operator==(disk_options const&, disk_options const&) = default;
 };
 
-/// What random_faults does to processes and clocks; an interval of 0 means never.
+/// The faults that random_faults gives to processes and clocks; an interval of 0 means never.
 struct process_options {
     duration crash_interval{}; ///< Mean time from a start to a power cut, per process.
     duration restart_after =

@@ -23,7 +23,7 @@ namespace perdure::simulation {
 /// One thing that happened. `process` and `peer` are numbers of processes; 0 is the cluster itself.
 struct trace_record {
     std::chrono::nanoseconds time{}; ///< Since the cluster began.
-    simulation::event event{}; ///< What happened.
+    simulation::event event{}; ///< The kind of event.
     std::uint32_t process = 0; ///< To which process, by its number.
     std::uint32_t peer = 0; ///< The other process of a message; else the same.
     std::uint64_t amount = 0; ///< Bytes, or what the event counts.
@@ -45,7 +45,7 @@ inline std::uint64_t digest(std::span<std::byte const> bytes) noexcept
 
 } // namespace detail
 
-/** What happened in a run: a hash over everything, a count of everything, and the last few records.
+/** The events of a run: a hash over all, a count of each kind, and the last few records.
  *
  *  Two runs with the same seed, options and program have the same hash; where they do not, the
  *  program depends on something outside the simulation (an address, a hash order, real time, a

@@ -24,7 +24,7 @@
 
 namespace perdure::simulation {
 
-/** What one incarnation of a simulated process sees. Models `complete_world`.
+/** The World of one incarnation of a simulated process. Models `complete_world`.
  *
  *  The cluster hands it to the process's main function. It and everything made from it may be kept
  *  beyond the crash and even beyond the cluster; they are then dead: the clock stands still,

@@ -123,7 +123,7 @@ concept blocks_threads = has_files<W> && requires {
 /// One datagram to send. The bytes need to live until try_send returns.
 struct outgoing_datagram {
     asio::ip::udp::endpoint peer{}; ///< Where it goes.
-    std::span<std::byte const> bytes{}; ///< What it carries; may be empty.
+    std::span<std::byte const> bytes{}; ///< The payload; may be empty.
 };
 
 /// Room for one received datagram. The caller sets `storage`, try_receive sets the rest.

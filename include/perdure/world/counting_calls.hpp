@@ -14,7 +14,7 @@
 
 namespace perdure {
 
-/** What went through a World's file seam. Read from any thread, at any time. */
+/** Counts the file calls of a World. Read from any thread, at any time. */
 class call_counts {
 public:
     /// How often the call was made, whether it succeeded or not.

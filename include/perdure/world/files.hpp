@@ -130,8 +130,8 @@ concept world_file_operations =
         { fs.sync_directory(path, ec) } -> std::same_as<void>;
     };
 
-/// The path as it will be found also when the working directory has changed, if these files know one. What is opened once and
-/// used for long takes its directory so.
+/// The path in a form that survives a change of the working directory, if these files have one.
+/// Stores that stay open for long keep their directory in this form.
 template <world_file_operations Files>
 std::string absolute_path(Files& files, std::string const& path)
 {

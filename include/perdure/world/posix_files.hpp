@@ -167,7 +167,7 @@ public:
 
     void start_write_back(std::uint64_t offset, std::uint64_t n)
     {
-        // What fails here is reported by the sync that follows.
+        // The sync that follows reports any failure.
         if (offset <= max_offset && n <= max_offset - offset)
             calls_.start_write_back(descriptor_, static_cast<std::int64_t>(offset),
                                     static_cast<std::int64_t>(n));
@@ -254,7 +254,7 @@ public:
     }
 
 private:
-    // What the system's calls take: on 32 bits without _FILE_OFFSET_BITS=64 more would be cut off.
+    // The limit of system calls: 32 bits without _FILE_OFFSET_BITS=64 would cut off more.
     static constexpr std::uint64_t max_offset = (std::numeric_limits<detail::file_offset>::max)();
 
     // Behind the last data from `from` on; negative if that is not to be known.
@@ -270,7 +270,7 @@ private:
         }
     }
 
-    // What fallocate does on file systems that lack it, except that holes inside the file stay.
+    // Stands in for fallocate on file systems that lack it, except that holes inside the file stay.
     void write_zeros_up_to(std::uint64_t end, error_code& ec)
     {
         static constexpr std::array<std::byte, 4096> zeros{};
@@ -294,7 +294,7 @@ private:
 template <system_calls Calls = posix_calls>
 class posix_files {
 public:
-    using file = posix_file<Calls>; ///< What open() gives.
+    using file = posix_file<Calls>; ///< The result of open().
 
     posix_files() = default;
     /// Files of the system, reached by `calls`.

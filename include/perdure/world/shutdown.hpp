@@ -35,7 +35,7 @@
 
 namespace perdure {
 
-/// What became of a step of a shutdown.
+/// The outcome of a step of a shutdown.
 enum class shutdown_outcome : std::uint8_t {
     done,      ///< It completed without an error.
     failed,    ///< It completed with an error or threw; the next step was begun all the same.
@@ -48,7 +48,7 @@ struct shutdown_report {
     /// How one step went.
     struct step {
         std::string name; ///< As it was given to then().
-        shutdown_outcome outcome = shutdown_outcome::not_begun; ///< What became of it.
+        shutdown_outcome outcome = shutdown_outcome::not_begun; ///< How it ended.
         std::chrono::nanoseconds took{0}; ///< From its beginning to its end.
         std::string why{};                ///< Of a step that failed, for people.
         friend bool operator==(step const&, step const&) = default;
@@ -82,7 +82,7 @@ inline std::ostream& operator<<(std::ostream& out, shutdown_report const& r)
     return out;
 }
 
-/** What a service does when it is told to stop, one step after another; async_shutdown() does it.
+/** The steps that stop a service. async_shutdown() runs them in order.
  *
  *      perdure::shutdown_steps steps;
  *      steps.then("taking leave of the peers", [&] { sender.leave(); detector.close(); })
@@ -98,7 +98,7 @@ public:
      *
      *  @param name     for the report and the log
      *  @param step     a function object that is called without arguments, or an asynchronous operation: anything that is
-     *                  called with a completion token, such as what an operation returns for asio::deferred. What the
+     *                  called with a completion token, such as a deferred one. Objects that the
      *                  step uses must live until the shutdown has completed; a step that was given up also after that,
      *                  until its operation has ended.
      *  @param at_most  then it is given up and the next one is begun: a client that never ends its request must not cost

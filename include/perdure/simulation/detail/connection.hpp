@@ -64,7 +64,7 @@ public:
     // ---- transfer
 
     bool has_received(int i) const { return !at(i).received.empty(); }
-    /// What has come and was not read yet.
+    /// The bytes that have arrived and were not read yet.
     std::span<std::byte const> received(int i) const { return at(i).received; }
     /// The peer sends no more, and all that it sent has come.
     bool has_ended(int i) const { return at(i).ended; }

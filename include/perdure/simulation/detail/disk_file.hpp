@@ -46,7 +46,7 @@ struct stamp {
 
 } // namespace detail
 
-/// What a power cut did to what was not synced.
+/// The effects of a power cut on data that was not synced.
 struct crash_report {
     std::uint64_t writes_interrupted = 0;
     std::uint64_t pages_lost = 0, pages_kept = 0, pages_torn = 0;
@@ -352,7 +352,7 @@ private:
                 f(c.after);
             }
     }
-    // What is left of the image of a page in a file of that size.
+    // The part of a page's image that lies within a file of that size.
     static page_ptr within(std::uint64_t size, std::uint64_t number, page_ptr p)
     {
         auto const last = size / page_size;

@@ -82,7 +82,7 @@ public:
             lane_->post(std::move(op));
     }
 
-    /// What the process did that a simulation cannot follow, as a sentence; empty if nothing.
+    /// The action of the process that a simulation cannot follow, as a sentence; empty if none.
     std::string escape()
     {
         if (asio::has_service<asio::detail::io_context_impl>(*this))

@@ -17,7 +17,7 @@
 
 namespace perdure::simulation::detail {
 
-/// Who can reach whom, and what is on the way, per ordered pair of machines.
+/// The reachability and the messages in flight, per ordered pair of machines.
 class links {
 public:
     using machine_id = std::uint32_t;

@@ -23,7 +23,7 @@ namespace perdure::simulation::detail {
 
 class network;
 
-/// What all machines of a cluster share.
+/// The state that all machines of a cluster share.
 struct surroundings {
     std::uint64_t seed;
     simulation::options options;

@@ -134,7 +134,7 @@ public:
         job_list pending = std::move(pending_);
         job_list done = std::move(done_);
         blocking_job* const running = std::exchange(running_, nullptr);
-        // What handlers own may come back to this lane while it is destroyed.
+        // Objects that handlers own may call this lane from their destructors.
         lock.unlock();
         if (running)
             running->destroy();
@@ -331,7 +331,7 @@ private:
     std::thread thread_;
 };
 
-// What is posted to the handler's executor when a job is done.
+// The function that is posted to the handler's executor when a job is done.
 class job_completion {
 public:
     job_completion(std::shared_ptr<lane> owner, blocking_job& j)

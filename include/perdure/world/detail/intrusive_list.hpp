@@ -15,7 +15,7 @@ namespace perdure::detail {
 template <class T>
 class intrusive_list;
 
-/// What an element of an intrusive list derives from. Its number finds it again.
+/// The base class of an element of an intrusive list. Its number finds it again.
 template <class T>
 class list_hook {
 public:

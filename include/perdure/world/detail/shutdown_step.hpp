@@ -24,7 +24,7 @@ namespace perdure::detail {
 template <class World>
 class shutdown_run;
 
-// Who is told that a step has ended.
+// The listener for the end of a step.
 class shutdown_listener {
 public:
     virtual void ended(std::size_t number, std::optional<std::string> failure) = 0;
@@ -99,7 +99,7 @@ concept shutdown_step = std::move_constructible<Step> &&
 class shutdown_action {
 public:
     virtual ~shutdown_action() = default;
-    // Once. What it throws is the step's failure.
+    // Called once. An exception is the step's failure.
     virtual void begin(shutdown_ended) = 0;
 };
 

@@ -14,7 +14,7 @@ namespace perdure::detail {
  *
  *     asio::make_service<detail::simulated_context>(context);
  *
- * What belongs to the real world looks for it and refuses, so that neither real time nor real files
+ * Objects of the real world look for it and refuse, so that neither real time nor real files
  * slip into a simulated process.
  */
 class simulated_context final : public asio::execution_context::service {

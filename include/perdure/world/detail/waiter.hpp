@@ -51,7 +51,7 @@ inline void destroy_waiters(waiting_list waiters) noexcept
         w->destroy();
 }
 
-// What is posted: calls the handlers of its waiters, one behind the other.
+// A posted function that calls the handlers of its waiters in turn.
 class waiter_batch {
 public:
     explicit waiter_batch(waiting_list waiters) : waiters_(std::move(waiters)) {}
