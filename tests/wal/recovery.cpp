@@ -376,6 +376,18 @@ TEST_CASE("recovery: what only the system's cache holds may go at any moment, an
     CHECK(!ec);
 }
 
+TEST_CASE("recovery: damage to records that an opening has written again is no torn tail",
+          "[wal][core]")
+{
+    auto const disk = log_of(1, false);
+    test_log{memory_files(disk)}.open();
+    disk->files.at("log/" + wal_format::segment_name(3))->content.at(4096 + 192 + 50) ^=
+        std::byte{1};
+    auto const report = report_of(*disk, recovery_mode::tail);
+    CHECK(report.outcome == recovery_outcome::refused);
+    CHECK(report.lost == ranges(1, {1, 1}));
+}
+
 TEST_CASE("recovery: salvage takes no records from a segment of another log", "[wal][core]")
 {
     auto const mine = std::make_shared<memory_files::disk>();

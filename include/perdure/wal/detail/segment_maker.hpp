@@ -68,13 +68,20 @@ public:
             fs, header,
             [&](file& to, error_code& write_ec) {
                 std::uint64_t at = wal_format::page_bytes;
-                made = write_opening(
-                    rewriter, log, header, now_ms, packer_,
-                    [&](std::span<std::byte const> bytes) {
-                        to.write_at(at, bytes, write_ec);
-                        at += bytes.size();
-                    },
-                    write_ec);
+                auto const append = [&](std::span<std::byte const> bytes) {
+                    to.write_at(at, bytes, write_ec);
+                    at += bytes.size();
+                };
+                made = write_opening(rewriter, log, header, now_ms, packer_, append, write_ec);
+                if (write_ec || made.positions.empty())
+                    return;
+                // The file gets its name after its sync, so a seal may call its records durable.
+                // Without one, damage to any of them would pass for a torn write.
+                group_builder seal;
+                seal.begin(header, made.positions.last + 1);
+                made.digest = seal.finish(made.digest, made.positions.last, log.front, now_ms);
+                made.used_bytes += seal.size();
+                append(seal.bytes());
             },
             ec);
     }
