@@ -9,6 +9,7 @@
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_world.hpp>
+#include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/closed_log.hpp>
 #include <perdure/world/faulty_calls.hpp>
 #include <perdure/world/system_world.hpp>
@@ -245,10 +246,36 @@ TEST_CASE("opening: damage brings back no commands that were cut off", "[durable
     REQUIRE(perdure::cut_log(files, log, 2, "", 99, ec).count() == 2);
     auto const cut = paths_with(d, ".seg").back();
     write(4);
-    d.flip(cut, perdure::wal_format::page_bytes + 40); // Only this link excludes those commands.
+    std::map<perdure::position, std::vector<std::byte>> copy;
+    {
+        boost::asio::io_context io;
+        log.read_only = true;
+        perdure::basic_wal<process::world> reader(process::world(io, files, 1), log);
+        reader.open();
+        reader.replay([&](perdure::position at, std::span<std::byte const> record) {
+            copy[at].assign(record.begin(), record.end());
+        });
+    }
+    // Only this link excludes those commands, and its seal could stand in for it.
+    d.flip(cut, perdure::wal_format::page_bytes + 40);
+    d.flip(cut, perdure::wal_format::page_bytes + 140);
     auto const before = image_of(d);
+    o.log.mode = GENERATE(recovery_mode::tail, recovery_mode::point_in_time, recovery_mode::salvage);
     CHECK(process(d, o).open() == errc::acknowledged_data_lost);
     CHECK((image_of(d) == before));
+
+    perdure::position_range asked;
+    o.lost_ranges = [&](perdure::position_range range, auto const& done) {
+        asked = range;
+        std::vector<std::vector<std::byte>> records;
+        for (auto at = range.first; at <= range.last; ++at)
+            records.push_back(copy.at(at));
+        done(error_code(), std::move(records));
+    };
+    process p(d, o);
+    REQUIRE(!p.open());
+    CHECK(asked == perdure::position_range{1, 4});
+    CHECK(p.entries() == 6);
 }
 
 TEST_CASE("opening: a state whose log is gone does not begin anew", "[durable][sim]")

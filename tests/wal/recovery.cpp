@@ -388,6 +388,49 @@ TEST_CASE("recovery: damage to records that an opening has written again is no t
     CHECK(report.lost == ranges(1, {1, 1}));
 }
 
+TEST_CASE("recovery: a damaged link brings back no records that it has cut off", "[wal][core]")
+{
+    auto const mode = GENERATE(recovery_mode::point_in_time, recovery_mode::salvage);
+    bool const is_torn = GENERATE(true, false);
+    bool const is_newest = GENERATE(true, false);
+    // The link, its seal, or both.
+    auto const flips = GENERATE(std::vector{40}, std::vector{140}, std::vector{40, 140});
+    CAPTURE(mode, is_torn, is_newest, flips);
+    auto const disk = log_of(3, false);
+    std::uint64_t sequence = 0;
+    std::vector<test_log::record> expected;
+    {
+        if (is_torn) // The third record is there, but its seal is not.
+            disk->files.at(first)->content.at(group_at(*disk, 3) + frame + 40) ^= std::byte{1};
+        test_log log{memory_files(disk)};
+        log.open(recovery_mode::tail, 2);
+        if (!is_torn)
+            log.truncate(1);
+        log.append({"acknowledged"});
+        log.idle_seal();
+        sequence = log.chain.back().header.sequence;
+        expected = log.read(log.error);
+        REQUIRE(!log.error);
+    }
+    if (!is_newest)
+        test_log{memory_files(disk)}.open(recovery_mode::tail, 3);
+    for (int const at : flips)
+        disk->files.at("log/" + wal_format::segment_name(sequence))->content.at(4096 + at) ^=
+            std::byte{1};
+
+    test_log log{memory_files(disk)};
+    auto const report = log.open(mode, 4);
+    INFO(report);
+    REQUIRE(!log.error);
+    CHECK(report.uncertain.empty() == (flips.size() == 1));
+    auto const found = log.read(log.error);
+    for (auto const& record : found)
+        CHECK((std::ranges::count(expected, record) == 1 ||
+               (!is_torn && report.uncertain.contains(record.first))));
+    if (mode == recovery_mode::salvage && (is_torn || flips.size() == 1))
+        CHECK(found == expected);
+}
+
 TEST_CASE("recovery: salvage takes no records from a segment of another log", "[wal][core]")
 {
     auto const mine = std::make_shared<memory_files::disk>();

@@ -29,7 +29,7 @@ struct recovered_log {
     std::uint64_t sequence_max = 0;      ///< Over all files; the new segment's is higher.
     std::uint32_t record_bytes_max = 0;  ///< Over all segments; the new one allows as much.
     std::vector<std::uint64_t> obsolete; ///< To be removed, once the new segment is durable.
-    /// What says where a segment ends is lost, in mode salvage: it may hold records that had been cut off, and that count again.
+    /// Whether recovery_report::uncertain has any positions.
     bool uncertain = false;
     /// Stays in the chain up to a damage, and is to be copied first: what is behind is evidence.
     std::optional<std::uint64_t> damaged;

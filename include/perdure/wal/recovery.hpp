@@ -6,6 +6,7 @@
 
 #include <perdure/wal/detail/log_end.hpp>
 #include <perdure/wal/detail/log_path.hpp>
+#include <perdure/wal/detail/lost_link.hpp>
 #include <perdure/wal/recovered_log.hpp>
 #include <perdure/wal/segment_survey.hpp>
 #include <perdure/wal/wreck.hpp>
@@ -229,11 +230,16 @@ private:
         path_ = detail::path_to(survey_, head_, out_.front);
         if (detail::skip_removed(path_, options_.removed_before, out_.front))
             path_ = detail::path_to(survey_, head_, out_.front);
+        for (std::size_t i = 0; i + 1 < path_.size(); ++i)
+            if (!path_[i].next)
+                end_before_lost_link(path_[i], path_[i + 1].of, path_[i + 1].sequence);
         verify_path();
         if (out_.error)
             return;
         if (damage_step_ == path_.size())
             judge_end();
+        if (damage_step_ != path_.size())
+            end_head();
         settle();
     }
 
@@ -312,6 +318,8 @@ private:
         for (item const& i : items())
             path_.push_back({&i, i.file.sequence, i.file.size, std::nullopt});
         damage_step_ = 0;
+        if (written_from(0).size() > 1)
+            doubt({1, ~position{}});
         out_.front = verdict.front;
         damage_at_ = {wal_format::page_bytes, verdict.front - 1, 0};
         settle();
@@ -339,6 +347,8 @@ private:
         auto ignore = ignore_record;
         search(damage_step_, damage_at_.offset, &found, ignore, ec);
         survey_.note(ec);
+        found.sealed = (std::max)(found.sealed, given_);
+        found.highest = (std::max)(found.highest, given_);
         position const expected = (std::max)(damage_at_.last + 1, out_.front);
         if (has_head())
             found.claim(head_scan_.durable, head().file.sequence);
@@ -378,11 +388,13 @@ private:
             out_.last = rewrite_last_;
             report.lost = found.readable.missing_from({expected, out_.last});
             salvage_ = true;
-            out_.uncertain = report.uncertain = is_uncertain();
             salvage_step_ = damage_step_;
             salvage_offset_ = damage_at_.offset;
         }
         report.recovered = {out_.front, mode == recovery_mode::salvage ? out_.last : expected - 1};
+        report.uncertain = {(std::max)(uncertain_.first, report.recovered.first),
+                            (std::min)(uncertain_.last, report.recovered.last)};
+        out_.uncertain = !report.uncertain.empty();
         if (in_chain(path_[damage_step_].sequence))
             out_.damaged = path_[damage_step_].sequence;
         for (std::size_t i = damage_step_; i != path_.size(); ++i)
@@ -395,18 +407,50 @@ private:
         collect_leftovers();
     }
 
-    // A segment before a hole was read to its end, though the link that is lost may have ended it earlier.
-    bool is_uncertain()
+    // The link that says where `step` ends is unreadable. `next` has it, or is null.
+    void end_before_lost_link(detail::path_step& step, item const* next, std::uint64_t sequence)
     {
-        for (std::size_t i = 0; i + 1 < path_.size(); ++i) {
-            auto const& s = path_[i];
-            if (s.next || !s.of || s.of->damage != wal_damage::none)
-                continue;
-            auto const ended = survey_.scan(*s.of, s.limit, false).footer;
-            if (!ended || ended->next_sequence != path_[i + 1].sequence)
-                return true;
-        }
-        return false;
+        auto const bound =
+            detail::lost_link<Source>(*source_, survey_, unpacker_).bound(*step.of, next, sequence);
+        step.limit = bound.limit;
+        given_ = (std::max)(given_, bound.given);
+        doubt(bound.uncertain);
+    }
+
+    // In a damaged log, a newer segment than the head may have lost its link.
+    void end_head()
+    {
+        auto const newer = written_from(head_ + 1);
+        if (newer.empty())
+            return;
+        if (newer.size() > 1)
+            doubt({head().link->last + 1, ~position{}});
+        auto& step = path_.back();
+        end_before_lost_link(step, newer.front(), newer.front()->file.sequence);
+        if (step.limit >= head_scan_.end.offset)
+            return;
+        head_scan_ = survey_.scan(head(), step.limit, false);
+        if (damage_step_ + 1 == path_.size())
+            damage_at_ = head_scan_.end;
+    }
+
+    // The segments from that index on, without the spare ones.
+    std::vector<item const*> written_from(std::size_t first)
+    {
+        std::vector<item const*> out;
+        for (auto i = first; i != items().size(); ++i)
+            if (!survey_.is_blank(items()[i]))
+                out.push_back(&items()[i]);
+        return out;
+    }
+
+    void doubt(position_range r)
+    {
+        if (uncertain_.empty())
+            uncertain_ = r;
+        else if (!r.empty())
+            uncertain_ = {(std::min)(uncertain_.first, r.first),
+                          (std::max)(uncertain_.last, r.last)};
     }
 
     // What was found is not lost, and may go on behind the log's end.
@@ -580,6 +624,8 @@ private:
     std::vector<detail::path_step> path_;
     std::size_t damage_step_ = 0; ///< path_.size() while there is no proven damage.
     mark damage_at_;
+    position_range uncertain_; ///< Of all segments before a lost link; see segment_bound.
+    position given_ = 0;       ///< Likewise.
     std::uint64_t rewrite_begin_ = 0;
     std::uint64_t rewrite_end_ = 0;
     position rewrite_last_ = 0;

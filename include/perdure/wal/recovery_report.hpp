@@ -129,9 +129,9 @@ struct recovery_report {
     /// There was no space for a new segment, and nothing was written. The log can be read; appends fail with errc::no_space
     /// until there is space.
     bool no_space = false;
-    /// Salvage could not read where a segment ends. Records that were cut off may count again, in
-    /// place of later ones at their positions, although `lost` does not list these.
-    bool uncertain = false;
+    /// Damage hides where a segment ends. These positions may have records that were cut off, in
+    /// place of later ones, although `lost` does not list them.
+    position_range uncertain;
 
     /// How many positions are in `lost`.
     std::uint64_t positions_lost() const noexcept
@@ -214,6 +214,8 @@ PERDURE_DECL std::string to_string(recovery_report const& r)
             out += " " + to_string(range);
         }
     }
+    if (!r.uncertain.empty())
+        out += "; a cut may have removed " + detail::counted(r.uncertain);
     if (!r.detail.empty())
         out += "; " + r.detail;
     if (r.outcome == recovery_outcome::damaged ||

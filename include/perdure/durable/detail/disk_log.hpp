@@ -123,7 +123,8 @@ public:
         }
         if (first_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
             return refuse_gap();
-        if (first_scan_ && report.log.uncertain) {
+        auto const& uncertain = report.log.uncertain;
+        if (!uncertain.empty() && !lost_ranges_ && (first_scan_ || uncertain.last >= next)) {
             report.detail = "damage hides where a segment ends, so commands that were cut off "
                             "could count again: restore a backup";
             return started(errc::acknowledged_data_lost);
@@ -146,7 +147,9 @@ public:
         records_->replay(
             first,
             [self = this->shared_from_this()](position at, std::span<std::byte const> record) {
-                if (self->owner_ && self->gaps_.accept(at, record))
+                // Uncertain records are left out, so that they are fetched like lost ones.
+                if (self->owner_ && !self->report_->log.uncertain.contains(at) &&
+                    self->gaps_.accept(at, record))
                     self->pass_on(at, record);
             },
             [self = this->shared_from_this()](error_code ec, position) { self->replayed(ec); });
