@@ -1053,7 +1053,21 @@ TEST_CASE("wal: a log knows its second directory", "[wal][asio]")
     {
         auto lossy = o;
         lossy.mode = recovery_mode::point_in_time;
-        CHECK(fixture(lossy).log.open().outcome == recovery_outcome::damaged);
+        auto reading = o;
+        reading.mode = recovery_mode::salvage;
+        reading.read_only = true;
+        CHECK(fixture(reading).log.open().outcome == recovery_outcome::damaged);
+        // An opening that fails accepts no loss, even if its last sync is the one that fails.
+        for (std::uint64_t nth = 1;; ++nth) {
+            fixture f(lossy);
+            f.faults->fail(system_call::fsync, EIO, nth);
+            error_code ec;
+            auto const report = f.log.open(ec);
+            if (!ec) {
+                CHECK(report.outcome == recovery_outcome::damaged);
+                break;
+            }
+        }
         CHECK(!open_error(o));
         mount();
         CHECK(open_error(o) == errc::segment_missing);

@@ -11,8 +11,6 @@
 #include <perdure/wal/position.hpp>
 #include <perdure/world/files.hpp>
 
-#include <boost/assert.hpp>
-
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -107,12 +105,15 @@ public:
     /// Writes all entries, so that write_front() needs no space.
     void write(lock_notes const& notes, error_code& ec)
     {
-        BOOST_ASSERT(notes.log && notes.removed_before == 0);
         std::array<std::byte, owner_offset> bytes{};
-        encode({notes.log->high, notes.log->low}, &bytes[identity_entry * entry_bytes]);
+        if (notes.log)
+            encode({notes.log->high, notes.log->low}, &bytes[identity_entry * entry_bytes]);
         if (notes.second_token != 0)
             encode({notes.second_token, notes.uses_second ? 1 : 0},
                    &bytes[second_entry * entry_bytes]);
+        if (notes.removed_before != 0)
+            encode({notes.removed_before, 0},
+                   &bytes[(front_entry + (next_front_ ^ 1)) * entry_bytes]);
         write_durably(0, bytes, ec);
     }
 

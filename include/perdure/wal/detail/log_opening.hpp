@@ -178,7 +178,7 @@ public:
             if (ec != errc::checksum_mismatch || --tries == 0)
                 break;
         }
-        if (!ec)
+        if (!ec || is_left_)
             return;
         error_code ignored;
         for (auto const& name : std::exchange(out.report.set_aside, {}))
@@ -230,6 +230,9 @@ private:
                                                                    notes_.log, o_.packing, o_.type,
                                                                    found_, notes_.removed_before});
         auto& log = reading_->log();
+        // The loss of the second directory leaves nothing to salvage.
+        is_salvaged_ =
+            o_.mode == recovery_mode::salvage && log.report.outcome == recovery_outcome::damaged;
         second_.judge(o_.mode, log);
         auto copied = std::move(out.report.set_aside); // An earlier try made these copies.
         out.report = log.report;
@@ -242,8 +245,7 @@ private:
         if (log.readable.empty()) {
             ec = make_error_code(boost::system::errc::no_such_file_or_directory);
             out.report.detail = "there is no log in " + o_.directory + " to be read";
-        } else if (log.report.outcome == recovery_outcome::damaged &&
-                   o_.mode == recovery_mode::salvage) {
+        } else if (is_salvaged_) {
             ec = errc::read_only;
             out.report.detail = "what salvage saves has to be written; mode point_in_time reads up "
                                 "to the damage";
@@ -301,20 +303,51 @@ private:
         // lost.
         if (!ec && (notes != notes_ || notes.uses_second)) {
             lock_->write(notes, ec);
-            // The lock file may have the new notes all the same, and then needs their files.
-            error_code unread;
-            if (failed(lock_path(), ec) && (lock_->read(unread) != notes_ || unread)) {
+            // New notes that stay in the lock file need their files.
+            if (failed(lock_path(), ec) && !restore_notes()) {
                 segment = {};
+                is_left_ = true;
+                warn_of_loss(log);
                 return made;
             }
         }
         if (!ec)
             return made;
-        auto const sequence = log.sequence_max + 1;
-        if (std::exchange(segment, {}).is_open() || maker_->is_unproven(sequence))
-            maker_->withdraw(*fs_, sequence);
+        withdraw_segment(log);
         second_.unclaim(*fs_, notes);
         return made;
+    }
+
+    // A write that has failed may have changed the lock file all the same.
+    bool restore_notes()
+    {
+        error_code ec;
+        if (lock_->read(ec) != notes_ || ec)
+            lock_->write(notes_, ec);
+        return !ec;
+    }
+
+    // The removal must be durable. A segment that a power cut brings back gives up the lost
+    // positions, and the next opening then finds no loss to report.
+    void withdraw_segment(recovered_log const& log)
+    {
+        auto const sequence = log.sequence_max + 1;
+        if (std::exchange(segment, {}).is_open() || maker_->is_unproven(sequence)) {
+            maker_->withdraw(*fs_, sequence);
+            is_left_ = !maker_->was_withdrawn(sequence);
+        }
+        error_code ec;
+        if (maker_->was_withdrawn(sequence))
+            fs_->sync_directory(maker_->directory(), ec);
+        if (ec || is_left_)
+            warn_of_loss(log);
+    }
+
+    void warn_of_loss(recovered_log const& log)
+    {
+        if (log.report.reason != wal_damage::none)
+            out.report.detail += "; the opening could not be undone, so the next one may not "
+                                 "report this damage again";
     }
 
     chain_segment make_segment(recovered_log const& log, std::uint64_t now_ms, error_code& ec)
@@ -504,6 +537,8 @@ private:
     second_directory second_;
     std::shared_ptr<log_reading<Files>> reading_;
     std::optional<served> served_;
+    bool is_salvaged_ = false;  // Only a new segment makes the records after the damage readable.
+    bool is_left_ = false;      // A write() that failed has left its segment, so the evidence stays.
     bool is_postponed_ = false; // An earlier write() has left the log without a segment.
 };
 
