@@ -431,6 +431,35 @@ TEST_CASE("recovery: a damaged link brings back no records that it has cut off",
         CHECK(found == expected);
 }
 
+TEST_CASE("recovery: a failed opening removes its segment durably, or says so", "[wal][core]")
+{
+    struct failing_files : memory_files {
+        void rename(std::string const& from, std::string const& to, rename_mode how, error_code& ec)
+        {
+            memory_files::rename(from, to, how, ec);
+            is_named = true;
+        }
+        void sync_directory(std::string const& path, error_code& ec)
+        {
+            memory_files::sync_directory(path, ec);
+            if (is_named && (*left)-- > 0)
+                ec = make_error_code(boost::system::errc::io_error);
+        }
+        int* left = nullptr; ///< So many syncs fail after the segment has got its name.
+        bool is_named = false;
+    };
+    int const failures = GENERATE(1, 2);
+    int left = failures;
+    auto const disk = log_of(3, true);
+    disk->files.at(first)->content.at(group_at(*disk, 2) + 50) ^= std::byte{1};
+    plain_log<failing_files> log({memory_files(disk), &left});
+    auto const report = log.open(recovery_mode::salvage);
+    CHECK(log.error == boost::system::errc::io_error);
+    CHECK(left == failures - 2);
+    CHECK((report.detail.find("could not be undone") != std::string::npos) == (failures == 2));
+    CHECK(report_of(*disk, recovery_mode::salvage).lost == ranges(1, {2, 2}));
+}
+
 TEST_CASE("recovery: salvage takes no records from a segment of another log", "[wal][core]")
 {
     auto const mine = std::make_shared<memory_files::disk>();
