@@ -185,8 +185,9 @@ private:
             if (of != generation() || !is_open_ || held_from_ != 0 ||
                 machine_.faults.read_only.empty())
                 return;
-            auto const left = machine_.files("disk2/").size();
-            require(left <= 6 + (state().next_position() - trimmed_) * 2,
+            // The other files are empty markers, one for each first opening that was killed.
+            auto const left = machine_.files("disk2/log/wal-0").size();
+            require(left <= 5 + (state().next_position() - trimmed_) * 2,
                     "trimmed segments stay on the second disk; ", left);
         });
     }
