@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "standby/machines.hpp"
+#include <perdure/replicated/peer_link.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/standby/metrics.hpp>
 #include <perdure/wal/basic_wal.hpp>
