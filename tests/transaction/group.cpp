@@ -426,3 +426,39 @@ TEST_CASE("transaction group: tries of one id do not refuse each other", "[trans
         CHECK(all.at(1)->a.state().cents + all.at(1)->b.state().cents == 0);
     }
 }
+
+TEST_CASE("transaction group: a call does not report an abort that is older than itself",
+          "[transaction][sim]")
+{
+    using money = basic_replicated_transactions<world>;
+    branches<money> all(1, [](auto& c, world const& w, member_id id) {
+        return std::make_shared<branch<money>>(w, c.group(id, "a", 7000), c.group(id, "b", 7001),
+                                               c.group(id, "money", 7002));
+    });
+    all.until_open();
+    all.fill(10, 10);
+    std::vector<bool> committed;
+    auto const commit = [&](member_id on, long cents) {
+        auto const b = all.at(on);
+        b->money.async_commit("1", b->a.change(-cents), b->b.change(cents))(
+            [&](error_code, transaction_result const& r) { committed.push_back(r.committed); });
+    };
+    // Member 1 is frozen while the group aborts its try, and while member 2 commits another one.
+    all.at(1)->a.async_hand_over(2, [](error_code) {});
+    all.at(1)->b.async_hand_over(2, [](error_code) {});
+    all.at(1)->money.async_hand_over(2, [](error_code) {});
+    all.machines.run_for(1s);
+    auto const before = all.at(2)->money.status().applied;
+    commit(1, 15);
+    all.until([&] { return all.at(2)->money.status().applied != before; });
+    all.machines.freeze(all.name(1));
+    all.at(2)->a.async_change(5)([](error_code, bool) {});
+    all.machines.run_for(100ms);
+    commit(2, 15);
+    all.machines.run_for(100ms);
+    REQUIRE(committed == std::vector{true});
+    all.machines.thaw(all.name(1));
+    commit(1, 15);
+    all.machines.run_for(1s);
+    CHECK(committed == std::vector{true, false, true});
+}

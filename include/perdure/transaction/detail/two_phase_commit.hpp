@@ -49,7 +49,8 @@ namespace perdure::detail {
  *      (checked in every build);
  *   3. a try finishes only when it waits for no participant;
  *   4. all tries of a call count as begun with the call, so a reported abort stops them all;
- *   5. a result is "aborted" only if no earlier try of its id can have taken effect.
+ *   5. a result is "aborted" only if no earlier try of its id can have taken effect;
+ *   6. in a group, a call hears only of an abort that was proposed after it began.
  */
 class two_phase_commit : public driver<two_phase_commit, any_world> {
 public:
@@ -92,8 +93,12 @@ public:
     void commit(std::string id, std::vector<transaction_part> parts,
                 waiting<transaction_result> const& who, transaction_report const* settled = nullptr)
     {
-        if (auto const same = running_.find(id); same != running_.end())
+        if (auto const same = running_.find(id); same != running_.end()) {
+            // The group may have that abort already, so it does not stop the newest calls elsewhere.
+            if (same->second->has_proposed_abort)
+                return same->second->next_calls.push_back({std::move(parts), who});
             return same->second->who->take_all(*who);
+        }
         if (decisions().committed(id))
             return who->complete_all({}, known_commit(id));
 
@@ -142,6 +147,11 @@ public:
     }
 
 private:
+    struct call {
+        std::vector<transaction_part> parts;
+        waiting<transaction_result> who;
+    };
+
     /// One try.
     struct transaction {
         transaction(any_world const& world, std::string i, std::vector<std::string> n,
@@ -171,6 +181,8 @@ private:
         bool yields = false;          // Another try follows this one.
         bool commit = false;          // once it is decided
         std::set<std::string> untold; // likewise
+        bool has_proposed_abort = false;
+        std::vector<call> next_calls; // They came after that, and begin when this try has ended.
         transaction_result result{};
         waiting<transaction_result> who;
         alarm<any_world> timer;
@@ -428,10 +440,10 @@ private:
         if (reason)
             t->result.reason = reason;
         t->votes.give_up();
-        if (log_->shared()) // A single coordinator presumes abort, and writes nothing.
-            return write(t,
-                         decision_notes::finishing(commit_command::kind::abort, t->key, ids_kept_));
-        tell(t);
+        if (!log_->shared()) // A single coordinator presumes abort, and writes nothing.
+            return tell(t);
+        t->has_proposed_abort = true;
+        write(t, decision_notes::finishing(commit_command::kind::abort, t->key, ids_kept_));
     }
 
     void commit(transaction_ptr const& t)
@@ -520,6 +532,11 @@ private:
         ++(t->result.committed ? counters_.committed : ec ? counters_.unknown : counters_.aborted);
         t->who->complete_all(ec, t->result);
         running_.erase(t->id);
+        for (auto& next : std::exchange(t->next_calls, {}))
+            if (log_)
+                commit(t->id, std::move(next.parts), next.who);
+            else
+                next.who->complete_all(ec ? ec : errc::closed, {});
     }
 
     std::chrono::nanoseconds silence_max_;
