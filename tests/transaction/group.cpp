@@ -462,3 +462,33 @@ TEST_CASE("transaction group: a call does not report an abort that is older than
     all.machines.run_for(1s);
     CHECK(committed == std::vector{true, false, true});
 }
+
+TEST_CASE("transaction group: tries of one id do not refuse another transaction",
+          "[transaction][sim]")
+{
+    using money = basic_replicated_transactions<world>;
+    branches<money> all(1, [](auto& c, world const& w, member_id id) {
+        return std::make_shared<branch<money>>(w, c.group(id, "a", 7000), c.group(id, "b", 7001),
+                                               c.group(id, "money", 7002));
+    });
+    all.until_open();
+    for (int moment = 0; moment != 24; ++moment) {
+        CAPTURE(moment);
+        all.fill(10, 1); // Enough for two transactions, but not for three tries.
+        int committed = 0;
+        auto const commit = [&](member_id on, std::string const& id) {
+            auto const b = all.at(on);
+            b->money.async_commit(id + std::to_string(moment), b->a.change(-5), b->b.change(5))(
+                [&](error_code, transaction_result const& r) { committed += r.committed; });
+        };
+        commit(1, "twice");
+        // The second try comes beside the first one, or after its commit.
+        all.machines.run_for(moment * 500us);
+        commit(2, "twice");
+        all.machines.run_for(1ms);
+        commit(3, "other");
+        all.machines.run_for(2s);
+        REQUIRE(committed == 3);
+        CHECK(all.at(1)->a.state().cents == 0);
+    }
+}

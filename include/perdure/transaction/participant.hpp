@@ -16,6 +16,10 @@
 
 namespace perdure {
 
+namespace detail {
+class participant_links;
+}
+
 /** A participant in transactions (resource manager): a state of this process (see transactional),
  *  or something elsewhere that can prepare, such as a database.
  *
@@ -58,6 +62,11 @@ public:
      *  such as an empty directory. With 0, it trusts the participant's name alone.
      */
     virtual std::uint64_t identity() const { return 0; }
+
+private:
+    friend class detail::participant_links;
+    /// See detail::surplus_reservations.
+    virtual std::uint64_t doubtful_refusals() const { return 0; }
 };
 
 /// One participant's change in a transaction. It has a constructor, so that every compiler handles

@@ -5,6 +5,7 @@
 #define PERDURE_TRANSACTION_PREPARED_STATE_HPP
 
 #include <perdure/durable/versions.hpp>
+#include <perdure/transaction/detail/surplus_reservations.hpp>
 
 #include <concepts>
 #include <cstdint>
@@ -37,6 +38,9 @@ concept prepares = requires(S& s, Change const& c) {
 };
 
 namespace detail {
+
+template <class State, class Change, class Store>
+class state_in_transactions;
 
 template <class S, class Change>
 inline constexpr bool prepares_all = prepares<S, Change>;
@@ -169,9 +173,15 @@ public:
         bool const known = at != all_.end();
         switch (c.what) {
         case kind::prepare:
-            if (!known && prepare(c.changes))
-                all_[c.key].changes = c.changes;
-            return all_.contains(c.key);
+            if (known)
+                return true;
+            if (!prepare(c.changes)) {
+                surplus_.refused();
+                return false;
+            }
+            all_[c.key].changes = c.changes;
+            surplus_.reserved(c.key);
+            return true;
         case kind::at_once:
             if (!prepare(c.changes))
                 return false;
@@ -186,7 +196,7 @@ public:
         case kind::force_abort:
             if (!known || at->second.is != doubt::open)
                 return false;
-            end(at->second.changes, c.what == kind::force_commit);
+            release(at, c.what == kind::force_commit);
             at->second.is =
                 c.what == kind::force_commit ? doubt::forced_to_commit : doubt::forced_to_abort;
             return true;
@@ -208,9 +218,18 @@ public:
     {
         detail::with_version(ar, value_);
         ar& all_;
+        if constexpr (detail::loads<Archive>) {
+            surplus_ = {};
+            for (auto const& [key, p] : all_)
+                if (p.is == doubt::open)
+                    surplus_.reserved(key);
+        }
     }
 
 private:
+    template <class, class, class>
+    friend class detail::state_in_transactions;
+
     using place = typename std::map<std::string, prepared>::iterator;
 
     bool prepare(std::vector<Change> const& changes)
@@ -240,11 +259,16 @@ private:
             },
             change);
     }
+    void release(place at, bool commit)
+    {
+        end(at->second.changes, commit);
+        surplus_.released(at->first, commit);
+    }
     bool decide(place at, bool commit)
     {
         auto& is = at->second.is;
         if (is == doubt::open)
-            end(at->second.changes, commit);
+            release(at, commit);
         else if (is != (commit ? doubt::forced_to_commit : doubt::forced_to_abort) &&
                  is != doubt::made) {
             is = doubt::contradicted; // Stays, so that no crash hides it.
@@ -256,6 +280,7 @@ private:
 
     State value_{};
     std::map<std::string, prepared> all_;
+    detail::surplus_reservations surplus_;
 };
 
 } // namespace perdure

@@ -143,6 +143,10 @@ private:
             },
             std::move(told));
     }
+    std::uint64_t doubtful_refusals() const override
+    {
+        return store_.state().surplus_.doubtful_refusals();
+    }
 
     friend struct transaction_access; // metrics.hpp
     Store store_;

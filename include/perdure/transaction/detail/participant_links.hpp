@@ -76,6 +76,14 @@ public:
         return at == names_.end() ? nullptr : &at->second;
     }
     bool decides_alone(std::string const& name) const { return all_.at(name).to->decides_alone(); }
+    /// It changes when one of these participants refuses while it holds a surplus reservation.
+    std::uint64_t doubtful_refusals(std::vector<std::string> const& names) const
+    {
+        std::uint64_t sum = 0;
+        for (auto const& name : names)
+            sum += all_.at(name).to->doubtful_refusals();
+        return sum;
+    }
 
     /// While this is on, a disk that answers under this name replaces the one in the log.
     void accept_disk(std::string const& name, bool on) { all_.at(name).accepts_disk = on; }

@@ -41,7 +41,8 @@ namespace perdure::detail {
  * A call makes one or more tries, each with its own key. A refusal may be caused by the reservation
  * of a rival, which is another try of the same id. Then the try yields: it releases what it holds,
  * and the next one waits until the participants hold no rival. A rival is either still listed by
- * the participant, or has left a note in the log before its release.
+ * the participant, or has left a note in the log before its release. A try also yields if
+ * rivals of another id may have caused its refusal: see surplus_reservations.
  *
  * Invariants:
  *   1. a try is decided once;
@@ -176,6 +177,7 @@ private:
             decided
         } at = awaiting_rivals;
         std::uint64_t seen = 0; // in a group: decision_notes::last_try, which cannot hinder it
+        std::uint64_t doubtful_refusals = 0; // of its participants, before it asked for votes
         bool meets_leftovers = false; // otherwise: an earlier try may still hold something
         bool has_rivals = false;      // while it awaits them
         bool yields = false;          // Another try follows this one.
@@ -262,6 +264,7 @@ private:
         t->key = decisions().key(t->id, life_, ++last_number_, single);
         t->at = transaction::voting;
         t->result = {};
+        t->doubtful_refusals = participants_->doubtful_refusals(t->names);
         t->unanswered = t->names.size();
         if (single) // It decides alone, so a timeout could not abort it.
             t->timer.cancel();
@@ -313,6 +316,8 @@ private:
             return abort(t);
         if (!log_->shared())
             return t->meets_leftovers ? yield(t) : abort(t);
+        if (participants_->doubtful_refusals(t->names) != t->doubtful_refusals)
+            return yield(t);
         t->at = transaction::inquiring;
         participants_->tries(
             name, t->id,
