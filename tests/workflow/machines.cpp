@@ -134,6 +134,20 @@ TEST_CASE("workflow: it goes on on another machine when its own is lost", "[work
     CHECK(out->effects.size() == 1);
 }
 
+TEST_CASE("workflow: the first one of a new group has the rules of format 2", "[workflow][sim]")
+{
+    shops s;
+    s.machines.run_for(100ms); // It is open, and has no leader yet.
+    auto const one = s.flows[1].lock();
+    bool signalled = false;
+    one->async_start("1", &shops::remember, std::string("a promise"))(ignore);
+    one->async_signal("1", "end", std::string(), [&](error_code, bool b) { signalled = b; });
+    s.machines.run_for(3s);
+    CHECK(signalled);
+    REQUIRE(out->effects.size() == 1);
+    CHECK(out->effects.begin()->first.starts_with("1@")); // Format 1 has no unique keys.
+}
+
 TEST_CASE("workflow: its group shows who leads, and changes its members", "[workflow][sim]")
 {
     shops s;

@@ -18,8 +18,10 @@
 
 #include <boost/asio/error.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -110,6 +112,7 @@ public:
         if (life_.close_requested() || life_.begin_closing())
             return who->complete_all(errc::closed);
         closing_ = std::move(who);
+        submit_held();
         input([](workflow_core& core) { core.close(); });
         run_later();
     }
@@ -120,6 +123,7 @@ public:
         is_abandoned_ = true;
         life_.closed();
         this->cancel_alarm();
+        format_alarm_.cancel();
         if (!is_stepping_) // Else a coroutine has destroyed the object, and the core still runs.
             release();
     }
@@ -339,6 +343,7 @@ private:
         core_.reset();
         journals_.reset();
         refused_.clear();
+        fail_held(held_.size(), asio::error::operation_aborted);
         opening_.reset();
         closing_.reset();
         results_.cancel_all();
@@ -392,7 +397,62 @@ private:
         if (auto const ec = refusal())
             return run_on(executor_,
                           [self = this->shared_from_this(), f = std::move(f), ec] { f(ec, {}); });
-        submit(std::move(c), std::move(f));
+        if (!awaits_format())
+            return submit(std::move(c), std::move(f));
+        held_.emplace_back(std::move(c), std::move(f));
+        if (held_.size() == 1)
+            negotiate_format();
+    }
+
+    /// A new group writes format 1 until its members have met. A workflow that began then would
+    /// keep the weaker rules, so the first commands of callers wait.
+    bool awaits_format() const
+    {
+        return !held_.empty() || (!has_negotiated_ && life_.is(phase::open) &&
+                                  !journals_->alone() && state().format() < options_.format);
+    }
+
+    /// Any command upgrades the journals once all members read format 2. This one does nothing else.
+    void negotiate_format()
+    {
+        submit({.what = kind::rest, .epoch = ~std::uint64_t{}},
+               [this, count = held_.size()](error_code ec, workflow_applied const&) {
+                   if (ec)
+                       fail_held(count, ec);
+                   if (held_.empty())
+                       return;
+                   if (!ec && is_format_settled())
+                       return submit_held();
+                   this->set(format_alarm_, std::chrono::milliseconds(100), [this] {
+                       if (!held_.empty())
+                           negotiate_format();
+                   });
+               });
+    }
+
+    /// The wait has a limit, because a member may be down, or too old to say what it reads.
+    bool is_format_settled()
+    {
+        if (!negotiation_ends_)
+            negotiation_ends_ = after(world_.now(), std::chrono::seconds(2));
+        return state().format() >= options_.format || world_.now() >= *negotiation_ends_ ||
+               std::ranges::any_of(journals_->status().members, &member_status::older);
+    }
+
+    void submit_held()
+    {
+        has_negotiated_ = true;
+        for (auto& [command, f] : std::exchange(held_, {}))
+            submit(std::move(command), std::move(f));
+    }
+
+    void fail_held(std::size_t count, error_code ec)
+    {
+        for (; count != 0 && !held_.empty(); --count) {
+            auto const f = std::move(held_.front().second);
+            held_.pop_front();
+            f(ec, {});
+        }
     }
 
     void submit(workflow_command&& c, write_handler f)
@@ -581,7 +641,7 @@ private:
     std::optional<workflow_core> core_; ///< From the opening on.
     life_cycle life_;
     runner_election election_;
-    alarm<World> election_alarm_{world_}, room_alarm_{world_};
+    alarm<World> election_alarm_{world_}, room_alarm_{world_}, format_alarm_{world_};
     /// Says whether the loop still exists.
     std::shared_ptr<waiting_state> loop_ = std::make_shared<waiting_state>(executor_);
 
@@ -592,6 +652,9 @@ private:
     std::map<std::uint64_t, waiting<bool>> signals_; ///< See workflow_core::check_signal.
     std::uint64_t last_signal_ = 0;
     std::vector<journal_write> refused_; ///< By a group that was overloaded.
+    std::deque<std::pair<workflow_command, write_handler>> held_; ///< See awaits_format().
+    std::optional<time_point> negotiation_ends_;
+    bool has_negotiated_ = false;
 
     ended_ids old_ids_;
     std::uint64_t ending_ = 0; ///< Ends that are on their way to the journals.
