@@ -517,3 +517,32 @@ TEST_CASE("workflow: it is parked if the name of a step is too large", "[workflo
     REQUIRE(s.now()->list().size() == 1);
     CHECK(s.now()->list()[0].parked.ends_with("too large for the journal"));
 }
+
+namespace {
+
+void always_fails()
+{
+    throw std::runtime_error("no");
+}
+/// Mistakes another `co_await` for another attempt. It gives up at last, so that the test ends.
+workflow<void> awaits_again(steps& run)
+{
+    auto const failed = run("fail", always_fails);
+    for (int i = 0; i != 20'000; ++i)
+        try {
+            co_await failed;
+        } catch (step_failed const&) { // Once more.
+        }
+}
+
+} // namespace
+
+TEST_CASE("workflow: a loop that awaits a failed step again is parked", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("again", 1, awaits_again); }, false);
+    s.now()->async_start("1", awaits_again)(ignore);
+    s.machines.run_for(1s);
+    REQUIRE(s.now()->list().size() == 1);
+    CHECK(s.now()->list()[0].parked ==
+          "it catches the failure of 'fail' in a loop that never waits");
+}

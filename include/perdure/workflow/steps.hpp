@@ -841,6 +841,10 @@ private:
         if (place_of(s) == 0 || !diverged_.empty())
             return false;
         took(s);
+        if (entry(s.place).failed && ++failures_thrown_[&s] > throws_max) {
+            diverged_ = "it catches the failure of '" + *s.name + "' in a loop that never waits";
+            return false;
+        }
         if constexpr (!std::same_as<T, detail::no_value>)
             if (auto const& e = entry(s.place); !e.failed) {
                 value = detail::read_archive<T>(e.result, e.type);
@@ -891,12 +895,13 @@ private:
               std::function<bool()> until)
     {
         throws_ = 0;
+        failures_thrown_.clear();
         waiting_ = who;
         awaited_ = all;
         until_ = std::move(until);
     }
 
-    /// A workflow that catches so many cancellations without waiting would block the loop.
+    /// A workflow that catches one exception so often without waiting would block the loop.
     static constexpr std::uint32_t throws_max = 10'000;
 
     std::string id_;
@@ -919,7 +924,8 @@ private:
     std::string context_;
     detail::cancelled cancelled_ = detail::cancelled::none;
     std::uint32_t throws_ = 0; ///< Of workflow_cancelled, since it last waited.
-    std::string diverged_;     ///< Why it cannot continue with this program; empty if it can.
+    std::map<detail::asked_step const*, std::uint32_t> failures_thrown_; ///< Likewise.
+    std::string diverged_; ///< Why it cannot continue with this program; empty if it can.
     std::coroutine_handle<> waiting_;
     std::span<detail::asked_step* const> awaited_; ///< By `waiting_`.
     std::function<bool()> until_;
