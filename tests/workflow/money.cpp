@@ -328,6 +328,52 @@ TEST_CASE("workflow: an orderly end of its process fails no once() step", "[work
     CHECK(books.paid == 100);
 }
 
+TEST_CASE("workflow: hand-overs make no suspects, but deaths do", "[workflow][sim]")
+{
+    site s(3);
+    for (int i = 0; i != 20; ++i)
+        s.start(plan::paying, 1000, std::to_string(i));
+    auto const change_leader = [&](bool dies) {
+        s.pass(5s);
+        auto const before = books.paid;
+        auto const leader = s.leader();
+        if (dies) {
+            s.machines.kill(std::to_string(leader));
+        } else {
+            s.hand_over();
+        }
+        REQUIRE(s.machines.run_until([&] { return books.paid != before; }, 10s));
+        s.pass(50ms);
+        auto const begun = (books.paid - before) / 100;
+        if (dies) {
+            s.restart(leader);
+            s.pass(40s); // The new leader stops waiting for the dead one's attempts.
+        }
+        return begun;
+    };
+    for (int i = 0; i != 5; ++i)
+        CHECK(change_leader(false) == 20);
+    CHECK(change_leader(true) == 20);
+    CHECK(change_leader(true) == 20);
+    CHECK(change_leader(true) == 1);
+}
+
+TEST_CASE("workflow: an epoch that rests late has killed nobody", "[workflow]")
+{
+    using kind = workflow_command::kind;
+    workflow_journals all;
+    all.apply({.what = kind::lead, .format = 2});
+    all.apply({.what = kind::begin, .id = "1"});
+    all.apply({.what = kind::alone, .id = "1", .epoch = 1});
+    all.apply({.what = kind::lead});
+    all.apply({.what = kind::rest, .epoch = 1, .round = 1});
+    auto const& j = all.living().at("1");
+    CHECK(j.deaths == 1);
+    CHECK(j.fruitless == 0); // A new epoch does not visit the journals.
+    all.apply({.what = kind::rest, .epoch = 1});
+    CHECK(j.deaths == 0);
+}
+
 TEST_CASE("workflow: attempts stop when their owner no longer wants them", "[workflow][sim]")
 {
     site s(3);

@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <iterator>
 #include <limits>
 #include <map>
 #include <set>
@@ -106,7 +107,8 @@ struct workflow_journal {
     std::vector<std::byte> arguments{};    ///< An archive of its arguments.
     std::vector<workflow_entry> entries{}; ///< The events since it began.
     std::uint32_t round = 0; ///< How often it has restarted by continue-as-new; see steps::again.
-    /// How many processes have resumed it since one of its steps last ended.
+    /// How many processes have resumed it since one of its steps last ended. Format 2 does not
+    /// raise it: see workflow_journals::fruitless.
     std::uint32_t fruitless = 0;
     /// How many of them died in a row while only this workflow had begun its steps.
     std::uint32_t deaths = 0;
@@ -118,6 +120,8 @@ struct workflow_journal {
     std::uint64_t epoch = 0;  ///< The epoch in which its first round began. 0 in format 1.
     std::uint8_t format = 1;  ///< The format whose rules this round follows.
     bool unique_keys = false; ///< The keys of its steps contain `identity`.
+    /// The epoch in which it began, or in which one of its steps last ended. 0 in format 1.
+    std::uint64_t last_progress = 0;
 
     /// The attempts of a step. Null if none were recorded, as for most steps.
     workflow_attempts const* attempts_of(std::string const& name, std::uint32_t number) const
@@ -138,7 +142,7 @@ struct workflow_journal {
     /// Saves or loads the fields that format 2 adds, after those of format 1.
     void serialize_format_2(auto& archive)
     {
-        archive& arguments_type& identity& epoch& format& unique_keys;
+        archive& arguments_type& identity& epoch& format& unique_keys& last_progress;
         for (auto& e : entries)
             archive& e.type;
     }
@@ -156,7 +160,9 @@ struct workflow_command {
         /// This workflow is the only suspect whose steps may begin. Without an id, no suspect's
         /// may.
         alone = 6,
-        rest = 7, ///< The process that ran them stops in good order.
+        /// The process that ran them stops in good order. With a `round` of 1, a later process has
+        /// stopped waiting for that.
+        rest = 7,
         /// An attempt of the step `entry` failed, or the only attempt of a once() step begins.
         attempt = 8,
         change = 9, ///< Changes a state beside the journals. With an id, the step `entry` does it.
@@ -256,13 +262,17 @@ public:
             probed_ = c.what == kind::probe;
             return done;
         case kind::alone:
-            if (auto const last = living_.find(alone_); last != living_.end()) // It did no harm.
-                last->second.fruitless = last->second.deaths = 0;
+            if (auto const last = living_.find(alone_); last != living_.end()) { // It did no harm.
+                note_progress(last->second);
+                last->second.deaths = 0;
+            }
             alone_ = c.id;
             rested_ = false;
             return done;
         case kind::rest:
             active_.erase(c.epoch);
+            if (c.round == 0)
+                withdraw_death(c.epoch);
             if (c.epoch == epoch_) {
                 alone_.clear();
                 rested_ = true;
@@ -292,6 +302,13 @@ public:
 
     /// The only suspect of crashing the process whose steps may begin; usually empty.
     std::string const& alone() const noexcept { return alone_; }
+    /// How many processes have died since a step of this workflow last ended. Format 2 remembers
+    /// only the last 16.
+    std::uint32_t fruitless(workflow_journal const& j) const
+    {
+        return j.fruitless + static_cast<std::uint32_t>(std::distance(
+                                 dead_.lower_bound(j.last_progress), dead_.end()));
+    }
     /// The epoch of the process that runs the workflows. It grows with each lead.
     std::uint64_t epoch() const noexcept { return epoch_; }
     /// The format of the journals: 1 or 2.
@@ -328,7 +345,7 @@ public:
     /// Saves or loads the fields that format 2 adds, after those of format 1.
     void serialize_format_2(auto& archive)
     {
-        archive& format_& probed_& active_& ids_kept_& ended_ids_& signal_keys_;
+        archive& format_& probed_& active_& ids_kept_& ended_ids_& signal_keys_& dead_;
         for (auto& [id, journal] : living_)
             journal.serialize_format_2(archive);
         for (auto& [id, outcome] : ended_)
@@ -337,6 +354,7 @@ public:
 
 private:
     static constexpr std::size_t changes_kept = 65'536;
+    static constexpr std::size_t deaths_kept = 16;
     static constexpr std::uint64_t signal_keys_kept = 1'000'000;
 
     static std::uint64_t hash(std::string const& text) { return xxh3_64(text.data(), text.size()); }
@@ -369,6 +387,7 @@ private:
         j.format = format_;
         j.identity = format_ == 1 ? 0 : identity;
         j.epoch = format_ == 1 ? 0 : epoch;
+        j.last_progress = format_ == 1 ? 0 : epoch_;
         if (c.format == 1) { // Other members get the command without these fields.
             j.arguments_type = 0;
             j.unique_keys = false;
@@ -392,7 +411,7 @@ private:
                    (format_ == 1 ||
                     (c.id != detail::ended_ids_journal && !ended_ids_.contains(hash(c.id))));
         case kind::rest:
-            return c.epoch == epoch_ || active_.contains(c.epoch);
+            return c.epoch == epoch_ || active_.contains(c.epoch) || dead_.contains(c.epoch);
         case kind::alone:
         case kind::probe:
         case kind::present:
@@ -407,8 +426,7 @@ private:
     std::uint64_t lead(std::int64_t now)
     {
         if (!std::exchange(rested_, false))
-            for (auto& [id, journal] : living_)
-                ++journal.fruitless;
+            presume_death();
         if (auto const at = living_.find(alone_); at != living_.end()) {
             ++at->second.deaths;
             at->second.last_death = now;
@@ -418,6 +436,37 @@ private:
         if (format_ != 1)
             active_.insert(epoch_ + 1);
         return ++epoch_;
+    }
+
+    /// The present epoch ends without a rest. Format 2 visits no journal, because with a million
+    /// of them that would block every member for longer than an election timeout.
+    void presume_death()
+    {
+        if (format_ == 1) {
+            for (auto& [id, journal] : living_)
+                ++journal.fruitless;
+            return;
+        }
+        dead_[epoch_] = alone_;
+        if (dead_.size() > deaths_kept)
+            dead_.erase(dead_.begin());
+    }
+
+    /// At a hand-over, the next epoch begins before the former one can rest.
+    void withdraw_death(std::uint64_t epoch)
+    {
+        auto const death = dead_.extract(epoch);
+        auto const blamed = death ? living_.find(death.mapped()) : living_.end();
+        if (blamed == living_.end() || blamed->second.deaths == 0)
+            return;
+        --blamed->second.deaths;
+        changed(blamed->first);
+    }
+
+    void note_progress(workflow_journal& journal) const
+    {
+        journal.fruitless = 0;
+        journal.last_progress = format_ == 1 ? 0 : epoch_;
     }
 
     static bool by_runner(workflow_command const& c)
@@ -436,7 +485,7 @@ private:
         auto& journal = at->second;
         journal.deaths = 0;
         if (by_runner(c)) {
-            journal.fruitless = 0;
+            note_progress(journal);
             if (c.id == alone_)
                 alone_.clear();
         }
@@ -580,6 +629,8 @@ private:
     std::uint8_t format_ = 1;
     bool probed_ = false;
     std::set<std::uint64_t> active_;
+    /// The last epochs whose processes have not rested, each with the suspect that was alone.
+    std::map<std::uint64_t, std::string> dead_;
     std::uint64_t ids_kept_ = (std::numeric_limits<std::uint64_t>::max)();
     detail::recent_hashes ended_ids_;   ///< Of workflows whose results are forgotten.
     detail::recent_hashes signal_keys_; ///< Of signals that earlier rounds have taken.

@@ -6,10 +6,10 @@
 
 #include <perdure/workflow/journal.hpp>
 
-#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <deque>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -23,7 +23,10 @@ public:
 
     /// Three processes came and went, and none of its steps ended. So those that were under way
     /// begin in their turn.
-    static bool is_one(workflow_journal const& j) noexcept { return j.fruitless >= 3; }
+    static bool is_one(workflow_journals const& all, workflow_journal const& j)
+    {
+        return all.fruitless(j) >= 3;
+    }
 
     /// For how long after the last death it waits: four times as long each time. One death alone may be bad luck.
     static std::chrono::seconds pause(workflow_journal const& j) noexcept
@@ -36,7 +39,7 @@ public:
     /// Its steps will begin in their turn. @returns whether the first turn has to be given now.
     bool add(std::string const& id)
     {
-        if (std::find(waiting_.begin(), waiting_.end(), id) == waiting_.end())
+        if (ids_.insert(id).second)
             waiting_.push_back(id);
         return !std::exchange(under_way_, true);
     }
@@ -49,12 +52,14 @@ public:
         if (under_way_) {
             id = std::move(waiting_.front());
             waiting_.pop_front();
+            ids_.erase(id);
         }
         return id;
     }
 
 private:
     std::deque<std::string> waiting_;
+    std::set<std::string> ids_; ///< The same, to find them.
     bool under_way_ = false;
 };
 

@@ -294,7 +294,7 @@ private:
             awaits_former_epochs_ = false;
             for (auto const former : journals_.active_epochs())
                 if (former < epoch_)
-                    out_.write(kind::rest, {.of = {.epoch = former}});
+                    out_.write(kind::rest, {.of = {.round = 1, .epoch = former}});
             for (auto const& [id, w] : loaded_)
                 if (!w.pending.empty())
                     changed_.insert(id);
@@ -375,8 +375,8 @@ private:
             stop(run, *s);
         if (auto* const s = timer ? run.find(timer->name, timer->number) : nullptr)
             wake(w, *s);
-        if (w.is_inherited && run.id() != journals_.alone() && suspects::is_one(run.journal()) &&
-            run.has_work()) {
+        if (w.is_inherited && run.id() != journals_.alone() &&
+            suspects::is_one(journals_, run.journal()) && run.has_work()) {
             if (suspects_.add(run.id()))
                 next_suspect();
             return;
