@@ -41,6 +41,7 @@ struct shops {
                 f->add("remember", 1, remember);
                 f->add("gather", 1, gather);
                 f->add("overflow", 1, overflow);
+                f->add("insist", 1, insist);
                 f->async_open([](error_code ec, workflow_report const& r) {
                     INFO(r);
                     CHECK(!ec);
@@ -94,6 +95,12 @@ struct shops {
         co_return std::string(5'000'000, 'x');
     }
     static void forget(step_info const& info, std::string const&) { did(info); }
+
+    static workflow<void> insist(steps& run)
+    {
+        co_await run("call", call).retry({.attempts = 1000, .backoff = {.first = 1min}});
+    }
+    static void call() { throw std::runtime_error("busy"); }
 
     outside outside_;
     simulation::cluster machines;
@@ -198,4 +205,26 @@ TEST_CASE("workflow: the next leader continues to undo one whose result was too 
     s.machines.run_for(10s);
     CHECK(error == "its result is too large for the journal");
     CHECK(out->order == std::vector<std::string>{"read", "forget", "forget"});
+}
+
+TEST_CASE("workflow: a member that lags gives up a step", "[workflow][sim]")
+{
+    shops s;
+    s.machines.run_for(3s);
+    auto const leader = s.flows[1].lock()->status().leader, away = leader % 3 + 1;
+    bool const misses_step = GENERATE(false, true); // Otherwise it misses a new epoch.
+    if (misses_step)
+        s.machines.isolate(shops::name(away));
+    s.flows[leader].lock()->async_start("1", &shops::insist)(ignore);
+    s.machines.run_for(100ms);
+    s.machines.isolate(shops::name(away));
+    s.flows[leader].lock()->async_hand_over(away % 3 + 1, [](error_code) {});
+    s.machines.run_for(1s);
+    bool found = false;
+    s.flows[away].lock()->async_give_up("1", "call", [&](error_code, bool b) { found = b; });
+    s.machines.run_for(10ms);
+    s.machines.heal();
+    s.machines.run_for(8s);
+    CHECK(found);
+    CHECK(s.flows[away % 3 + 1].lock()->counters().failed == 1);
 }

@@ -183,9 +183,15 @@ public:
     {
         if (auto const ec = refusal())
             return who->complete_all(ec, false);
-        if (auto c = give_up_command(state(), id, step, wall_clock()))
-            return request(std::move(*c), answer(who));
-        who->complete_all({}, false);
+        if (journals_->alone())
+            return give_up_now(id, step, who);
+        // This member's copy may lack the failure, or the present epoch.
+        journals_->when_current([weak = this->weak_from_this(), id, step, who](error_code ec) {
+            if (auto const self = weak.lock(); !ec && self)
+                self->give_up_now(id, step, who);
+            else
+                who->complete_all(ec ? ec : errc::closed, false);
+        });
     }
 
     void result(std::string id, waiting<workflow_result> who) override
@@ -623,6 +629,20 @@ private:
         return [who](error_code ec, workflow_applied const& a) {
             who->complete_all(ec, a.taken != 0);
         };
+    }
+
+    void give_up_now(std::string const& id, std::string const& step, waiting<bool> const& who)
+    {
+        if (auto const ec = refusal())
+            return who->complete_all(ec, false);
+        auto c = give_up_command(state(), id, step, wall_clock());
+        if (!c)
+            return who->complete_all({}, false);
+        request(std::move(*c), [this, id, step, who](error_code ec, workflow_applied const& a) {
+            if (ec || a.taken != 0)
+                return who->complete_all(ec, a.taken != 0);
+            give_up_now(id, step, who); // Another epoch or round has begun meanwhile.
+        });
     }
 
     void wait_for_end(std::string const& id, waiting<workflow_result> const& who)
