@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include "workflow/shop.hpp"
+#include <perdure/workflow/detail/workflow_timers.hpp>
 #include <perdure/workflow/workflows.hpp>
 
 #include <boost/asio/awaitable.hpp>
@@ -545,4 +546,62 @@ TEST_CASE("workflow: a loop that awaits a failed step again is parked", "[workfl
     REQUIRE(s.now()->list().size() == 1);
     CHECK(s.now()->list()[0].parked ==
           "it catches the failure of 'fail' in a loop that never waits");
+}
+
+namespace {
+
+workflow<void> signal_or_month(steps& run, int rounds)
+{
+    auto const go = run.signal<int>("go");
+    auto const late = run.sleep(30 * 24h);
+    co_await run.first(go, late);
+    if (rounds != 1)
+        co_await run.again(signal_or_month, rounds - 1);
+}
+
+} // namespace
+
+TEST_CASE("workflow: no timer outlives its round", "[workflow][sim]")
+{
+    simulation::cluster machines(1);
+    std::shared_ptr<sim_workflows> flows;
+    int readings = 0;
+    machines.add("a", [&](world const& w) {
+        workflow_options o{.directory = "orders"};
+        o.wall_clock = [&] {
+            ++readings;
+            return (machines.now() + 1s).count();
+        };
+        flows = std::make_shared<sim_workflows>(w, std::move(o));
+        flows->add("either", 1, signal_or_month);
+        flows->async_open([](error_code ec, workflow_report const&) { CHECK(!ec); });
+        return flows;
+    });
+    machines.run_for(1s);
+    flows->async_start("1", signal_or_month, 2)(ignore);
+    for (int round = 0; round != 2; ++round) {
+        machines.run_for(1s);
+        flows->async_signal("1", "go", 0, ignore);
+    }
+    machines.run_for(1s);
+    CHECK(flows->counters().completed == 1);
+    readings = 0;
+    machines.run_for(1h);
+    CHECK(readings == 0); // Any timer makes it read the clock once a minute.
+}
+
+TEST_CASE("workflow: a former leader frees its timers in slices", "[workflow]")
+{
+    detail::workflow_timers timers;
+    timers.observe({});
+    for (int i = 0; i != 100; ++i)
+        timers.add({.id = std::to_string(i)}, 0);
+    timers.clear();
+    CHECK(!timers.has_due());
+    int slices = 0;
+    for (; timers.has_cleared(); ++slices) {
+        std::ptrdiff_t budget = 50;
+        timers.free_some(budget);
+    }
+    CHECK(slices == 4);
 }

@@ -205,7 +205,7 @@ public:
         return revisits_.empty() ? next : (std::min)(next, revisits_.begin()->first);
     }
     /// Whether it waits for allow_slice().
-    bool has_backlog() const { return unvisited_ || timers_.has_due(); }
+    bool has_backlog() const { return unvisited_ || timers_.has_due() || timers_.has_cleared(); }
 
     bool runs_workflows() const noexcept { return epoch_ != 0 && !is_halted_; }
     /// Whether this epoch has visited all journals.
@@ -280,6 +280,9 @@ private:
             attempts_.abandon_others(id, j, now_.steady);
         if (at != loaded_.end() && !at->second.run->is_of(j))
             loaded_.erase(at);
+        // A round that is in memory has no timers of another one.
+        if (!loaded_.contains(id))
+            timers_.remove(id, j ? std::optional(j->seed) : std::nullopt);
         if (!j)
             out_.ended.push_back(id);
         else if (epoch_ != 0)
@@ -311,6 +314,7 @@ private:
 
     void step_backlog()
     {
+        timers_.free_some(budget_);
         while (budget_ > 0 && timers_.has_due() && !is_halted_) {
             auto const timer = timers_.take();
             budget_ -= visit(timer.id, &timer);

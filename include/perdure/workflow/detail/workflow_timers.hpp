@@ -9,13 +9,15 @@
 
 #include <algorithm>
 #include <chrono>
-#include <compare>
+#include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -46,7 +48,6 @@ public:
         std::uint64_t seed = 0; ///< Of its journal.
         std::string name{};
         std::uint32_t number = no_step;
-        auto operator<=>(timer const&) const = default;
     };
     static constexpr std::uint32_t no_step = ~std::uint32_t{};
 
@@ -66,23 +67,84 @@ public:
     void add(timer t, std::int64_t length)
     {
         t.until = sum((std::min)(t.until, sum(last_->wall, length)), lost_);
-        timers_.insert(std::move(t));
+        timers_.by_end.insert(&*timers_.by_workflow.insert(std::move(t)).first);
     }
-    void clear() noexcept { timers_.clear(); }
 
-    bool has_due() const { return !timers_.empty() && remaining() == 0; }
-    timer take() { return std::move(timers_.extract(timers_.begin()).value()); }
+    /// Removes the timers of a workflow, except those of the journal with this seed.
+    void remove(std::string const& id, std::optional<std::uint64_t> kept_seed)
+    {
+        auto& all = timers_.by_workflow;
+        for (auto at = all.lower_bound(id); at != all.end() && at->id == id;)
+            if (at->seed == kept_seed) {
+                ++at;
+            } else {
+                timers_.by_end.erase(&*at);
+                at = all.erase(at);
+            }
+    }
+
+    /// Takes constant time. free_some() frees the memory.
+    void clear()
+    {
+        if (!timers_.by_end.empty())
+            cleared_.push_back(std::exchange(timers_, {}));
+    }
+    bool has_cleared() const noexcept { return !cleared_.empty(); }
+    void free_some(std::ptrdiff_t& budget)
+    {
+        for (; budget > 0 && has_cleared(); --budget) {
+            auto& last = cleared_.back();
+            if (last.by_end.empty())
+                last.by_workflow.erase(last.by_workflow.begin());
+            else
+                last.by_end.erase(last.by_end.begin());
+            if (last.by_workflow.empty())
+                cleared_.pop_back();
+        }
+    }
+
+    bool has_due() const { return !timers_.by_end.empty() && remaining() == 0; }
+    timer take()
+    {
+        auto const* const first = timers_.by_end.extract(timers_.by_end.begin()).value();
+        return std::move(timers_.by_workflow.extract(*first).value());
+    }
 
     /// At least once a minute, because the wall clock may jump ahead.
     time_point next_deadline() const
     {
-        if (timers_.empty())
+        if (timers_.by_end.empty())
             return (time_point::max)();
         return after(last_->steady,
                      std::chrono::nanoseconds(std::min<std::int64_t>(remaining(), 60'000'000'000)));
     }
 
 private:
+    struct workflow_order {
+        using is_transparent = void;
+        bool operator()(timer const& a, timer const& b) const
+        {
+            return std::tie(a.id, a.seed, a.name, a.number, a.until) <
+                   std::tie(b.id, b.seed, b.name, b.number, b.until);
+        }
+        bool operator()(timer const& a, std::string const& id) const { return a.id < id; }
+        bool operator()(std::string const& id, timer const& b) const { return id < b.id; }
+    };
+    struct end_order {
+        bool operator()(timer const* a, timer const* b) const
+        {
+            return a->until != b->until ? a->until < b->until : workflow_order()(*a, *b);
+        }
+    };
+    struct timer_set {
+        timer_set() = default;
+        timer_set(timer_set&&) = default; // A copy would point into the original.
+        timer_set& operator=(timer_set&&) = default;
+
+        std::set<timer, workflow_order> by_workflow;
+        std::set<timer const*, end_order> by_end;
+    };
+
     static constexpr std::int64_t jump_min = 1'000'000'000; ///< Smaller differences are drift.
 
     static std::int64_t sum(std::int64_t a, std::int64_t b)
@@ -92,11 +154,12 @@ private:
     }
     std::int64_t remaining() const
     {
-        auto const now = last_->wall + lost_, until = timers_.begin()->until;
+        auto const now = last_->wall + lost_, until = (*timers_.by_end.begin())->until;
         return until <= now ? 0 : until - now;
     }
 
-    std::set<timer> timers_;
+    timer_set timers_;
+    std::vector<timer_set> cleared_;
     std::optional<workflow_time> last_;
     std::int64_t lost_ = 0;
 };
