@@ -181,6 +181,46 @@ std::string read(fs::path const& file)
     return {std::istreambuf_iterator<char>(f), {}};
 }
 
+void save(shop& s, fs::path const& to)
+{
+    for (auto const* const part : {"log", "snapshots"}) {
+        fs::create_directories(to / part);
+        auto& disk = s.machines.disk("a");
+        error_code ec;
+        for (auto const& e : disk.list("orders/" + std::string(part), ec)) {
+            simulation::disk_files files(disk);
+            auto f = files.open("orders/" + std::string(part) + "/" + e.name, open_mode::read, ec);
+            std::vector<std::byte> bytes(1 << 20);
+            bytes.resize(f.read_at(0, bytes, ec));
+            std::ofstream(to / part / e.name, std::ios::binary)
+                .write(reinterpret_cast<char const*>(bytes.data()),
+                       static_cast<std::streamsize>(bytes.size()));
+        }
+    }
+}
+
+/// Restarts the process with these journals.
+void load(shop& s, fs::path const& from)
+{
+    s.machines.crash("a");
+    auto& disk = s.machines.disk("a");
+    error_code ec;
+    for (auto const* const part : {"log", "snapshots"}) {
+        auto const directory = "orders/" + std::string(part);
+        for (auto const& e : disk.list(directory, ec))
+            simulation::disk_files(disk).remove(directory + "/" + e.name, ec);
+        for (auto const& e : fs::directory_iterator(from / part)) {
+            auto const text = read(e.path());
+            auto const* const bytes = reinterpret_cast<std::byte const*>(text.data());
+            disk.put(directory + "/" + e.path().filename().string(), {bytes, bytes + text.size()});
+        }
+    }
+    s.add_ = add;
+    s.clock_ahead = 100min;
+    s.machines.restart("a");
+    s.until([&] { return s.open; });
+}
+
 void write()
 {
     shop s(add, false);
@@ -199,22 +239,95 @@ void write()
     s.now()->async_cancel("cancelled", ignore);
     s.machines.run_for(70min);
     CHECK(s.now()->list().size() == 8);
-    fs::create_directories(golden);
+    save(s, golden);
     std::ofstream(golden / "state", std::ios::binary) << state_after_commands();
-    for (auto const* const part : {"log", "snapshots"}) {
-        fs::create_directories(golden / part);
-        auto& disk = s.machines.disk("a");
-        error_code ec;
-        for (auto const& e : disk.list("orders/" + std::string(part), ec)) {
-            simulation::disk_files files(disk);
-            auto f = files.open("orders/" + std::string(part) + "/" + e.name, open_mode::read, ec);
-            std::vector<std::byte> bytes(1 << 20);
-            bytes.resize(f.read_at(0, bytes, ec));
-            std::ofstream(golden / part / e.name, std::ios::binary)
-                .write(reinterpret_cast<char const*>(bytes.data()),
-                       static_cast<std::streamsize>(bytes.size()));
-        }
+}
+
+fs::path const golden_2 = fs::path(test_data) / "workflow" / "waiting-2.0";
+
+/// The same commands in format 2, followed by those that only it has.
+std::vector<workflow_command> commands_2()
+{
+    using kind = workflow_command::kind;
+    auto all = commands();
+    auto const add = [&](kind what, std::string const& id, std::uint64_t epoch) -> auto& {
+        return all.emplace_back(workflow_command{.what = what, .id = id, .epoch = epoch});
+    };
+    add(kind::take_over, "", 2).time = 2000;
+    add(kind::probe, "", 3);
+    add(kind::present, "", 3);
+    add(kind::take_over, "", 3);
+    add(kind::begin, "e", 3).journal = {.function = "f", .seed = 9};
+    add(kind::terminate, "e", 0).outcome = {.failed = true, .error = "terminated"};
+    add(kind::alone, "a", 3);
+    add(kind::lead, "", 3);
+    add(kind::rest, "", 3).round = 1;
+    add(kind::rest, "", 1);
+    for (auto& c : all) {
+        c.format = 2;
+        c.kept = 2;
+        c.ids_kept = 10;
+        c.entry.type = 5;
+        c.outcome.type = 7;
+        c.journal.arguments_type = 11;
+        c.journal.unique_keys = true;
     }
+    return all;
+}
+
+struct journals_2 {
+    workflow_journals all;
+    void serialize(auto& archive, unsigned)
+    {
+        archive& all;
+        all.serialize_format_2(archive);
+    }
+};
+
+/// Their bytes, their answers, and the state that they leave.
+std::string state_after_commands_2()
+{
+    std::string text;
+    auto const append = [&text]<class T>(T const& value) {
+        for (auto const b : archive_command_codec<T>::encode(value))
+            text += static_cast<char>(b);
+    };
+    journals_2 state;
+    for (auto const& c : commands_2()) {
+        append(c);
+        text += std::to_string(state.all.apply(c).taken);
+    }
+    append(state);
+    return text;
+}
+
+/// Some workflows are in a snapshot, and the later events are in the log.
+void write_2()
+{
+    shop s(add, false);
+    s.adjust = [](workflow_options& o) {
+        o.unique_keys = true;
+        o.storage.snapshot_every_bytes = 500;
+    };
+    s.crash();
+    s.now()->async_start("periods", periods)(ignore);
+    s.now()->async_start("listener", listener)(ignore);
+    s.now()->async_start("undone", undone)(ignore);
+    s.now()->async_start("retried", retried)(ignore);
+    s.now()->async_start("terminated", listener)(ignore);
+    s.machines.run_for(30min);
+    s.adjust = nullptr;
+    s.crash();
+    s.now()->async_start("cancelled", cancelled)(ignore);
+    s.now()->async_signal("periods", "order", 5, ignore);
+    s.now()->async_signal("listener", "a", 0.5, ignore);
+    for (int const i : {1, 2, 2})
+        s.now()->async_signal_once(std::to_string(i), "listener", "a", i, ignore);
+    s.now()->async_terminate("terminated", "by hand", ignore);
+    s.machines.run_for(70min);
+    CHECK(s.now()->list().size() == 5);
+    save(s, golden_2);
+    std::ofstream(golden_2 / "state", std::ios::binary) << state_after_commands_2();
 }
 
 } // namespace
@@ -231,23 +344,7 @@ TEST_CASE("workflow: journals of releases go on", "[workflow][sim]")
     REQUIRE(fs::exists(golden));
 
     shop s([](sim_workflows&) {}, false);
-    s.machines.crash("a");
-    auto& disk = s.machines.disk("a");
-    error_code ec;
-    for (auto const* const part : {"log", "snapshots"}) {
-        auto const directory = "orders/" + std::string(part);
-        for (auto const& e : disk.list(directory, ec))
-            simulation::disk_files(disk).remove(directory + "/" + e.name, ec);
-        for (auto const& e : fs::directory_iterator(golden / part)) {
-            auto const text = read(e.path());
-            auto const* const bytes = reinterpret_cast<std::byte const*>(text.data());
-            disk.put(directory + "/" + e.path().filename().string(), {bytes, bytes + text.size()});
-        }
-    }
-    s.add_ = add;
-    s.clock_ahead = 100min;
-    s.machines.restart("a");
-    s.until([&] { return s.open; });
+    load(s, golden);
     CHECK(s.report.going_on == 8);
     CHECK(s.report.parked.empty());
     out->changed = true;
@@ -271,5 +368,31 @@ TEST_CASE("workflow: journals of releases go on", "[workflow][sim]")
     s.now()->async_signal("periods 2", "order", 8, ignore);
     CHECK(s.result("periods", 5h).get<std::string>() == "5---");
     CHECK(s.result("periods 2", 5h).get<std::string>() == "-8--");
+    CHECK(s.result("retried", 101h).get<int>() == 2);
+}
+
+TEST_CASE("workflow: journals and commands of format 2 keep their meaning", "[workflow][sim]")
+{
+    if (std::getenv("PERDURE_WRITE_GOLDEN") != nullptr && !fs::exists(golden_2))
+        write_2();
+    CHECK(read(golden_2 / "state") == state_after_commands_2());
+
+    shop s([](sim_workflows&) {}, false);
+    out->changed = true;
+    load(s, golden_2);
+    CHECK(s.report.parked.empty());
+    CHECK(s.result("terminated").error() == "terminated: by hand");
+    CHECK(s.result("undone").error() == "no");
+    for (int const i : {2, 3})
+        s.now()->async_signal_once(std::to_string(i), "listener", "a", i, ignore);
+    CHECK(s.result("listener").get<std::string>() == "1 23");
+    s.now()->async_cancel("cancelled", ignore);
+    CHECK(s.result("cancelled").get<std::string>() == "clean");
+    std::string keys;
+    for (auto const& [key, times] : out->effects)
+        keys += key + ' ';
+    CHECK(keys == "cancelled/close/0 cancelled/lock/0 listener@34417684179349590/stay/0 "
+                  "undone@52335205271092101/back/1 undone@52335205271092101/slowly back/0 ");
+    CHECK(s.result("periods", 5h).get<std::string>() == "5---");
     CHECK(s.result("retried", 101h).get<int>() == 2);
 }

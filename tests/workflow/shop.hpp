@@ -74,6 +74,8 @@ struct shop {
             };
             o.on_event = [this](workflow_event const& e) { events.push_back(e); };
             o.wall_clock = [this] { return (machines.now() + 1s + clock_ahead).count(); };
+            if (adjust)
+                adjust(o);
             auto f = std::make_shared<sim_workflows>(w, std::move(o));
             add_(*f);
             flows = f;
@@ -117,6 +119,7 @@ struct shop {
     outside outside_;
     void (*add_)(sim_workflows&);
     bool check_;
+    void (*adjust)(workflow_options&) = nullptr; ///< From the next start on.
     std::chrono::nanoseconds clock_ahead{};
     int disk_was_full = 0;
     std::vector<workflow_event> events; ///< Of all processes.
