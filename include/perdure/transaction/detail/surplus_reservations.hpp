@@ -4,9 +4,10 @@
 #ifndef PERDURE_TRANSACTION_DETAIL_SURPLUS_RESERVATIONS_HPP
 #define PERDURE_TRANSACTION_DETAIL_SURPLUS_RESERVATIONS_HPP
 
+#include <perdure/bytes/hash.hpp>
+
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <string_view>
 #include <vector>
@@ -51,13 +52,13 @@ private:
     };
 
     /// Of the coordinators' name and the id; see commit_log::key. A collision only costs a try.
-    static std::size_t id_hash(std::string_view key)
+    static std::uint64_t id_hash(std::string_view key)
     {
-        std::hash<std::string_view> const hash;
-        return 31 * hash(key.substr(0, key.find('-'))) + hash(key.substr(key.find('/') + 1));
+        auto const name = key.substr(0, key.find('-')), id = key.substr(key.find('/') + 1);
+        return xxh3_64(id.data(), id.size(), xxh3_64(name.data(), name.size()));
     }
 
-    void count(std::size_t id, int reserved, int committed)
+    void count(std::uint64_t id, int reserved, int committed)
     {
         auto const at = ids_.try_emplace(id).first;
         auto& t = at->second;
@@ -69,8 +70,8 @@ private:
             ids_.erase(at);
     }
 
-    std::map<std::size_t, tries> ids_;
-    std::vector<std::size_t> commits_; ///< A ring of the latest ones.
+    std::map<std::uint64_t, tries> ids_;
+    std::vector<std::uint64_t> commits_; ///< A ring of the latest ones.
     std::size_t oldest_ = 0;
     int ids_with_surplus_ = 0;
     std::uint64_t doubtful_refusals_ = 0;
