@@ -95,7 +95,7 @@ public:
                 waiting<transaction_result> const& who, transaction_report const* settled = nullptr)
     {
         if (auto const same = running_.find(id); same != running_.end()) {
-            // The group may have that abort already, so it does not stop the newest calls elsewhere.
+            // The group may have that abort already, and it stops no later call elsewhere.
             if (same->second->has_proposed_abort)
                 return same->second->next_calls.push_back({std::move(parts), who});
             return same->second->who->take_all(*who);

@@ -418,7 +418,7 @@ private:
                                   !journals_->alone() && state().format() < options_.format);
     }
 
-    /// Any command upgrades the journals once all members read format 2. This one does nothing else.
+    /// Any command upgrades the journals once all members read format 2. This one does no more.
     void negotiate_format()
     {
         submit({.what = kind::rest, .epoch = ~std::uint64_t{}},
