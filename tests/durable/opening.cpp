@@ -260,7 +260,8 @@ TEST_CASE("opening: damage brings back no commands that were cut off", "[durable
     d.flip(cut, perdure::wal_format::page_bytes + 40);
     d.flip(cut, perdure::wal_format::page_bytes + 140);
     auto const before = image_of(d);
-    o.log.mode = GENERATE(recovery_mode::tail, recovery_mode::point_in_time, recovery_mode::salvage);
+    o.log.mode =
+        GENERATE(recovery_mode::tail, recovery_mode::point_in_time, recovery_mode::salvage);
     CHECK(process(d, o).open() == errc::acknowledged_data_lost);
     CHECK((image_of(d) == before));
 

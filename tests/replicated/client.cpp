@@ -120,9 +120,11 @@ public:
                                         std::string const& group = "books")
     {
         auto other = std::make_shared<member>(
-            machines.world_of(machine),
-            replicated_options{.directory = "other", .self = m.id, .members = {m}, .group = group,
-                               .connections = std::move(connections)});
+            machines.world_of(machine), replicated_options{.directory = "other",
+                                                           .self = m.id,
+                                                           .members = {m},
+                                                           .group = group,
+                                                           .connections = std::move(connections)});
         REQUIRE(!wait<replicated_report>(other->async_open()).first);
         REQUIRE(!wait(other->async_execute(100)).first);
         return other;
@@ -345,9 +347,11 @@ TEST_CASE("client: it reaches a member whose old address another group has, as m
     s.machines.heal();
     s.machines.run_for(5s);
     ++s.listed[0].address.back();
-    member moved(s.machines.world_of("a"),
-                 {.directory = "ledger", .self = 1, .members = s.listed, .group = "books",
-                  .connections = port()});
+    member moved(s.machines.world_of("a"), {.directory = "ledger",
+                                            .self = 1,
+                                            .members = s.listed,
+                                            .group = "books",
+                                            .connections = port()});
     member second(moved, "second");
     REQUIRE(!s.wait<replicated_report>(moved.async_open()).first);
     CHECK(s.wait(moved.async_execute(2)) == result(2));

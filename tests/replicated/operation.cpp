@@ -29,7 +29,7 @@ struct letters {
     static constexpr bool exactly_once = true;
     long count = 0;
     long apply(std::string const& text) { return count += static_cast<long>(text.size()); }
-    void serialize(auto& archive, unsigned) { archive & count; }
+    void serialize(auto& archive, unsigned) { archive& count; }
 };
 
 struct ending {
@@ -121,7 +121,8 @@ struct site {
     }
     pending add(member_id on, member_address const& who)
     {
-        return call([&](auto done) { (*this)[on].async_add_member(who, member_role::voter, done); });
+        return call(
+            [&](auto done) { (*this)[on].async_add_member(who, member_role::voter, done); });
     }
     pending remove(member_id on, member_id who)
     {
@@ -143,7 +144,10 @@ struct site {
         REQUIRE(*e.ec == error_code());
         return e.value;
     }
-    member_status seen(member_id by, member_id id) { return (*this)[by].status().members.at(id - 1); }
+    member_status seen(member_id by, member_id id)
+    {
+        return (*this)[by].status().members.at(id - 1);
+    }
 
     /// Flips a bit in the last write of a member's log.
     void damage_tail(member_id id)
@@ -444,8 +448,8 @@ TEST_CASE("operation: a member with a damaged tail does not vouch for what it dr
 
 TEST_CASE("operation: a group continues if too few members have an intact tail")
 {
-    auto const [count, damaged] = GENERATE(std::pair(1U, 1U), std::pair(2U, 1U), std::pair(3U, 3U),
-                                           std::pair(5U, 5U));
+    auto const [count, damaged] =
+        GENERATE(std::pair(1U, 1U), std::pair(2U, 1U), std::pair(3U, 3U), std::pair(5U, 5U));
     site s(count);
     s.result(s.execute(1, 10));
     s.pass(1s);

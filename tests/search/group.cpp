@@ -85,6 +85,7 @@ private:
         client_host_->install([this, o](machine& host) {
             auto own = o;
             own.members = client_list_ = addresses();
+            own.identity = joins_;
             if (options_.connections)
                 own.connections = std::make_shared<perdure::shared_connections>();
             auto made = std::make_shared<ledger_client>(host.world(), own);

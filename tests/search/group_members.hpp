@@ -320,8 +320,8 @@ private:
         auto const is_outdated =
             e.cause == errc::unsupported_version &&
             std::ranges::count(m.status().members, m.id, &perdure::member_status::id) == 0;
-        require(m.may_stop || is_set_back_ || is_outdated, "a member stops: ", e.cause, "; ", e.detail,
-                statuses());
+        require(m.may_stop || is_set_back_ || is_outdated, "a member stops: ", e.cause, "; ",
+                e.detail, statuses());
     }
 
     void program_fault(std::string name, std::function<void(member&)> const& act)

@@ -90,7 +90,8 @@ public:
             auto const& c = waiting_[sent_];
             if (sent_ == numbered_) {
                 if (numbered_ != 0 &&
-                    (numbered_ >= most || numbered_bytes_ + c.bytes.size() > most_bytes || has_expired()))
+                    (numbered_ >= most || numbered_bytes_ + c.bytes.size() > most_bytes ||
+                     has_expired()))
                     return;
                 ++numbered_;
                 numbered_bytes_ += c.bytes.size();

@@ -86,9 +86,10 @@ namespace detail {
 template <class Predicate>
 std::size_t count_voters(configuration const& c, Predicate counts)
 {
-    return static_cast<std::size_t>(std::ranges::count_if(c.members, [&](configured_member const& m) {
-        return m.role == member_role::voter && counts(m.id);
-    }));
+    return static_cast<std::size_t>(
+        std::ranges::count_if(c.members, [&](configured_member const& m) {
+            return m.role == member_role::voter && counts(m.id);
+        }));
 }
 
 /// Whether those voters are more than half of all voters.

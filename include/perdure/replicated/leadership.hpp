@@ -408,7 +408,7 @@ private:
     // Sends the log that this ballot began with. If the follower lacks many chosen entries of that
     // log, sends some of those instead.
     void begin(follower_progress& f, replicated_log const& log, following const& teacher,
-                      outbox& out, std::size_t size) const
+               outbox& out, std::size_t size) const
     {
         BOOST_ASSERT(!f.synced && f.through == 0); // Only acceptances of this log count.
         auto m = out.make(message_kind::sync, log);

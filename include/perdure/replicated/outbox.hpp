@@ -105,7 +105,8 @@ public:
             next_.begins_anew = log.begins_anew();
             next_.trim = log.take_records(size, next_.records, part);
             next_.change = ++change_;
-            saves_.push_back({change_, log.promised(), log.accepted(), log.length(), log.chosen(), log.boot()});
+            saves_.push_back(
+                {change_, log.promised(), log.accepted(), log.length(), log.chosen(), log.boot()});
         }
         for (; !held_.empty(); held_.pop_front()) {
             auto* const m = held_.front().message(written_);

@@ -198,8 +198,7 @@ public:
             lead_.accepted(m, log_);
         } else if (m.kind == message_kind::submit) {
             handle_submit(std::move(m));
-        } else if (m.kind == message_kind::prepare && leads &&
-                   now >= free_at(m.from, m.leader)) {
+        } else if (m.kind == message_kind::prepare && leads && now >= free_at(m.from, m.leader)) {
             promise(m.attempt, now);
             following_.promised(m);
         } else if ((m.kind == message_kind::sync || m.kind == message_kind::accept) && leads &&
@@ -326,8 +325,7 @@ public:
         if (!out_.silent()) {
             // The entries that came with the transfer are applied by now.
             if (auto const by = std::exchange(handed_to_me_, {});
-                by && by == log_.promised() && may_lead() &&
-                now >= free_at(options_.self, by))
+                by && by == log_.promised() && may_lead() && now >= free_at(options_.self, by))
                 stand(now, by);
             pass_on_commands(now);
             if (lead_.leading()) {
@@ -570,7 +568,8 @@ private:
                            pulse_, now, options_.election_timeout),
                     now);
         if (auto const group = group_to_follow(now);
-            std::exchange(index_at_beat_, point_.index) == point_.index && !lead_.leading() && group != 0) {
+            std::exchange(index_at_beat_, point_.index) == point_.index && !lead_.leading() &&
+            group != 0) {
             following_.stuck(point_.index, pulse_, log_, out_, group);
             learn_from_stranger(now);
         }

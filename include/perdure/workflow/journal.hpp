@@ -306,8 +306,8 @@ public:
     /// only the last 16.
     std::uint32_t fruitless(workflow_journal const& j) const
     {
-        return j.fruitless + static_cast<std::uint32_t>(std::distance(
-                                 dead_.lower_bound(j.last_progress), dead_.end()));
+        return j.fruitless + static_cast<std::uint32_t>(
+                                 std::distance(dead_.lower_bound(j.last_progress), dead_.end()));
     }
     /// The epoch of the process that runs the workflows. It grows with each lead.
     std::uint64_t epoch() const noexcept { return epoch_; }

@@ -39,8 +39,8 @@ public:
     /// A group that has called lately; 0: none.
     std::uint64_t caller(time_point now) const
     {
-        auto const call = std::ranges::find_if(
-            calls_, [&](auto const& c) { return is_recent(c.second, now); });
+        auto const call =
+            std::ranges::find_if(calls_, [&](auto const& c) { return is_recent(c.second, now); });
         return call == calls_.end() ? 0 : call->first;
     }
 

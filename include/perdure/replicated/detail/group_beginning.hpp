@@ -75,7 +75,8 @@ public:
         if (!tail_) {
             if (m.group != 0)
                 join(m, now);
-        } else if (m.kind == message_kind::ask && (m.group == 0 || m.group == tail_->members().group)) {
+        } else if (m.kind == message_kind::ask &&
+                   (m.group == 0 || m.group == tail_->members().group)) {
             tail_->hear(m.from, m.disk, m.attempt, false);
             recover_tail(now);
         }
@@ -117,8 +118,8 @@ private:
     bool may_found(std::size_t founders) const
     {
         return replica_.members().index == 0 && replica_.log().length() == 0 &&
-               options_.joins == 0 && options_.members.size() == founders && !options_.network.listen.empty() &&
-               !options_.network.listen.ends_with(":0");
+               options_.joins == 0 && options_.members.size() == founders &&
+               !options_.network.listen.empty() && !options_.network.listen.ends_with(":0");
     }
 
     /// A member of this group calls. It has the log, or the listed members have it.

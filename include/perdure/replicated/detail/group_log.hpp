@@ -223,17 +223,17 @@ public:
              boot = last.boot()](auto& files, error_code& ec) {
                 return note_damaged_tail(files, directory, found, disk, boot, ec);
             },
-            asio::bind_executor(executor_, [self = this->shared_from_this(), &report,
-                                            done = std::move(done)](error_code ec,
-                                                                    bool is_damaged) mutable {
-                if (!self->log_)
-                    return;
-                if (ec)
-                    return done(ec);
-                if (is_damaged)
-                    self->beginning_.lost_tail(self->replay_.newest_members());
-                self->log_->begin_writing(report.log, std::move(done));
-            }));
+            asio::bind_executor(executor_,
+                                [self = this->shared_from_this(), &report,
+                                 done = std::move(done)](error_code ec, bool is_damaged) mutable {
+                                    if (!self->log_)
+                                        return;
+                                    if (ec)
+                                        return done(ec);
+                                    if (is_damaged)
+                                        self->beginning_.lost_tail(self->replay_.newest_members());
+                                    self->log_->begin_writing(report.log, std::move(done));
+                                }));
     }
 
     void start(durable_report&, done_function done) override
@@ -390,7 +390,9 @@ private:
     void replayed(error_code ec)
     {
         if (owner_)
-            started(ec ? ec : replay_.end(log_->next_position(), *owner_, options_.self, options_.joins));
+            started(
+                ec ? ec
+                   : replay_.end(log_->next_position(), *owner_, options_.self, options_.joins));
     }
 
     // -- the beginning
@@ -413,6 +415,7 @@ private:
         open_snapshots();
         writer_.note_state();
         beginning_.open(now, replay_.incomplete());
+        peers_->set_identity(options_.joins);
         peers_->open(ec);
         if (ec) {
             report_->detail = "listening at " + options_.network.listen;
@@ -475,7 +478,7 @@ private:
             write(todo);
         if (todo.members_changed) {
             look_at_forms();
-            peers_->set_identity(identity());
+            peers_->set_identity(identity() != 0 ? identity() : options_.joins);
             call_members(*peers_, replica_->members(), options_);
             clients_->members_changed();
         }
@@ -578,10 +581,10 @@ private:
         auto const differs = results_.hear(with, theirs);
         if (differs == 0)
             return;
-        bool const stops = options_.stops_when_different &&
-                           is_majority(replica_->members(), [this](member_id id) {
-                               return results_.differing().contains(id);
-                           });
+        bool const stops =
+            options_.stops_when_different && is_majority(replica_->members(), [this](member_id id) {
+                return results_.differing().contains(id);
+            });
         owner_->differs(differs, "member " + std::to_string(with) +
                                      " came to another result; do both have the same program?");
         if (stops)
@@ -835,7 +838,7 @@ private:
 
     phase phase_ = phase::initial;
     error_code stopped_by_;
-    bool awake_ = false; ///< A turn was posted.
+    bool awake_ = false;                             ///< A turn was posted.
     time_point writing_since_ = (time_point::max)(); ///< The disk has not answered since then.
     std::vector<std::byte> buffer_;
     alarm<World> timer_;

@@ -24,7 +24,8 @@ inline std::string why_not_joined(replica const& r, replica_options const& o, ti
     auto group = r.called_by(now);
     for (auto const& other : r.others().reports())
         if (other.group != 0)
-            return "this member is empty, and joins the group of member " + std::to_string(other.id);
+            return "this member is empty, and joins the group of member " +
+                   std::to_string(other.id);
         else if (group == 0)
             group = other.called_by;
     if (group == 0)

@@ -202,7 +202,7 @@ private:
     member_id self_;
     command_forms own_;
     command_forms used_;
-    command_forms writable_; ///< used_, and whether numbered commands are read.
+    command_forms writable_;            ///< used_, and whether numbered commands are read.
     bool as_own_ = false;               ///< used_ equals own_. Each command asks for it.
     std::optional<command_forms> kept_; ///< In the file, once it is known what the group uses.
     bool written_ = true;

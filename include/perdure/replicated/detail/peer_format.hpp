@@ -69,7 +69,7 @@ struct greeting {
     std::uint32_t message_bytes_max = 0;
     std::uint64_t boot = 0;
     std::string_view cluster{};
-    bool guest = false; ///< See peer_link_options::guest.
+    bool guest = false;         ///< See peer_link_options::guest.
     std::uint64_t identity = 0; ///< See peer_engine::set_identity.
 };
 

@@ -178,11 +178,11 @@ private:
         } at = awaiting_rivals;
         std::uint64_t seen = 0; // in a group: decision_notes::last_try, which cannot hinder it
         std::uint64_t doubtful_refusals = 0; // of its participants, before it asked for votes
-        bool meets_leftovers = false; // otherwise: an earlier try may still hold something
-        bool has_rivals = false;      // while it awaits them
-        bool yields = false;          // Another try follows this one.
-        bool commit = false;          // once it is decided
-        std::set<std::string> untold; // likewise
+        bool meets_leftovers = false;        // otherwise: an earlier try may still hold something
+        bool has_rivals = false;             // while it awaits them
+        bool yields = false;                 // Another try follows this one.
+        bool commit = false;                 // once it is decided
+        std::set<std::string> untold;        // likewise
         bool has_proposed_abort = false;
         std::vector<call> next_calls; // They came after that, and begin when this try has ended.
         transaction_result result{};

@@ -537,8 +537,8 @@ private:
     second_directory second_;
     std::shared_ptr<log_reading<Files>> reading_;
     std::optional<served> served_;
-    bool is_salvaged_ = false;  // Only a new segment makes the records after the damage readable.
-    bool is_left_ = false;      // A write() that failed has left its segment, so the evidence stays.
+    bool is_salvaged_ = false; // Only a new segment makes the records after the damage readable.
+    bool is_left_ = false;     // A write() that failed has left its segment, so the evidence stays.
     bool is_postponed_ = false; // An earlier write() has left the log without a segment.
 };
 
