@@ -41,7 +41,7 @@ public:
     {
     }
 
-    /// `next` is the successor of `s`, with the number `next_sequence`. It is null if it is missing.
+    /// `next` is the successor of `s`, with the number `next_sequence`. Null if it is missing.
     segment_bound bound(surveyed_segment const& s, surveyed_segment const* next,
                         std::uint64_t next_sequence)
     {
@@ -122,7 +122,7 @@ private:
         return find_frame(s, s.file.size, is_later).value_or(s.file.size);
     }
 
-    /// The offset of the first intact frame before `end` for which `f(offset, header, payload)` holds.
+    /// The offset of the first intact frame before `end` that `f(offset, header, payload)` accepts.
     template <class F>
     std::optional<std::uint64_t> find_frame(surveyed_segment const& s, std::uint64_t end, F f)
     {
