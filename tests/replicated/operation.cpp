@@ -463,3 +463,21 @@ TEST_CASE("operation: a group continues if too few members have an intact tail")
     s.pass(5s);
     CHECK(s.result(s.execute(1, 1)) >= (damaged == count ? 11 : 1011));
 }
+
+TEST_CASE("operation: a damaged tail does not cost the vote that a group of two has just given")
+{
+    site s(1);
+    s.listed.push_back(s.address(2));
+    s.install(2);
+    s.add(1, s.address(2));
+    REQUIRE(s.machines.run_until(
+        [&] {
+            return s[1].status().members.size() == 2 && s.seen(1, 2).role == member_role::voter;
+        },
+        5s));
+    s.crash(2);
+    s.damage_tail(2);
+    s.start(2);
+    s.pass(15s);
+    CHECK(s.result(s.execute(2, 5)) == 5);
+}

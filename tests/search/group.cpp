@@ -299,7 +299,10 @@ private:
         is_loaded_ = true;
         for (int i = 0; i != 2; ++i)
             keep_busy(busy);
-        if (!settle(4s + 12 * options_.consensus.election_timeout))
+        // A slow disk with few messages in flight takes less than the load, so it may fall behind.
+        auto const may_lag = options_.consensus.messages_under_way <= 2;
+        if (!settle(4s + 12 * options_.consensus.election_timeout) &&
+            !(may_lag && last_trouble() == lagging))
             fail("the group does not recover under load: ", last_trouble(), ';', statuses());
         is_loaded_ = false;
         for (auto* const m : group())

@@ -27,6 +27,8 @@ protected:
     using group_members::group_members;
     ~group_operator() = default;
 
+    static constexpr char const* lagging = "a member lags";
+
     /// Starts a change of the state on an open member, from its loop.
     virtual void write_on(member& m, random_stream& random) = 0;
     /// The same for a read that must be current.
@@ -221,7 +223,6 @@ private:
         member const* caller = nullptr;  ///< Of the call that is under way.
         std::uint64_t generation = 0;    ///< Of the caller's object.
     };
-    static constexpr char const* lagging = "a member lags";
     using mishap = std::function<void(member&, random_stream&)>;
 
     // -- changes of members

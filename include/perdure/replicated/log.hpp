@@ -366,7 +366,7 @@ public:
     }
 
     /// Reports that the disk is an older copy of itself, and that processes have already started
-    /// with it `boot` times. Precondition: begin() was called.
+    /// with it `boot` times.
     void begin_behind(std::uint32_t boot)
     {
         boot_ = (std::max)(boot_, boot + 1);

@@ -71,7 +71,8 @@ struct message {
     log_index snapshot = 0;
     /// answer: the sender leads, and has chosen every entry that earlier ballots may have chosen.
     /// promise: it lacks some accepted entries, so it must not be counted. learned: sender and
-    /// receiver have chosen different entries at `first`.
+    /// receiver have chosen different entries at `first`. ask: the sender's log has a damaged
+    /// tail, so it takes no part yet.
     bool flag = false;
     bool leased = false;              ///< answer: the sender leads, and holds a read lease.
     std::vector<log_entry> entries{}; ///< The entries of promise, sync, accept, learned and submit.

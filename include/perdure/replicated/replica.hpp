@@ -106,10 +106,13 @@ public:
     /// Records between those before and those after cannot be read.
     void replay_gap() { log_.replay_gap(); }
 
-    /// Promises a ballot above `highest` and its own promise, so that the group elects a leader
-    /// anew. That leader then assumes nothing about this member's log.
-    void outbid(ballot highest)
+    /// For a member that keeps its vote although its last write is lost. Promises a ballot above
+    /// `highest`, so that the group elects a leader anew, which assumes nothing about this log.
+    /// This member does not campaign before `until`, so that one with an intact log can.
+    void outbid(ballot highest, time_point until)
     {
+        campaigns_from_ = until;
+        log_.begin_behind(log_.boot()); // The lost write may have counted a start.
         log_.promise((std::max)(highest, log_.promised()).next(options_.self));
     }
     /// Founds no group before this time. Meanwhile an existing group can contact its members that
@@ -657,7 +660,7 @@ private:
     // The time from which this member may campaign, unless it hears of a leader.
     time_point due() const
     {
-        auto const free = free_at(options_.self, {});
+        auto const free = (std::max)(free_at(options_.self, {}), campaigns_from_);
         if (lead_.now_in() == leadership::phase::none && quorum_ &&
             (quorum_->members().size() == 1 ||
              (!log_.promised() && point_.members.group == log_.disk())))
@@ -920,6 +923,7 @@ private:
 
     election election_;
     leadership lead_;
+    time_point campaigns_from_ = (time_point::min)();
     time_point heir_until_{};
     ballot handed_to_me_{}; // whose leader asked this member to lead, in this step
     following following_;

@@ -5,7 +5,6 @@
 #define PERDURE_REPLICATED_DETAIL_GROUP_BEGINNING_HPP
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/replicated/detail/group_message.hpp>
 #include <perdure/replicated/detail/tail_recovery.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/options.hpp>
@@ -34,13 +33,11 @@ public:
     }
 
     /// The log has dropped a damaged tail. Call it before open().
-    void lost_tail(configuration newest)
+    void lost_tail(configuration newest, time_point now)
     {
-        tail_.emplace(std::move(newest), options_.self, replica_.log().disk());
-        if (tail_->decide() != tail_recovery::verdict::new_disk)
-            return;
-        replica_.replay_gap(); // It has no vote to keep.
-        tail_.reset();
+        if (newest.index != 0)
+            tail_.emplace(std::move(newest), options_.self, options_.consensus.election_timeout,
+                          now);
     }
     /// Null unless it waits because of a damaged tail.
     tail_recovery const* tail() const noexcept { return tail_ ? &*tail_ : nullptr; }
@@ -72,29 +69,26 @@ public:
     /// Handles a message that arrives before the replica has begun.
     void hear(message const& m, time_point now)
     {
-        if (!tail_) {
-            if (m.group != 0)
-                join(m, now);
-        } else if (m.kind == message_kind::ask &&
-                   (m.group == 0 || m.group == tail_->members().group)) {
-            tail_->hear(m.from, m.disk, m.attempt, false);
+        if (tail_) {
+            tail_->hear(m, now);
             recover_tail(now);
+        } else if (m.group != 0) {
+            join(m, now);
         }
     }
-    void hear(member_id from, group_message::damaged_tail const& d, time_point now)
+    /// The heartbeat of a member with a damaged tail, if one is due.
+    std::optional<message> heartbeat(time_point now)
     {
-        if (!tail_ || d.group != tail_->members().group)
-            return;
-        tail_->hear(from, d.disk, d.promised, true);
-        recover_tail(now);
-    }
-    /// The message for the other voters, if one is due.
-    std::optional<group_message::damaged_tail> announcement(time_point now)
-    {
-        if (!tail_ || now < announces_at_)
+        if (!tail_ || now < next_heartbeat_)
             return std::nullopt;
-        announces_at_ = now + options_.consensus.election_timeout / 4;
-        return {{tail_->members().group, replica_.log().disk(), replica_.log().promised()}};
+        next_heartbeat_ = now + options_.consensus.election_timeout / 4;
+        return message{.kind = message_kind::ask,
+                       .from = options_.self,
+                       .disk = replica_.log().disk(),
+                       .group = tail_->members().group,
+                       .attempt = replica_.log().promised(),
+                       .asked = now.time_since_epoch().count(),
+                       .flag = true};
     }
 
     bool begun() const noexcept { return begun_; }
@@ -105,9 +99,14 @@ public:
     {
         if (begun_)
             return "";
+        if (tail_ && tail_->silent_voters().empty())
+            return "the end of this disk's log is damaged, so it waits for the others to elect a "
+                   "leader";
         if (tail_)
             return "the end of this disk's log is damaged, so it waits for member " +
-                   tail_->silent_voters() + "; if the group works, start this member empty";
+                   tail_->silent_voters() +
+                   "; if that one is gone for good, delete the file damaged-tail and restart, "
+                   "which may lose commands";
         return begins_at_ == (time_point::max)()
                    ? "the log of this disk is lost, and no other member has called"
                    : "it listens whether there is a group that has this member";
@@ -137,13 +136,15 @@ private:
 
     void recover_tail(time_point now)
     {
-        auto const verdict = tail_->decide();
+        auto const verdict = tail_->decide(now);
         if (verdict == tail_recovery::verdict::wait)
             return;
         if (verdict == tail_recovery::verdict::new_disk)
             replica_.replay_gap();
         else
-            replica_.outbid(tail_->highest());
+            replica_.outbid(tail_->highest(), tail_->intact_voters() == 0
+                                                  ? now
+                                                  : now + 10 * options_.consensus.election_timeout);
         tail_.reset();
         begin(now);
     }
@@ -159,7 +160,7 @@ private:
     bool begun_ = false;
     time_point begins_at_{};
     std::optional<tail_recovery> tail_;
-    time_point announces_at_ = (time_point::min)();
+    time_point next_heartbeat_ = (time_point::min)();
 };
 
 } // namespace perdure::detail

@@ -231,7 +231,8 @@ public:
                                     if (ec)
                                         return done(ec);
                                     if (is_damaged)
-                                        self->beginning_.lost_tail(self->replay_.newest_members());
+                                        self->beginning_.lost_tail(self->replay_.newest_members(),
+                                                                   self->world_.now_with_suspend());
                                     self->log_->begin_writing(report.log, std::move(done));
                                 }));
     }
@@ -594,10 +595,9 @@ private:
 
     void announce_damage(time_point now)
     {
-        if (auto const d = beginning_.announcement(now))
-            for (auto const id : beginning_.tail()->members().voters())
-                if (id != options_.self)
-                    peers_->send(id, 0, encode_fields(group_message::kind::damaged_tail, *d));
+        if (auto const m = beginning_.heartbeat(now))
+            for (auto const& peer : peers_->status()) // The leader may be unknown to its log.
+                send_to_member(*peers_, {peer.peer, *m}, buffer_);
     }
 
     void compare_logs()
@@ -693,10 +693,6 @@ private:
         case group_message::kind::forms:
             correct_guess([&] { forms_.hear(from, bytes); });
             return phase_ == phase::open ? look_at_forms() : void();
-        case group_message::kind::damaged_tail:
-            if (auto const d = decode_fields<group_message::damaged_tail>(bytes))
-                beginning_.hear(from, *d, world_.now_with_suspend());
-            return;
         case group_message::kind::hello:
         case group_message::kind::command:
         case group_message::kind::query:

@@ -33,7 +33,6 @@
  *   8 forms          the forms of commands that I read, and those that I use: member_forms.hpp
  *                    8 my group, or 0. Releases up to 0.3.0 leave it out
  *   9 to 13          between clients and members: client_message.hpp
- *  14 damaged_tail   8 group, 8 disk, 12 promised ballot: I am up, but take no part yet: tail_recovery.hpp
  *
  * What a newer version adds behind the fields of 2 and 4 to 8 is skipped, as is what begins with another byte.
  */
@@ -52,8 +51,7 @@ enum class kind : std::uint8_t {
     welcome,
     command,
     query,
-    answer,
-    damaged_tail
+    answer
 };
 
 /// Neither snapshots nor the log hold up the rest: who waits for long entries still hears that the leader lives.
@@ -95,13 +93,6 @@ struct numbered_wish {
     {
         io(w.number, w.wish.what, w.wish.who, w.wish.role, w.wish.address);
     }
-};
-
-struct damaged_tail {
-    std::uint64_t group = 0;
-    std::uint64_t disk = 0;
-    ballot promised{};
-    static void fields(auto& io, auto& d) { io(d.group, d.disk, d.promised); }
 };
 
 /// On shared connections, a process's groups by the numbers that it has given them: see shared_link.
