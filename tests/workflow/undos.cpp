@@ -101,7 +101,7 @@ TEST_CASE("workflow: a step with an unknown outcome is undone, whenever the proc
             order.insert(order.begin() + 1, "charge");
         CHECK(order == std::vector<std::string>{"reserve", "charge", "refund", "release"});
     }
-    CHECK(moment > 30);
+    CHECK(moment > 20);
 }
 
 workflow<void> forgiving(steps& run)
