@@ -92,18 +92,19 @@ private:
             message::fields(io, v);
             io(v.entries);
         } else if constexpr (std::is_same_v<T, member_report>) {
-            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m] = v;
-            io(a, b, c, d, e, f, g, h, i, j, k, l, m);
+            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = v;
+            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
         } else if constexpr (std::is_same_v<T, follower_progress>) {
             auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n] = v;
             io(a, b, c, d, e, f, g, h, i, j, k, l, m, n);
         } else if constexpr (requires { v.change, v.promised; }) { // What the outbox has saved.
-            auto const& [a, b, c, d, e] = v;
-            io(a, b, c, d, e);
+            auto const& [a, b, c, d, e, f] = v;
+            io(a, b, c, d, e, f);
         } else if constexpr (one_of<T, log_entry, log_point, configuration, configured_member>) {
             auto const& [a, b, c, d] = v;
             io(a, b, c, d);
-        } else if constexpr (one_of<T, command_source, applied_commands>) {
+        } else if constexpr (one_of<T, command_source, applied_commands> ||
+                             requires { v.withdrawn; }) {
             auto const& [a, b, c] = v;
             io(a, b, c);
         } else {
@@ -160,18 +161,22 @@ template struct fields<election, &election::timeout_, &election::random_, &elect
     &election::missed_, &election::turn_, &election::leased_to_, &election::leased_until_>;
 using ls = leadership;
 template struct fields<ls, &ls::phase_, &ls::attempt_, &ls::agreed_, &ls::followers_, &ls::known_chosen_, &ls::best_,
-    &ls::best_first_, &ls::best_entries_, &ls::inherited_, &ls::waiting_, &ls::heir_, &ls::heir_from_, &ls::handed_over_,
-    &ls::leased_since_>;
+    &ls::best_first_, &ls::best_entries_, &ls::inherited_, &ls::waiting_, &ls::end_of_log_, &ls::heir_, &ls::heir_from_,
+    &ls::handed_over_, &ls::leased_since_>;
 template struct fields<following, &following::size_, &following::owes_promise_, &following::owes_accepted_, &following::asked_,
     &following::asker_, &following::fetching_, &following::teacher_>;
 using cq = command_queue;
-template struct fields<cq, &cq::waiting_, &cq::numbered_, &cq::sent_, &cq::bytes_, &cq::numbered_bytes_, &cq::applied_, &cq::tickets_>;
+template struct fields<cq, &cq::waiting_, &cq::numbered_, &cq::sent_, &cq::bytes_, &cq::numbered_bytes_, &cq::applied_, &cq::tickets_,
+    &cq::expired_>;
+using dc = detail::discovery;
+template struct fields<dc, &dc::timeout_, &dc::listens_until_, &dc::founds_from_, &dc::calls_>;
 template struct fields<read_queue, &read_queue::rounds_, &read_queue::tickets_, &read_queue::asked_, &read_queue::done_,
     &read_queue::as_of_>;
 using r = replica;
 template struct fields<r, &r::options_, &r::random_, &r::log_, &r::point_, &r::quorum_, &r::belongs_, &r::removed_, &r::started_,
-    &r::caught_up_, &r::out_, &r::pulse_, &r::next_pulse_, &r::asked_, &r::index_at_beat_, &r::stranger_, &r::applied_at_beat_,
-    &r::quiet_, &r::election_, &r::lead_, &r::heir_until_, &r::handed_to_me_, &r::following_, &r::commands_, &r::served_by_,
+    &r::caught_up_, &r::out_, &r::discovery_, &r::pulse_, &r::next_pulse_, &r::asked_, &r::index_at_beat_, &r::chosen_at_beats_,
+    &r::beats_, &r::stranger_, &r::applied_at_beat_, &r::quiet_, &r::election_, &r::lead_, &r::campaigns_from_, &r::heir_until_,
+    &r::handed_to_me_, &r::following_, &r::commands_, &r::served_by_,
     &r::relay_, &r::reads_, &r::effects_>;
 // clang-format on
 
