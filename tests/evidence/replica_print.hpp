@@ -35,6 +35,7 @@ void put(printer&, leadership const&);
 void put(printer&, following const&);
 void put(printer&, command_queue const&);
 void put(printer&, read_queue const&);
+void put(printer&, detail::discovery const&);
 void put(printer&, after_write<outgoing_message> const&);
 
 class printer {
