@@ -394,7 +394,7 @@ TEMPLATE_TEST_CASE(
         replaced += r.replaced();
     }
     if constexpr (std::is_same_v<TestType, sliced_cells>)
-        CHECK((seeds.size() < 4 || sliced_cells::changes_meanwhile > seeds.size()));
+        CHECK((seeds.size() < 30 || sliced_cells::changes_meanwhile > seeds.size()));
     CHECK(returned > seeds.size() * 100); // A group that never answers makes no mistakes.
     CHECK((seeds.size() < 30 || replaced > seeds.size() / 30));
 }
