@@ -109,7 +109,8 @@ public:
     std::pair<error_code, Result> wait(Operation operation)
     {
         std::optional<std::pair<error_code, Result>> got;
-        std::move(operation)([&](error_code ec, auto... r) { got.emplace(ec, Result(r...)); });
+        std::move(operation)(
+            [&](error_code ec, auto const&... r) { got.emplace(ec, Result(r...)); });
         REQUIRE(machines.run_until([&] { return got.has_value(); }, 1min));
         return *got;
     }
