@@ -259,7 +259,7 @@ struct site {
                            member_id on = 1)
     {
         std::optional<workflow_result> found;
-        at(on).async_result(id, [&](error_code ec, workflow_result const& r) {
+        at(on).async_result(id, [&](error_code ec, workflow_result r) {
             CHECK(!ec);
             found = std::move(r);
         });
