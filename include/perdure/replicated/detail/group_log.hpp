@@ -265,9 +265,9 @@ public:
         auto const r = decode_durable_record(record);
         bool const has_key = r && !r->key.text.empty();
         requests_.add_command(ticket, after(world_.now_with_suspend(), patience), has_key);
-        if (forms_.guesses() && r &&
-            (has_key || !r->state.empty() || r->apply != codec_.types.apply_version))
+        if (forms_.guesses() && r && (has_key || !r->state.empty()))
             last_guess_ = ticket;
+        last_proposed_ = ticket;
         wake();
     }
     bool waits_for_others() const override { return true; }
@@ -629,7 +629,8 @@ private:
     void look_at_forms()
     {
         auto const before = forms_.apply_version();
-        if (replica_->has_caught_up() && forms_.look(replica_->members().members))
+        if (replica_->has_caught_up() && identity() != 0 &&
+            forms_.look(replica_->members().members))
             forms_file_->write();
         if (forms_.apply_version() != before) // Others may not be connected to all members.
             for (auto const& m : replica_->members().members)
@@ -691,8 +692,7 @@ private:
         case group_message::kind::results_ask:
             return results_.answer(from, bytes);
         case group_message::kind::forms:
-            correct_guess([&] { forms_.hear(from, bytes); });
-            return phase_ == phase::open ? look_at_forms() : void();
+            return forms_received(from, bytes);
         case group_message::kind::hello:
         case group_message::kind::command:
         case group_message::kind::query:
@@ -701,6 +701,20 @@ private:
         case group_message::kind::answer:
             return;
         }
+    }
+    void forms_received(member_id from, std::span<std::byte const> bytes)
+    {
+        bool const is_new_here =
+            forms_.guesses() && !forms_.has_heard(from) && !replica_->has_caught_up();
+        auto const version = forms_.apply_version();
+        correct_guess([&] { forms_.hear(from, bytes); });
+        if (phase_ == phase::open && is_new_here && forms_.apply_version() != version) {
+            // The waiting commands would have an effect that the group has left behind.
+            requests_.give_up_commands(last_proposed_);
+            give_up(world_.now_with_suspend());
+        }
+        if (phase_ == phase::open)
+            look_at_forms();
     }
     bool is_of_other_group(member_id peer) const
     {
@@ -830,7 +844,8 @@ private:
     peer_identities identities_;
     std::shared_ptr<forms_file<World>> forms_file_;
     member_forms& forms_ = forms_file_->forms;
-    std::uint64_t last_guess_ = 0; ///< The ticket of a command; see correct_guess().
+    std::uint64_t last_guess_ = 0;    ///< The ticket of a command; see correct_guess().
+    std::uint64_t last_proposed_ = 0; ///< The ticket of the newest command.
 
     phase phase_ = phase::initial;
     error_code stopped_by_;
