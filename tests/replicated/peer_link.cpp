@@ -639,6 +639,54 @@ TEST_CASE("peer_link: a star listens on IPv4 where the World has no IPv6", "[rep
 
 namespace {
 
+/// A simulated machine whose sockets have both families, and which has few of them.
+struct dual_world : world {
+    int* free_sockets;
+
+    struct acceptor : world::acceptor {
+        explicit acceptor(dual_world const& w) : world::acceptor(w), free_sockets(w.free_sockets) {}
+        acceptor(acceptor&&) = default;
+        acceptor& operator=(acceptor&&) = default;
+        ~acceptor() { *free_sockets += is_open() ? 1 : 0; }
+
+        void open(tcp::endpoint const& at, error_code& ec)
+        {
+            ec = asio::error::no_descriptors;
+            if (*free_sockets != 0)
+                world::acceptor::open({tcp::v4(), at.port()}, ec);
+            *free_sockets -= ec ? 0 : 1;
+            address = at.address();
+        }
+        tcp::endpoint local_endpoint(error_code& ec) const
+        {
+            return {address, world::acceptor::local_endpoint(ec).port()};
+        }
+
+        int* free_sockets;
+        asio::ip::address address{};
+    };
+};
+
+} // namespace
+
+TEST_CASE("peer_link: a star does not give up IPv6 for a lack of sockets", "[replicated][sim]")
+{
+    int free_sockets = GENERATE(0, 1);
+    simulation::cluster machines(1);
+    machines.add("m1", [](world const&) { return std::make_shared<int>(); });
+    machines.run_for(1ms);
+    perdure::basic_peer_link<dual_world> one(dual_world{machines.world_of("m1"), &free_sockets},
+                                             {.self = 1, .listen = "*:7000"});
+    error_code ec;
+    one.open(ec);
+    CHECK(ec == asio::error::no_descriptors);
+    free_sockets = 2;
+    one.open();
+    CHECK(one.address() == "[::]:7000");
+}
+
+namespace {
+
 /// Passes bytes on and changes one now and then.
 asio::awaitable<void> pass(std::shared_ptr<world::stream> from, std::shared_ptr<world::stream> to,
                            world w, int& changed)

@@ -26,7 +26,7 @@ public:
 
     /// `disk` adds faults that last for the whole run.
     explicit cluster(run const& r, simulation::disk_options const& disk = {})
-        : run_(r), simulator_(r.seed(), options_of(r, disk))
+        : run_(r), simulator_(r.seed(), options_of(r, disk)), has_host_names_(r.has("host_names"))
     {
     }
 
@@ -38,7 +38,9 @@ public:
         for (auto& m : machines_)
             if (m.name == name)
                 return m;
-        return machines_.emplace_back(simulator_, name);
+        auto& made = machines_.emplace_back(simulator_, name);
+        made.has_host_name = has_host_names_;
+        return made;
     }
     /// The true time in nanoseconds since 1970, for options that want a wall clock.
     std::int64_t unix_time() const { return (1'800'000'000s + simulator_.now()).count(); }
@@ -107,7 +109,7 @@ public:
                        [&m] { m.faults.no_descriptors = false; });
         });
     }
-    /// Faults between machines: isolate, block, suspend and stay_away.
+    /// Faults between machines: isolate, block, suspend, stay_away, and those of host names.
     void network_faults(std::vector<machine*> const& among)
     {
         fault("isolate", 2, among, [this](machine& m, random_stream& random) {
@@ -128,6 +130,8 @@ public:
             m.cut_power();
             mend_later(random, 24h * 3, m.name + " starts", [&m] { m.start(); });
         });
+        if (has_host_names_)
+            name_faults(among);
     }
     void start_later(machine& m, random_stream& random)
     {
@@ -225,6 +229,30 @@ private:
         return *at;
     }
 
+    /// The name server fails, or it follows late when a machine has moved. Another machine has the old address by then.
+    void name_faults(std::vector<machine*> const& among)
+    {
+        work("no_names", 1, [this, among](random_stream& random) {
+            auto& m = *among[random.below(among.size())];
+            note("  on ", m.name);
+            m.faults.no_names = true;
+            mend_later(random, 60s, m.name + " resolves names again",
+                       [&m] { m.faults.no_names = false; });
+        });
+        work("old_address", 2, [this, among](random_stream& random) {
+            auto& moved = *among[random.below(among.size())];
+            auto const& heir = *among[random.below(among.size())];
+            note("  ", moved.name, " had the address of ", heir.name);
+            for (auto* const m : among) {
+                m->faults.old_addresses[moved.host()] = heir.ip_address();
+                mend_later(random, 60s, m->name + " finds " + moved.name + " again",
+                           [m, host = moved.host()] { m->faults.old_addresses.erase(host); });
+            }
+            if (moved.is_up())
+                moved.restart();
+        });
+    }
+
     using switch_function = void (simulation::cluster::*)(std::string_view);
     void pause(std::string name, std::vector<machine*> const& among, switch_function stop,
                switch_function resume)
@@ -249,6 +277,7 @@ private:
     run const& run_;
     std::deque<machine> machines_; // The processes use them until the simulator has ended.
     simulation::cluster simulator_;
+    bool has_host_names_;
     std::vector<weighted_action> actions_;
     std::vector<std::function<void()>> mends_;
     std::uint64_t step_ = 0;

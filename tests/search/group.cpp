@@ -300,10 +300,14 @@ private:
         for (int i = 0; i != 2; ++i)
             keep_busy(busy);
         // A slow disk with few messages in flight takes less than the load, so it may fall behind.
+        // Its vote then comes later, because the entry that gives it waits behind the others.
         auto const may_lag = options_.consensus.messages_under_way <= 2;
-        if (!settle(4s + 12 * options_.consensus.election_timeout) &&
-            !(may_lag && last_trouble() == lagging))
-            fail("the group does not recover under load: ", last_trouble(), ';', statuses());
+        for (int tries = may_lag ? 4 : 1; !settle(4s + 12 * options_.consensus.election_timeout);) {
+            if (may_lag && last_trouble() == lagging)
+                break;
+            if (--tries == 0)
+                fail("the group does not recover under load: ", last_trouble(), ';', statuses());
+        }
         is_loaded_ = false;
         for (auto* const m : group())
             m->host.faults.sync_repeats = 0;

@@ -91,7 +91,9 @@ struct ledger_member_of final
         if constexpr (std::is_same_v<Command, command>)
             execute_on(*this->held, id, c, std::move(done));
         else if (id.index() != 0 || c.index() >= std::variant_size_v<Command>)
-            done(errc::unsupported_version, 0);
+            // Never inline, because the handler may destroy this object.
+            perdure::asio::post(this->held->get_executor(),
+                                [done] { done(errc::unsupported_version, 0); });
         else
             this->held->async_execute(c.index() == 0 ? Command(std::get<0>(c)) : std::get<1>(c),
                                       std::move(done));

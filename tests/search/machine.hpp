@@ -36,7 +36,8 @@ public:
     }
 
     std::string const name;
-    file_faults faults;
+    machine_faults faults;
+    bool has_host_name = false;
 
     void install(program main)
     {
@@ -52,8 +53,10 @@ public:
     search::world const& world() const { return *world_; }
     bool is_up() const { return all_.is_up(name); }
     simulation::disk& disk() const { return all_.disk(name); }
+    std::string ip_address() const { return all_.address(name).to_string(); }
+    std::string host() const { return text(ip_address(), has_host_name ? domain : ""); }
     /// As a user writes it in options, such as "10.0.0.1:7000".
-    std::string address(int port) const { return text(all_.address(name).to_string(), ':', port); }
+    std::string address(int port) const { return text(host(), ':', port); }
 
     // -- the program
 

@@ -100,9 +100,7 @@ private:
             group.storage.log.segment_bytes = 65'536;
             group.storage.wall_clock = deployed_.options.wall_clock;
             for (perdure::member_id id = 1; id <= count; ++id)
-                group.members.push_back(
-                    {id, cluster_.simulator().address(text("m", id)).to_string() +
-                             text(':', group_port)});
+                group.members.push_back({id, cluster_[text("m", id)].address(group_port)});
             deployed_.sets = run_.has("shared_group") ? 2 : 1;
         }
         for (perdure::member_id id = 1; id <= count; ++id)
@@ -227,12 +225,12 @@ private:
         out_.may_cut_off = run_.drew("freeze");
         if (machines_.size() != 1) {
             cluster_.network_faults(machines_);
-            out_.may_cut_off |= run_.drew("isolate") || run_.drew("block") || run_.drew("suspend");
+            out_.may_cut_off |= run_.drew("isolate") || run_.drew("block") ||
+                                run_.drew("suspend") || run_.drew("host_names");
         }
-        if (!deployed_.group) {
-            cluster_.shortages({&servers_[0].host()});
-            out_.may_cut_off |= run_.drew("no_descriptors");
-        }
+        cluster_.shortages(machines_);
+        out_.may_cut_off |=
+            run_.drew("no_descriptors") || (deployed_.group && run_.drew("fill_disk"));
     }
 
     void add_operator_actions()

@@ -49,9 +49,9 @@ public:
             site_.has_changed_program = deployed_.has_changed_program;
             version_ = deployed_.version;
             if (auto o = deployed_.pool) {
-                o->listen = host().address(pool_port);
+                o->listen = text(host().ip_address(), ':', pool_port);
                 pool_ = std::make_unique<perdure::work_pool>(host().world(), *o);
-                pool_->open();
+                open_pool();
             }
             open();
             return std::shared_ptr<void>(nullptr, [this](void*) {
@@ -155,6 +155,17 @@ private:
         bool is_open = false;
         std::deque<call> backlog;
     };
+
+    void open_pool()
+    {
+        try {
+            pool_->open();
+        } catch (boost::system::system_error const& e) {
+            require(e.code() == perdure::asio::error::no_descriptors, "a pool does not open: ",
+                    e.code());
+            host().post_after(100ms, [this] { open_pool(); });
+        }
+    }
 
     void close_first(duration pause)
     {

@@ -13,6 +13,7 @@
 #include <perdure/world/detail/any_address.hpp>
 
 #include <boost/asio/ip/udp.hpp>
+#include <boost/system/system_error.hpp>
 
 #include <chrono>
 #include <concepts>
@@ -92,6 +93,7 @@ public:
     using options_type = basic_heartbeats_options<Estimator>;
 
     /// @throws std::invalid_argument naming the field, its value and the rule.
+    /// @throws boost::system::system_error if this node is listed by name, and no socket is free to try IPv6.
     template <world_source<World> Source>
     basic_heartbeats(Source&& source, options_type const& o)
         : basic_heartbeats(source, o, std::make_shared<work_watch>(o))
@@ -280,10 +282,14 @@ private:
             if (p.node == o.node) {
                 auto const [at, name] = place_of(p);
                 d.listener.listen = at;
+                error_code ec;
                 if (!name.host.empty())
-                    d.listener.listen = {detail::any_address<any_world::datagram_socket>(
-                                             detail::erase_source_with_datagrams<World>(source)),
-                                         name.port};
+                    d.listener.listen = {
+                        detail::any_address<any_world::datagram_socket>(
+                            detail::erase_source_with_datagrams<World>(source), ec),
+                        name.port};
+                if (ec)
+                    throw boost::system::system_error(ec, "heartbeats: listening as " + name.host);
             }
         d.listener.cluster = o.cluster;
         d.listener.keys = o.keys;

@@ -93,7 +93,7 @@ public:
           boot_(world_.entropy())
     {
         if (host_port at; at.parse(options_.listen) && at.host == "*") {
-            listen_ = {any_address<typename World::acceptor>(world_), at.port};
+            listen_.port(at.port);
         } else if (!options_.listen.empty()) {
             error_code ec;
             listen_ = number(options_.listen, ec);
@@ -116,7 +116,9 @@ public:
         ec = {};
         if (state_ != state::unopened)
             ec = errc::already_open;
-        else if (!options_.listen.empty())
+        else if (host_port at; at.parse(options_.listen) && at.host == "*")
+            listen_.address(any_address<typename World::acceptor>(world_, ec));
+        if (!ec && !options_.listen.empty())
             acceptor_.open(listen_, ec);
         if (ec)
             return;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORLD_DETAIL_ANY_ADDRESS_HPP
 #define PERDURE_WORLD_DETAIL_ANY_ADDRESS_HPP
 
+#include <perdure/detail/shortage.hpp>
 #include <perdure/error.hpp>
 
 #include <boost/asio/error.hpp>
@@ -14,10 +15,10 @@ namespace perdure::detail {
 /** The address at which a `Socket` of this World listens on all addresses of the machine.
  *
  *  That is "::" if it includes IPv4, and "0.0.0.0" otherwise. It includes IPv4 if it takes the port
- *  away from a socket of IPv4.
+ *  away from a socket of IPv4. A shortage says nothing about that, so it is an error.
  */
 template <class Socket, class World>
-asio::ip::address any_address(World const& world)
+asio::ip::address any_address(World const& world, error_code& shortage)
 {
     asio::ip::address v4 = asio::ip::address_v4::any();
     asio::ip::address const v6 = asio::ip::address_v6::any();
@@ -25,11 +26,11 @@ asio::ip::address any_address(World const& world)
     Socket second(world);
     error_code ec;
     first.open({v6, 0}, ec);
-    if (ec)
-        return v4;
-    auto const port = first.local_endpoint(ec).port();
-    second.open({v4, port}, ec);
-    return ec == asio::error::address_in_use ? v6 : v4;
+    bool const has_v6 = !ec;
+    if (has_v6)
+        second.open({v4, first.local_endpoint(ec).port()}, ec);
+    shortage = is_shortage(ec) ? ec : error_code();
+    return has_v6 && ec == asio::error::address_in_use ? v6 : v4;
 }
 
 } // namespace perdure::detail
