@@ -33,14 +33,14 @@
 
 namespace perdure::detail {
 
-/// Stands between a disk and its state, where others have to have a command, too, before it counts.
+/// Delays the commit of a command that is on the local disk until other machines have it too.
 class log_copier {
 public:
-    /// Why no command is taken now.
+    /// Why commands are refused now.
     virtual error_code refusal() const = 0;
     /// A command is on its way to the disk.
     virtual void proposed(std::vector<std::byte> record) = 0;
-    /// The next `count` are on the disk, or never will be. They count when disk_log::settle() says so.
+    /// The next `count` commands are on disk, or have failed. disk_log::settle() commits them.
     virtual void logged(error_code, position first, std::size_t count) = 0;
     /// The log is gone.
     virtual void log_ended() = 0;
@@ -51,9 +51,9 @@ protected:
     ~log_copier() = default;
 };
 
-/* The log of a state whose own disk decides.
+/* The log of a state that commits a command when the local disk has it.
  *
- * A state that follows another one gets that one's records by take(), and proposes none.
+ * A standby receives its primary's records through take(), and proposes none.
  *
  * Invariants:
  *   1. the owner hears of each record once, in order (checked in every build);
@@ -209,7 +209,7 @@ public:
         if (ec && count == 0)
             count = under_way_;
         if (count == 0)
-            return; // It failed, and nobody waits: who appends next is told.
+            return; // The log has failed, and the next append reports that.
         BOOST_ASSERT(count <= under_way_);
         under_way_ -= count;
         if (copier_)
@@ -218,7 +218,7 @@ public:
             settle(ec, first, count);
     }
 
-    /// The next `count` records count from now on, or never will.
+    /// Commits the next `count` records, or fails them.
     void settle(error_code ec, position first, std::size_t count)
     {
         BOOST_ASSERT(count != 0);
@@ -227,11 +227,12 @@ public:
             decide();
     }
 
-    // -- another state's
+    // -- records from a primary
 
-    /** Logs records of the state that is followed, which has them from `first` on and `owner` keeps, has them applied when they are durable,
-     *  and then calls `done` with the last position. With an error they were not all applied, and none behind them will be before the next
-     *  opening, unless there was no space for them.
+    /** Logs the primary's records from position `first` on, whose bytes `owner` keeps alive.
+     * Applies them once they are durable, and then calls `done` with the last position. After an
+     * error some were not applied, and no later one will be until the next opening, unless the disk
+     * was merely full.
      */
     void take(position first, std::vector<std::span<std::byte const>> records,
               std::shared_ptr<void const> owner, taken_function done)
@@ -253,7 +254,7 @@ public:
         taken_.push_back({std::move(records), std::move(owner), std::move(done)});
     }
 
-    /// Commands count when the copier says so, from now on. None are under way.
+    /// From now on the copier decides when commands commit. No command may be in flight.
     void attach(std::shared_ptr<log_copier> copier) { copier_ = std::move(copier); }
     bool is_copied() const noexcept { return copier_ && !copier_->is_vacant(); }
     /// The first position that was not in the log when it was opened.
@@ -309,7 +310,7 @@ private:
     using gaps = replay_gaps<std::vector<std::byte>>;
     using fetched_records = std::vector<gaps::bytes>;
 
-    /// Much at once, but so that the loop gets to its other work.
+    /// A large batch that still lets the loop do its other work.
     static constexpr std::size_t commands_a_turn = 2048;
 
     struct settled {
@@ -393,8 +394,7 @@ private:
                 [self = this->shared_from_this(), done = t.done, ec, last](error_code late) {
                     if (late)
                         self->missed_ = late;
-                    auto const why =
-                        ec ? ec : self->missed_; // Why those before it are not there says more.
+                    auto const why = ec ? ec : self->missed_; // Its own error says more.
                     done(why, why ? 0 : last);
                 });
         return n;
@@ -518,13 +518,13 @@ private:
     log_owner* owner_ = nullptr; ///< From replay() on, and null again when it is gone.
     bool stopped_ = false;
 
-    std::size_t under_way_ = 0;   ///< Records on their way to the disk,
-    position next_ = 1;           ///< and what comes behind those that were taken.
-    std::deque<settled> settled_; ///< The owner has yet to be told of these.
-    std::deque<taken> taken_;     ///< Those of another state, of which it has yet to hear.
+    std::size_t under_way_ = 0;   ///< Records in flight to the disk.
+    position next_ = 1;           ///< The position after the last record from take().
+    std::deque<settled> settled_; ///< Not yet reported to the owner.
+    std::deque<taken> taken_;     ///< A primary's records, not yet reported to the owner.
     std::vector<decided_command> decided_;
     error_code
-        missed_; ///< Why a record could not be applied. Then none behind it is, because a snapshot would lack it for good.
+        missed_; ///< Why a record failed to apply. No later one is applied, or snapshots would lack it.
     position newest_snapshot_ = 1;
     position opened_at_ = 1;
     position undecided_ = 1; ///< The first position that the owner has not heard of.
@@ -536,7 +536,7 @@ private:
     durable_report* report_ = nullptr;
     done_function started_;
     gaps gaps_;
-    std::shared_ptr<bool> fetching_; ///< Another one each time.
+    std::shared_ptr<bool> fetching_; ///< A new flag for each fetch.
 };
 
 } // namespace perdure::detail

@@ -33,15 +33,17 @@ template <class State, class World, class Log, class Snapshots>
 class durable_parts_of; // parts.hpp
 class durable_snapshots;
 
-/* Runs a state behind the templates of basic_durable and basic_replicated, whose functions have the same names and say what these do. Its
- * log is a disk, a disk with standbys, or a group. Handlers come as waiters, which the engine owns from then on.
+/* The engine behind basic_durable and basic_replicated, whose functions have the same names and
+ * document these. Its log is a disk, a disk with standbys, or a group. It takes ownership of the
+ * handlers, which arrive as waiters.
  */
 class state_engine {
 public:
     virtual ~state_engine() = default;
 
     any_state const& state() const noexcept { return *state_; }
-    /// Called on the loop when the state has changed, and with an error when it cannot any more. Must not throw.
+    /// Called on the loop after each change of the state, and with an error once the state has
+    /// stopped. Must not throw.
     void on_change(std::function<void(error_code)> f) { changed_ = std::move(f); }
     void tell_change(error_code ec)
     {
@@ -58,13 +60,15 @@ public:
 
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual void open(arriving<durable_report>&) = 0;
-    /// Both are the same object.
+    /// The waiter and the command are the same object.
     virtual void execute(waiting_operation&, any_command&, client_command const* from) = 0;
-    /// Calls `f(error_code)`, which must not throw, when the state holds all that counts now, and what was given here before.
+    /// A linearizable read: calls `f(error_code)`, which must not throw, once the state holds all
+    /// commands that are committed now, and all that were submitted here earlier.
     virtual void when_current(std::function<void(error_code)> f) = 0;
     virtual void snapshot(arriving<snapshot_info>&) = 0;
     virtual void close(arriving<>&) = 0;
-    /// The object is gone: ends what waits. What the log or the store still reports finds nobody.
+    /// The owner was destroyed. Aborts waiting operations, and ignores later reports from the log
+    /// and the store.
     virtual void abandon() = 0;
 
     virtual position applied() const noexcept = 0;
@@ -76,21 +80,23 @@ public:
     /// Whether its log waits for disk space.
     virtual bool log_is_full() const = 0;
 
-    // -- for states that stand beside this one, in the same log
+    // -- for named states, which share this state's log
 
-    /// Has another state stand there: `who` runs it. @throws std::invalid_argument if that cannot be; see state_beside.
+    /// Adds a named state that `who` runs. @throws std::invalid_argument if it cannot be added; see
+    /// state_beside.
     virtual named_types const& add(std::string const& name, durable_types const&,
                                    std::weak_ptr<state_engine> who) = 0;
     /// The engine that runs a named state. Null for that engine itself.
     virtual std::shared_ptr<state_engine> host() const { return nullptr; }
-    /// Of the first state, with those beside it.
+    /// The types of the first state, including those of the named states.
     virtual durable_types const& types() const noexcept = 0;
     virtual any_state const& beside(std::string const& name) const = 0;
-    /// Opens the log for another one, if nobody has yet, and completes when it is open.
+    /// Opens the log for a named state, unless an opening has begun, and completes when it is open.
     virtual void join(arriving<durable_report>&) = 0;
-    /// Calls `f`, which must not use the engine, when all commands that were given so far have their answers.
+    /// Calls `f`, which must not use the engine, once all commands submitted so far have completed.
     virtual void when_answered(std::function<void(error_code)> f) = 0;
-    /// Who runs another one is gone: its operations end. Its commands may take effect all the same.
+    /// A named state's owner was destroyed, so its operations end. Its commands may still take
+    /// effect.
     virtual void leave(named_types const&) = 0;
 
     // -- for copies of the state on other machines
@@ -114,10 +120,12 @@ public:
 protected:
     any_state const* state_ = nullptr; ///< Set when it is made, and stays the same.
     std::function<void(error_code)> changed_;
-    std::vector<std::weak_ptr<state_engine>> beside_; ///< Who run the states beside it.
+    std::vector<std::weak_ptr<state_engine>> beside_; ///< The engines of the named states.
 };
 
-/// A state on a disk. Takes the options, and owns `parts`; null: the usual ones. @throws std::invalid_argument naming field, value and rule.
+/// Makes the engine of a state on a local disk. Moves from the options and owns `parts`, where null
+/// selects the default log and store.
+/// @throws std::invalid_argument naming field, value and rule.
 template <class World>
 std::shared_ptr<state_engine> make_durable_engine(World const&, durable_options&,
                                                   durable_types const&, durable_parts* parts);

@@ -46,7 +46,7 @@ public:
                                 }));
     }
 
-    /// One write at a time: the next one has what came meanwhile.
+    /// Writes one file at a time. Changes that arrive meanwhile go into the next write.
     void write()
     {
         outdated_ = writing_;
@@ -60,10 +60,10 @@ public:
                                                            error_code ec) { self->written(ec); }));
     }
 
-    /// No write follows the one that is under way.
+    /// No write follows the one in flight.
     void stop() noexcept { outdated_ = false; }
 
-    /// Calls `f` as soon as no write is under way.
+    /// Calls `f` as soon as no write is in flight.
     void when_idle(std::function<void()> f)
     {
         if (writing_)

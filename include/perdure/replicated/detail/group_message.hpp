@@ -20,21 +20,22 @@
 #include <utility>
 #include <vector>
 
-/* What drivers of a group say to one another, little-endian, behind one byte that tells what it is:
+/* The messages between the drivers of a group. Numbers are little-endian, and the first byte is the
+ * kind:
  *
  *   1 consensus      a message of the replicas: message_codec.hpp
  *   2 snapshot_ask   8 index that it has to reach, 8 offset: send me your newest snapshot from there on
  *                    1: its state may hold effects of later entries. Without it, or with 0, it must not
  *   3 snapshot_part  8 index of the snapshot, 8 its size, 8 offset, and the bytes from there on
- *   4 wish           8 number, 1 kind, 4 member, 1 role, 4 size of the address, and the address: to the leader
- *   5 refusal        8 number of a wish that cannot be fulfilled
+ *   4 wish           8 number, 1 kind, 4 member, 1 role, 4 size of the address, and the address: asks the leader for a configuration change
+ *   5 refusal        8 number of a configuration change that the leader refuses
  *   6 results        2 size of the rest, and the fields of a result_digest: this is what my commands came to
  *   7 results_ask    the same, without a sum: what did yours come to?
  *   8 forms          the forms of commands that I read, and those that I use: member_forms.hpp
  *                    8 my group, or 0. Releases up to 0.3.0 leave it out
  *   9 to 13          between clients and members: client_message.hpp
  *
- * What a newer version adds behind the fields of 2 and 4 to 8 is skipped, as is what begins with another byte.
+ * A reader skips unknown kinds, and bytes that a newer version appends to kinds 2 and 4 to 8.
  */
 namespace perdure::detail::group_message {
 
@@ -54,11 +55,12 @@ enum class kind : std::uint8_t {
     answer
 };
 
-/// Neither snapshots nor the log hold up the rest: who waits for long entries still hears that the leader lives.
+/// Snapshots and entries have their own channels, so that they do not delay heartbeats.
 inline constexpr std::uint8_t bulk_channel = 1;
 inline constexpr std::uint8_t log_channel = 2;
 
-/// Where a message of the replicas belongs. What may carry entries, and what must not overtake them, goes over one channel.
+/// The channel of a replica's message. Messages that may carry entries share one channel with those
+/// that must not overtake them.
 constexpr std::uint8_t channel_of(message_kind k) noexcept
 {
     switch (k) {
@@ -153,7 +155,7 @@ inline std::vector<std::byte> encode(kind k, result_digest const& d)
     return bytes;
 }
 
-// What follows the first byte; nothing if it is malformed.
+// The decoders take the bytes after the kind, and return nothing if these are malformed.
 
 inline std::optional<result_digest> decode_results(std::span<std::byte const> bytes)
 {

@@ -68,7 +68,7 @@ public:
         store_ = nullptr;
     }
 
-    /// One of a state that is about to be replaced would be older than the one that is fetched.
+    /// Refuses a snapshot during a fetch, because it would be older than the fetched one.
     std::optional<std::vector<std::byte>> resume_point()
     {
         if (exchange_->fetching())
@@ -79,13 +79,13 @@ public:
     }
 
     /// @param oldest_kept  the last entry of the store's oldest snapshot
-    /// @returns whether the replica was told of it.
+    /// @returns whether the snapshot was reported to the replica.
     bool taken(bool whole, log_index oldest_kept)
     {
         BOOST_ASSERT(saving_.index <= replica_.point().index);
         exchange_->stored(saving_.index, whole);
         if (saving_.index < newest_.index)
-            return false; // One was fetched meanwhile.
+            return false; // A newer one was fetched meanwhile.
         older_.push_back(std::exchange(newest_, saving_));
         while (older_.size() > 1 && older_[1].index <= oldest_kept)
             older_.pop_front();
@@ -98,7 +98,7 @@ public:
         return true;
     }
 
-    /// A snapshot of another member is safe here, so the log may count from it. Null: it did not come.
+    /// A fetched snapshot is on disk, so the log may continue from it. Null: the fetch failed.
     /// @returns its last entry if it must replace the state, else 0.
     log_index install(durable_image const* image)
     {
@@ -120,7 +120,7 @@ public:
         auto a = group_message::decode_ask(question);
         if (!a)
             return;
-        // One from before the group went on alone names another group: see lone_member.
+        // A snapshot from before a forced restart names another group: see lone_member.
         if (newest_.members.group != replica_.members().group)
             a->reaching = (std::max)(a->reaching, newest_.index + 1);
         exchange_->give(to, *a);
@@ -134,8 +134,8 @@ private:
     std::chrono::nanoseconds patience_;
     log_point newest_{};
     std::deque<log_point>
-        older_;          ///< Of earlier snapshots in this life that the store may still have.
-    log_point saving_{}; ///< Of the snapshot that was begun last.
+        older_;          ///< Earlier snapshots of this process that the store may still have.
+    log_point saving_{}; ///< The point of the last snapshot that was begun.
 };
 
 } // namespace perdure::detail

@@ -57,7 +57,7 @@ inline std::string why_no_leader(replica const& r, member_id self, std::size_t a
     return "an election is under way";
 }
 
-/// What a member knows of its group. `stands_still` says why it takes no part; empty if it does.
+/// A member's view of its group. `stands_still` is the reason why it is paused, or empty.
 inline replicated_status status_of(replica const& r, replica_options const& o, time_point now,
                                    std::string const& stands_still)
 {
@@ -90,7 +90,7 @@ inline replicated_status status_of(replica const& r, replica_options const& o, t
             one.reachable = said && said->asked >= now - o.election_timeout;
             one.differs = said ? said->diverged : 0;
             if (one.reachable && said->disk != m.disk)
-                one.role = member_role::joining; // The voter was its machine with the disk before.
+                one.role = member_role::joining; // The voter was this machine's previous disk.
         }
         lost += m.role == member_role::voter && members.index != 0 && one.role != m.role;
         one.lag = s.chosen - (std::min)(s.chosen, one.length);

@@ -25,7 +25,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
 {
     auto options = checked(std::move(given));
     auto& storage = options.storage;
-    // What is lost is fetched from other members, and what they applied cannot be passed over here.
+    // A member fetches lost records from the others, and must not skip commands that they applied.
     storage.lost_ranges = nullptr;
     storage.skip_commands.clear();
     storage.on_progress = nullptr;

@@ -21,7 +21,7 @@
 
 namespace perdure::detail {
 
-/// What a program reads, of all states in a log.
+/// The schema versions that a program reads, for all states in a log.
 inline command_forms forms_in(durable_types const& types)
 {
     auto all = types.forms();
@@ -34,10 +34,12 @@ inline command_forms forms_in(durable_types const& types)
     return all;
 }
 
-/* The forms in which commands are written, so that all members of a group read them: who does not know one would stop.
+/* Negotiates the schema versions (forms) in which commands are written. All members must read them,
+ * because a member stops at a command that it cannot read.
  *
- * A newer form is used from the moment on in which all members are connected and read it. So one that is down may come back with an older
- * program until then, and not after. What is used is kept in a file, for the next start. A disk without it takes what others use.
+ * The group moves to a newer version once all members are connected and read it. Until then, a
+ * member that is down may return with an older program. A file keeps the versions in use for the
+ * next start. A disk without that file adopts the versions that the others use.
  */
 class member_forms {
 public:
@@ -46,7 +48,7 @@ public:
         use(first_forms());
     }
 
-    /// This disk knows of no group. Most likely none is there, and all members will have the same states.
+    /// The disk has no group. The group is probably new, so all members will have the same states.
     void begin_new()
     {
         auto all = used_;
@@ -56,7 +58,8 @@ public:
             use(std::move(all));
     }
 
-    /// What this member tells the others when it connects: 4 size of the forms that it reads, and these, and the same for those that it uses.
+    /// The message that this member sends when it connects: the versions that it reads, then those
+    /// that it uses, each after 4 bytes of size.
     std::vector<std::byte> said() const
     {
         std::vector<std::byte> all;
@@ -65,7 +68,7 @@ public:
         out.sized_bytes(encode(used_));
         return all;
     }
-    /// What another one told.
+    /// Handles another member's said().
     void hear(member_id from, std::span<std::byte const> bytes)
     {
         byte_reader in(bytes);
@@ -86,18 +89,18 @@ public:
         common.keys = own_.keys;
         for (auto const& state : own_.beside)
             if (!find_forms(common.beside, state.name))
-                common.beside.push_back(state); // If that one uses it.
+                common.beside.push_back(state); // Kept below only if the sender uses it.
         restrict_to(common, *uses);
         common.apply = apply;
         for (auto const& [id, forms] : connected_)
             restrict_to(common, forms);
         use(std::move(common));
     }
-    /// It is not known yet what the group uses, so used() may have more than others read.
+    /// The negotiation is incomplete, so used() may include versions that others cannot read.
     bool guesses() const noexcept { return !kept_; }
     bool has_heard(member_id who) const { return connected_.contains(who); }
     std::uint8_t apply_version() const noexcept { return used_.apply; }
-    /// While it guesses: a member has begun with another message, so it has perdure 0.2.
+    /// During the negotiation, a member began with another message, so it runs perdure 0.2.
     void hear_nothing()
     {
         silent_member_ = true;
@@ -105,7 +108,7 @@ public:
     }
     void disconnected(member_id who) { connected_.erase(who); }
 
-    /// These are all members of the group. @returns whether the file is outdated.
+    /// Negotiates with `members`, which is the whole group. @returns whether the file is outdated.
     bool look(std::vector<configured_member> const& members)
     {
         auto common = own_;
@@ -129,7 +132,7 @@ public:
     /// The file could not be written. The next look() asks for it again.
     void not_written() { written_ = false; }
 
-    /// What commands are written in; null: as this program would.
+    /// The versions in which to write commands; null means this program's own.
     command_forms const* used() const noexcept { return as_own_ ? nullptr : &writable_; }
 
     /// Whether a member's program does not read all that this one could write.
@@ -153,7 +156,7 @@ public:
         out.bytes(forms);
         return all;
     }
-    /// A damaged one is as none.
+    /// Treats a damaged file as missing.
     void read_file(std::span<std::byte const> bytes)
     {
         byte_reader in(bytes);
@@ -168,7 +171,7 @@ public:
     }
 
 private:
-    /// There may be members whose perdure does not know of others, and never says anything.
+    /// The oldest versions, because a member may run a release that never negotiates.
     command_forms first_forms() const
     {
         auto first = own_;
@@ -189,8 +192,8 @@ private:
             restrict_numbers(forms);
     }
 
-    /// Release 0.2 reads numbered commands, and tells nothing. So these are held back only for a
-    /// program that has said that it lacks exactly_once.
+    /// Release 0.2 reads numbered commands without announcing it. So they are withheld only from a
+    /// program that has announced that it lacks exactly_once.
     void restrict_numbers(command_forms const& reads)
     {
         writable_.numbers = writable_.numbers && (reads.keys || !own_.keys);
@@ -204,10 +207,10 @@ private:
     command_forms used_;
     command_forms writable_;            ///< used_, and whether numbered commands are read.
     bool as_own_ = false;               ///< used_ equals own_. Each command asks for it.
-    std::optional<command_forms> kept_; ///< In the file, once it is known what the group uses.
+    std::optional<command_forms> kept_; ///< The file's versions, once they are negotiated.
     bool written_ = true;
     bool silent_member_ = false;                   ///< See hear_nothing().
-    std::map<member_id, command_forms> connected_; ///< And said what they read.
+    std::map<member_id, command_forms> connected_; ///< The versions that each member reads.
 };
 
 } // namespace perdure::detail

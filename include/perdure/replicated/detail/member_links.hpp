@@ -19,10 +19,11 @@ namespace perdure::detail {
 /// Entries up to this size are always sent.
 inline constexpr std::size_t harmless_entry_bytes = std::size_t{4} << 20;
 
-/* Whether to drop a message with so many bytes of entries, because so many bytes already wait for its receiver.
+/* Whether to drop a message with `entry_bytes` of entries, because `waiting_bytes` are already
+ * queued for its receiver.
  *
- * What gets no answer in time is sent again. If copies of long entries could pile up, newer messages would wait for them and get
- * no answer in time either, and a group that was slow once would stay so.
+ * A message that times out is sent again. If copies of long entries piled up, newer messages would
+ * wait for them and time out too, so a group that was slow once would stay slow.
  */
 constexpr bool piles_up(std::size_t entry_bytes, std::size_t waiting_bytes)
 {
@@ -46,17 +47,17 @@ inline void send_to_member(peer_engine& peers, outgoing_message const& m,
     peers.send(m.to, group_message::channel_of(m.message.kind), buffer);
 }
 
-/// Has `peers` call the members of `known`, and nobody else.
+/// Makes `peers` connect to exactly the members of `known`.
 inline void call_members(peer_engine& peers, configuration const& known,
                          replicated_options const& options)
 {
     if (known.index == 0)
         return;
-    // Who is no member any more is not called, but may call, to hear that.
+    // A removed member is not called. It may still connect, to learn of its removal.
     for (auto const& p : peers.status())
         if (!known.find(p.peer))
             peers.put_peer({p.peer, {}});
-    // All may have moved since the log was written; then only the operators know where to.
+    // All members may have moved since the log was written, so also try the options' addresses.
     for (auto const& m : known.members) {
         auto const* const now = listed(options, m.id);
         bool const moved = now && now->address != m.address;

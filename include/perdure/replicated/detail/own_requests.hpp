@@ -17,7 +17,8 @@
 
 namespace perdure::detail {
 
-/* The commands and questions that this member's program waits for, each until its deadline.
+/* The commands and linearizable reads (questions) that this member's program waits for, each until
+ * its deadline.
  *
  * The lists that functions return are for log_owner::decided, and stay valid until the next one is made.
  *
@@ -73,12 +74,13 @@ public:
         return {};
     }
 
-    /// What the replica has decided in one step.
+    /// The commands that the replica has committed or ended in one step.
     std::vector<decided_command>& decide(replica_effects const& todo)
     {
         decided_.clear();
         auto ended = todo.ended.begin();
-        // Those that are not seen applied come between those that are, in the order in which they were given.
+        // Commands that ended without being applied here keep their place in the order of
+        // submission.
         auto const end_before = [&](std::uint64_t ticket) {
             for (; ended != todo.ended.end() && ended->ticket < ticket; ++ended)
                 if (take_awaited(ended->ticket))
@@ -148,10 +150,10 @@ private:
         bool expires = false;
     };
 
-    /// The first of ours, without a result.
+    /// Ends the oldest local command without a result.
     void end_command(errc why) { decided_.push_back({0, {}, true, why}); }
 
-    /// Whether somebody still waits for this command of ours.
+    /// Removes a local command, and returns whether its caller still waits.
     bool take_awaited(std::uint64_t ticket)
     {
         BOOST_ASSERT(commands_.empty() || commands_.front().ticket >= ticket);
@@ -164,7 +166,7 @@ private:
     replica& replica_;
     std::deque<waiting> commands_, questions_;
     std::vector<decided_command> decided_;
-    log_index passed_ = 0; ///< The owner knows of all entries up to there.
+    log_index passed_ = 0; ///< The last entry that was reported to the owner.
 };
 
 } // namespace perdure::detail

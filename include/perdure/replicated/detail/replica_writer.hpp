@@ -25,7 +25,7 @@ inline wal_options member_log_options(replicated_options const& o)
 {
     auto result = o.storage.log;
     result.directory = state_directory(o.directory).log();
-    // What is lost here is known to be lost, and fetched from others.
+    // Salvage reports which records are lost, and the member fetches them from the others.
     result.mode = recovery_mode::salvage;
     result.verify_everything = true;
     // After a snapshot the log may be written anew in one group.
@@ -91,7 +91,7 @@ public:
     /// These records are on disk. Trims what the replica no longer needs.
     error_code written(position first, std::size_t count, durable_log& log)
     {
-        position needed = 0; // From there on.
+        position needed = 0; // The first record to keep.
         std::uint64_t number = 0;
         for (; count != 0; changes_.pop_front()) {
             if (changes_.empty() || changes_.front().records > count)
@@ -125,14 +125,14 @@ private:
     };
 
     replica& replica_;
-    // As of the newest records.
+    // The values in the newest records.
     std::uint64_t disk_ = 0;
     ballot promised_{};
     log_index chosen_ = 0;
 
-    position began_anew_ = 0; ///< The record with which the log did so last.
+    position began_anew_ = 0; ///< The record at which the log last began anew.
     std::deque<log_change> changes_;
-    std::size_t unwritten_ = 0; ///< Bytes of them.
+    std::size_t unwritten_ = 0; ///< The size of changes_ in bytes.
 };
 
 } // namespace perdure::detail

@@ -19,7 +19,7 @@
 
 namespace perdure::detail {
 
-/// How the members shall be. Asking twice for the same is asking once.
+/// A configuration change request. It is idempotent.
 struct member_wish {
     enum class kind : std::uint8_t { add = 1, remove = 2, lead = 3 };
     kind what = kind::add;
@@ -28,11 +28,12 @@ struct member_wish {
     std::string address{};                 ///< add
 };
 
-/// The group that a replicated state belongs to. The functions of basic_replicated with the same names say what these do.
+/// The group of a replicated state. The functions of basic_replicated have the same names and
+/// document these.
 class replicated_group {
 public:
     virtual ~replicated_group() = default;
-    /// Opens the state, which is the one that stands on this group.
+    /// Opens the group's first state.
     virtual void open(state_engine&, arriving<replicated_report>&) = 0;
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual void change(member_wish, arriving<>&) = 0;
@@ -42,7 +43,7 @@ public:
     /// As configuration::group. It is final once the group has answered a command or a query.
     virtual std::uint64_t identity() const = 0;
 
-    // -- for states that stand in the same group
+    // -- for named states in the same group
 
     virtual replicated_options const& options() const noexcept = 0;
     virtual any_world const& world() const noexcept = 0;
@@ -65,7 +66,8 @@ concept in_group = std::same_as<typename T::executor_type, Executor> && requires
 template <class World>
 replicated_engine make_replicated_engine(World const&, replicated_options&, durable_types const&);
 
-/// Another state in the same group, before that is opened. @throws std::invalid_argument naming the state and the rule.
+/// Adds a named state to a group that is not open yet.
+/// @throws std::invalid_argument naming the state and the rule.
 template <class World>
 replicated_engine make_state_beside(World const&, replicated_engine const& group,
                                     std::string const& name, durable_types const&);

@@ -24,12 +24,12 @@
 
 namespace perdure::detail {
 
-/* A state that stands beside another one in the log of a group. The engine of that one runs it; here is what it has of its own: its
- * commands, its questions, and its end.
+/* A named state, which shares a group's log with the first state. The first state's engine runs it,
+ * so this class keeps only its own reads and whether it is closed.
  */
 class state_beside final : public state_engine, public std::enable_shared_from_this<state_beside> {
 public:
-    /// @param any  of the states in the group
+    /// @param any  any state of the group
     explicit state_beside(std::shared_ptr<state_engine> const& any)
         : group_(any->host() ? any->host() : any)
     {
@@ -76,14 +76,14 @@ public:
     }
     void snapshot(arriving<snapshot_info>& who) override { group_->snapshot(who); }
 
-    /// The group goes on.
+    /// Closes only this state. The group continues.
     void close(arriving<>& who) override
     {
         auto const waits = as_waiting(who, executor());
         if (has_ended())
             return waits->complete_all(errc::closed);
-        tell_change(errc::closed);                  // Who hears it may give a last command.
-        auto const both = std::make_shared<int>(2); // Its commands, and its questions.
+        tell_change(errc::closed);                  // A listener may submit a last command.
+        auto const both = std::make_shared<int>(2); // One for the commands, one for the reads.
         auto const done = [waits, both](error_code) {
             if (--*both == 0)
                 waits->complete_all({});
@@ -135,14 +135,14 @@ private:
     using question_map = std::map<std::uint64_t, std::function<void(error_code)>>;
     static question_map::node_type nothing() { return {}; }
 
-    /// Its own end, or that of the group's object.
+    /// Whether this state or the first one has closed.
     bool has_ended() const noexcept { return closed_ || !group_->log(); }
 
     std::shared_ptr<state_engine> group_;
     named_types const* type_ = nullptr;
     bool closed_ = false;
     std::uint64_t last_question_ = 0;
-    question_map questions_; ///< They may use who asked, so they end with it.
+    question_map questions_; ///< They may refer to the owner, so they end with it.
 };
 
 template <class World>

@@ -398,7 +398,7 @@ private:
         wal_options options;
         options.directory = draft_.log();
         options.packing = to_.packing;
-        options.record_bytes_max = wal_format::record_bytes_limit; // Whatever the log had.
+        options.record_bytes_max = wal_format::record_bytes_limit; // The original limit is unknown.
         position gap = 0;
         write_log(
             files_, options, log_, done_.records.first, salt,

@@ -15,20 +15,23 @@
 
 namespace perdure::detail {
 
-/* Workflows whose steps may kill their process. Their steps begin one workflow after another, and the journals record whose, so a death identifies the culprit. */
+/* Workflows whose steps may kill their process. They start their steps one workflow at a time, and
+ * the journals record which, so that a crash identifies the culprit.
+ */
 class suspects {
 public:
-    /// For so long after its steps began, or until one of them has ended, a death of the process counts as the doing of the one that is alone.
+    /// A crash counts against the workflow whose turn it is for this long after its steps began, or
+    /// until one of them ends.
     static constexpr std::chrono::milliseconds turn{100};
 
-    /// Three processes came and went, and none of its steps ended. So those that were under way
-    /// begin in their turn.
+    /// Whether three processes have ended without one of its steps ending. Its interrupted steps
+    /// then wait for their turn.
     static bool is_one(workflow_journals const& all, workflow_journal const& j)
     {
         return all.fruitless(j) >= 3;
     }
 
-    /// For how long after the last death it waits: four times as long each time. One death alone may be bad luck.
+    /// The wait after the last crash, which grows fourfold each time. One crash may be bad luck.
     static std::chrono::seconds pause(workflow_journal const& j) noexcept
     {
         if (j.deaths < 2)
@@ -36,7 +39,7 @@ public:
         return std::chrono::seconds(j.deaths < 8 ? 1 << 2 * (j.deaths - 2) : 3600);
     }
 
-    /// Its steps will begin in their turn. @returns whether the first turn has to be given now.
+    /// Queues a workflow for its turn. @returns whether the caller must start the first turn now.
     bool add(std::string const& id)
     {
         if (ids_.insert(id).second)
@@ -44,7 +47,7 @@ public:
         return !std::exchange(under_way_, true);
     }
 
-    /// Whose turn it is; empty: nobody's, and the next one to be added begins anew.
+    /// The workflow whose turn it is. Empty if none waits; the next add() then starts a first turn.
     std::string next()
     {
         std::string id;
@@ -59,7 +62,7 @@ public:
 
 private:
     std::deque<std::string> waiting_;
-    std::set<std::string> ids_; ///< The same, to find them.
+    std::set<std::string> ids_; ///< The ids in waiting_, for look-up.
     bool under_way_ = false;
 };
 
