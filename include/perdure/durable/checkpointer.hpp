@@ -53,7 +53,7 @@ public:
      *  @param directory  holds the snapshots.
      *  @param options    of the snapshots. Their `log_id` is filled in, and so is an empty `trial_load`: each checkpoint is
      *                    loaded once, off the loop, before the log is trimmed.
-     *  @throws std::invalid_argument naming field, value and rule; also if the log has a `retention`.
+     * @throws std::invalid_argument naming field, value and rule, or if the log has a `retention`.
      */
     template <class World>
     checkpointer(basic_wal<World>& log, std::string directory, snapshot_options options = {})

@@ -53,7 +53,7 @@ public:
     virtual std::vector<key_range> lost() const { return {}; }
 };
 
-/** Passes the items of a sorted container whose keys convert to std::string_view: all that repair_copy::read has to do.
+/** Implements repair_copy::read for a sorted container whose keys convert to std::string_view.
  *
  *  `item(element)` makes a repair_item of an element.
  */

@@ -200,7 +200,7 @@ struct decision {
         quorum_system group_;
         proposal proposal_;
         ballot met_;     // the highest that any member has promised
-        ballot adopted_; // where proposal_.value comes from, if a promise of this attempt told it
+        ballot adopted_; // the ballot of proposal_.value, if a promise reported it
         member_set promised_;
         bool preparing_ = false;
     };

@@ -22,9 +22,9 @@ struct incremental_options {
      */
     std::uint32_t chunk_size = 8u << 10;
 
-    /** Every so many ids a snapshot shares nothing with older ones; 0: never.
+    /** At this interval of ids, a snapshot shares nothing with older ones; 0: never.
      *
-     *  A shared chunk that rots is lost to all snapshots that share it. This bounds how many those are.
+     * A shared chunk that rots is lost to all snapshots that share it. This limits their number.
      */
     std::uint32_t full_every = 0;
 };

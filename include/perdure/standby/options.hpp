@@ -42,7 +42,7 @@ struct primary_options {
     /// All standbys that may be promoted. Only those that cannot connect to the primary need an
     /// address.
     std::vector<member_address> standbys{{2, ""}};
-    /// The name of the pair or group, the same on all machines, so that strangers are not let in by mistake.
+    /// The name of the pair or group, the same on all machines. It keeps out unrelated peers.
     std::string cluster{};
 
     /// The standbys that commands wait for; see basic_primary::wait_for.

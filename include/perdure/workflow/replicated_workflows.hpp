@@ -23,9 +23,9 @@ namespace perdure {
  *
  *  Their journals are a `replicated` state: steps count once a majority has their results on disk.
  *  The leader of the group runs all workflows; when another member leads, they resume there. All
- *  members add the same functions, and may start, signal and query. A member that was frozen and
- *  does not know that it leads no more may still do a step, whose result is refused: step_info has
- *  the key and the epoch with which services can detect that.
+ * members add the same functions, and may start, signal and query. A frozen member that has not
+ * noticed the loss of its leadership may still run a step, whose result is refused. Services can
+ * detect that by the key and the epoch in step_info.
  *
  *  See group_member for the status and the members of the group.
  *

@@ -31,10 +31,10 @@ struct history_mark {
 
 /* The identity of the data in a state's directory: docs/formats/durable.md.
  *
- * The log's id tells strangers apart, but not two copies of one directory that took different
- * commands. Any opening may begin such a fork, because a disk can be set back while the state is
- * closed. So each opening draws a mark. Two copies have the same records up to a position if they
- * have the same mark there. PostgreSQL's timelines work in the same way.
+ * The log's id distinguishes unrelated logs, but not two copies of one directory that took
+ * different commands. Any opening may begin such a fork, because a disk can be set back while the
+ * state is closed. So each opening draws a mark. Two copies have the same records up to a position
+ * if they have the same mark there. PostgreSQL's timelines work in the same way.
  *
  * Invariant: the marks' positions rise.
  */

@@ -35,7 +35,8 @@ namespace perdure::detail {
 
 /* A member's side of its clients: see basic_replicated_client.
  *
- * It decodes a command with the member's own program, and executes it as if it had been given here. So the log never gets a client's bytes.
+ * It decodes a command with the member's own program, and executes it like a local one. So the log
+ * never contains a client's bytes.
  *
  * Invariants:
  * 1. A client is in `unsent_` only while refusals wait for it, at most unsent_max.

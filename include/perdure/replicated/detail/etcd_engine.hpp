@@ -237,7 +237,7 @@ private:
                                           waiting<coordinated_values> who)
     {
         auto const keys = keys_under(prefix);
-        if (after > newest_) { // Another process heard of it.
+        if (after > newest_) { // Another process has seen that revision.
             auto const ec = co_await look(keys);
             if (ec || after > newest_)
                 co_return std::pair(ec ? ec : error_code(errc::acknowledged_data_lost),

@@ -16,7 +16,7 @@
 
 namespace perdure::detail {
 
-/// Behind async_found_group.
+/// The engine of async_found_group.
 class group_founding {
 public:
     virtual ~group_founding() = default;

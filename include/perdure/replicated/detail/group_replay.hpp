@@ -105,7 +105,8 @@ private:
         incomplete_ = true;
     }
 
-    /// A program of another type must not add to what is there. A newer one's commands may never be chosen, so they are left.
+    /// Refuses a log whose commands have another type. Commands of a newer program pass, because
+    /// they may never be chosen.
     void examine_commands(log_owner& owner)
     {
         auto const& all = replica_.log();
@@ -120,7 +121,8 @@ private:
         }
     }
 
-    /// With another member's directory, this one would count as lost, and two members would number their commands alike.
+    /// Refuses another member's directory. With it, this member's disk would count as lost, and two
+    /// members would give their commands the same numbers.
     void examine_disk(member_id self, std::uint64_t joins)
     {
         auto const& all = replica_.log();

@@ -35,7 +35,7 @@ inline std::string why_not_joined(replica const& r, replica_options const& o, ti
            "group, remove that member there";
 }
 
-/// @param lost  So many voters have another disk than the group knows.
+/// @param lost  the number of voters whose disk is not the one that the group knows
 inline std::string why_no_leader(replica const& r, member_id self, std::size_t all,
                                  std::size_t reachable, std::size_t lost)
 {

@@ -29,8 +29,9 @@
 
 namespace perdure::detail {
 
-/* Writes what the first member of a group has on its disk, if its state goes on from a durable one: a snapshot, and then a log that begins
- * behind it. Without the log, the snapshot founds no group: after a crash between the two, it is done again.
+/* Writes the disk of a group's first member from a durable state: a snapshot, and then a log that
+ * begins after it. The snapshot alone founds no group, so a founding that crashes between the two
+ * can be repeated.
  */
 template <class World>
 class group_founding_of final : public group_founding,
@@ -86,7 +87,7 @@ private:
         who_->complete_all(ec);
     }
 
-    /// Those that the state took from now on would be missing in the group.
+    /// Refuses further commands, because they would be missing in the group.
     void end_commands()
     {
         state_->follow(true);
@@ -136,7 +137,7 @@ private:
             std::span(group),
             on_loop([self = this->shared_from_this()](error_code ec, position at) {
                 if (at != 0)
-                    self->may_go_on_ = false; // It is written, or may be: then the group is there.
+                    self->may_go_on_ = false; // The record may be on disk, so the group may exist.
                 if (ec)
                     return self->end(ec);
                 self->log_->async_close(self->on_loop([self](error_code) { self->end({}); }));
@@ -151,8 +152,8 @@ private:
     waiting<> who_;
     std::optional<basic_wal<World>> log_;
     std::unique_ptr<durable_snapshots> snapshots_;
-    bool may_go_on_ = false; ///< The state takes no commands, and does again if this fails.
-    std::uint64_t disk_ = 0; ///< The name that it gets.
+    bool may_go_on_ = false; ///< If the founding fails, the state accepts commands again.
+    std::uint64_t disk_ = 0; ///< The new disk's id.
     log_point point_{};
     std::vector<std::vector<std::byte>> records_;
 };

@@ -59,7 +59,7 @@ public:
             all_, [&](auto const& w) { return w->barrier > before && w->barrier <= ticket; });
     }
 
-    /// Does what can be done now. `send(leader, numbered_wish)` passes one on.
+    /// Advances all requests. `send(leader, numbered_wish)` forwards one to the leader.
     template <class Send>
     void fulfil(time_point now, Send send)
     {
@@ -71,7 +71,7 @@ public:
         });
     }
 
-    /// Begins it, if this member leads. @returns false if it never can be.
+    /// Starts the change, if this member leads. @returns false if the change is impossible.
     bool grant(member_wish const& w, time_point now)
     {
         auto const* const m = replica_->members().find(w.who);
@@ -92,7 +92,7 @@ public:
         return true;
     }
 
-    /// The leader says that this one can never be.
+    /// The leader has refused this request as impossible.
     void refused(std::uint64_t number)
     {
         std::erase_if(all_, [&](auto const& w) {
@@ -160,7 +160,7 @@ private:
                                      std::to_string(holder->id) +
                                      " answers; give each member its own");
             if (now < w.began + pause_)
-                return std::nullopt; // Its silence does not say yet that it is gone.
+                return std::nullopt; // It is too early to conclude that the holder is gone.
         }
         w.next_try = now + pause_;
         w.is_sent = true;

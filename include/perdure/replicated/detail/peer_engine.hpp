@@ -35,7 +35,7 @@ public:
     virtual void message_received(member_id from, std::span<std::byte const>) = 0;
     /// Follows the last message of a batch, so that the listener can act on all of them.
     virtual void messages_end() {}
-    /// The network has taken something: there may be room for more.
+    /// The network has accepted bytes, so there may be room for more.
     virtual void peer_written(member_id) {}
     /// close() has finished.
     virtual void peers_closed() {}
@@ -58,7 +58,7 @@ public:
 
     /// Listens and connects.
     virtual void open(error_code&) = 0;
-    /// Where it listens, as others name it; empty if it doesn't.
+    /// Its listening address, as peers name it; empty if it does not listen.
     virtual std::string address() const = 0;
     /// Writes the queued messages, ends all connections, and then calls peers_closed().
     virtual void close() = 0;

@@ -53,7 +53,7 @@ inline constexpr std::size_t channels = 8;
 /// A greeting's answer to the other side's greeting.
 enum class answer : std::uint8_t {
     welcome = 0,          ///< Also in a first greeting, which answers nothing.
-    later = 1,            ///< Another connection of the two may stand; try again.
+    later = 1,            ///< The two may already have a connection; try again.
     other_version = 2,    ///< The major version is not one of the speaker's.
     other_cluster = 3,    ///< The speaker belongs to another cluster.
     other_member = 4,     ///< The speaker is not the member that was spoken to.
@@ -158,14 +158,14 @@ inline std::size_t decode(std::span<std::byte const> bytes, greeting& to, error_
     return size;
 }
 
-/// The identity in a beat; 0: the frame has none.
+/// The identity in a heartbeat; 0: the frame has none.
 inline std::uint64_t identity_in(frame const& f) noexcept
 {
     bool const has = static_cast<kind>(f.kind) == kind::beat && f.payload.size() >= 8;
     return has ? load_little<std::uint64_t>(f.payload.data()) : 0;
 }
 
-/// Puts the header before a payload of `size` bytes that stands at `frame + frame_header`.
+/// Writes the header for a payload of `size` bytes that starts at `frame + frame_header`.
 inline void put_header(std::byte* frame, kind k, std::uint8_t channel, std::size_t size) noexcept
 {
     store_little(frame + 4, static_cast<std::uint16_t>(size));

@@ -49,7 +49,7 @@ public:
         auto const v = compare(from, *theirs);
         if (v.ask)
             peers_.send(from, 0, group_message::encode(group_message::kind::results_ask, *v.ask));
-        if (v.differs != 0) // It may have been behind when it heard of our results.
+        if (v.differs != 0) // It may have lagged when it received our results.
             send_digest(from, v.differs - 1, v.differs);
         return v.differs;
     }

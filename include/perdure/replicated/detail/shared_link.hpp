@@ -402,7 +402,7 @@ private:
     std::map<std::string, group_ptr> groups_;      ///< The open groups.
     std::map<std::uint32_t, group_ptr> listening_; ///< Of them, by their numbers.
     std::uint32_t last_number_ = 0;
-    std::vector<group_ptr> heard_; ///< Got messages that came together.
+    std::vector<group_ptr> heard_; ///< The groups that received messages in this batch.
     std::vector<group_ptr> left_;  ///< Since the last look.
     group_ptr last_;               ///< Waits for the connections to end.
     std::map<member_id, peer> peers_;

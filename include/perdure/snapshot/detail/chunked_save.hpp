@@ -21,8 +21,8 @@
 
 namespace perdure::detail {
 
-/* One save under way, whose chunks come from a derived class. They are written by one file job each, the next one started when one has
- * ended, so that jobs of others come between.
+/* One save in flight, whose chunks come from a derived class. Each chunk is a separate file job
+ * that starts when the previous one has ended, so that other jobs can run in between.
  *
  *     begin -> chunk ... chunk -> commit -> trial -> settle -> end
  *       |________|_________|___________ drop ___________________|

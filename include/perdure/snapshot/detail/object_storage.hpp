@@ -78,7 +78,7 @@ public:
     void in_background(Call call)
     {
         client();
-        // Where no thread can be made, it runs when it is waited for.
+        // If no thread can be started, the call runs when it is awaited.
         background_ = std::async(std::launch::async | std::launch::deferred,
                                  [this, call = std::move(call)] { call(client_); });
     }
@@ -127,7 +127,7 @@ public:
         }
     }
 
-    // Changes the catalogue. Where the answer was lost, finds out whether it was changed.
+    // Changes the catalogue. If the response is lost, checks whether the change was made.
     template <class Change>
     void update(Change change, error_code& ec)
     {
@@ -286,7 +286,7 @@ public:
     }
 
 private:
-    // Whether it is no longer ours. The condition holds only if nobody took over.
+    // Returns whether the lock is released. The conditional write fails after a takeover.
     bool release(error_code& ec)
     {
         ec = {};

@@ -17,7 +17,9 @@ namespace perdure::detail {
 /// The type name of the state that holds the decisions, unless the program names another.
 inline constexpr char const* decisions_type = "perdure transactions/1";
 
-/* Where transactions are decided: on the disk of their coordinator, or on those of a group. Destroying it ends its operations. */
+/* Stores the decisions of transactions, on the coordinator's disk or in a group. Destroying it ends
+ * its operations.
+ */
 class decision_store {
 public:
     decision_store() = default;
@@ -25,7 +27,7 @@ public:
     decision_store& operator=(decision_store const&) = delete;
     virtual ~decision_store() = default;
 
-    /// Whether other coordinators decide there, too: then `state()` may be behind.
+    /// Whether other coordinators decide there too, so that `state()` may lag.
     virtual bool shared() const noexcept = 0;
     virtual commit_log const& state() const = 0;
     /// The engine of that state.

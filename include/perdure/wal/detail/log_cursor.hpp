@@ -13,7 +13,7 @@
 
 namespace perdure::detail {
 
-/// Reads ranges of a log. One that follows another is found without going back.
+/// Reads ranges of a log. A range that follows the previous one needs no seek.
 class log_cursor {
 public:
     explicit log_cursor(std::vector<chain_segment> chain, log_packing packing = {})

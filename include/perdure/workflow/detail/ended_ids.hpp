@@ -65,7 +65,7 @@ public:
         return *this;
     }
 
-    /// How many of those that ended first are written down.
+    /// How many of the oldest ended ids are stored.
     std::size_t written(std::deque<std::string> const& ended) const
     {
         std::size_t n = 0;

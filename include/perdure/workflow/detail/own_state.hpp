@@ -30,7 +30,7 @@
 
 namespace perdure::detail {
 
-/* A state that a program keeps beside the journals of its workflows, behind functions. */
+/* The program's own state, type-erased. It is kept with the journals of its workflows. */
 class own_state {
 public:
     virtual ~own_state() = default;

@@ -146,7 +146,7 @@ public:
     std::string const& id() const noexcept { return steps_.id(); }
     std::string const& context() const noexcept { return steps_.context_; }
     workflow_journal const& journal() const noexcept { return *steps_.journal_; }
-    /// Why it cannot go on with this program; empty if it can.
+    /// Why this program cannot resume it; empty if it can.
     std::string const& parked() const noexcept { return parked_; }
     void park(std::string why) { parked_ = std::move(why); }
     /// Between what two runs of one workflow wait for, for people.
@@ -174,8 +174,9 @@ public:
     std::optional<workflow_outcome> const& outcome() const noexcept { return outcome_; }
     /// Its next round, if it has called steps::again.
     std::optional<next_round> const& next() const noexcept { return steps_.next_; }
-    /** Signals for what it begins again as: those that no `co_await` took. Those behind the last one that was taken stay in the journal by themselves, if
-     *  `heard` has how many of each name came before them; the others are returned.
+    /** The signals that no `co_await` took, which pass to the next round (continue-as-new). Signals
+     * after the last taken one stay in the journal, if `heard` counts how many of each name came
+     * before them. The others are returned.
      */
     std::vector<workflow_entry> untaken(std::map<std::string, std::uint32_t>& heard) const
     {

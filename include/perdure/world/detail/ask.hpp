@@ -34,7 +34,8 @@ waiting<Results...> as_waiting(arriving<Results...>& waiter, asio::any_io_execut
     return who;
 }
 
-/// Has a handler wait for results that `f(engine, waiting)` brings about: at once, or once the deferred operation is started.
+/// Starts an asynchronous operation: calls `f(engine, waiting)`, which must complete `waiting`.
+/// With a deferred token, the call happens when the operation is started.
 template <class... Results, class Engine, class F, class Token>
 auto ask(std::shared_ptr<Engine> const& engine, F f, Token&& token)
 {

@@ -74,7 +74,7 @@ protected:
         if (!alarm_->rings_by(at))
             alarm_->set(at, this->on_loop([this] { run(); }));
     }
-    /// Drops the wish of run_at(), so that it does not keep the loop running.
+    /// Cancels run_at(), so that its timer does not keep the loop running.
     void cancel_alarm()
     {
         if (alarm_)
