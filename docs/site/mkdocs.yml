@@ -89,6 +89,7 @@ nav:
       - Benchmarks: benchmarks/performance.md
       - Contributing: CONTRIBUTING.md
   - Formats:
+      - Versions: docs/formats/versions.md
       - Log: docs/formats/wal.md
       - Snapshot: docs/formats/snapshot.md
       - Archive: docs/formats/archive.md
@@ -100,9 +101,11 @@ nav:
       - Hashes: docs/formats/hashes.md
       - Placement map: docs/formats/placement.md
       - Availability evidence: docs/formats/availability_evidence.md
+      - Models and incident lists: docs/formats/availability_input.md
       - Heartbeat: docs/protocols/heartbeat.md
       - Heartbeat trace: docs/formats/heartbeat_trace.md
       - Peer link: docs/formats/peer_link.md
       - Replicated group: docs/formats/replicated.md
       - Standby: docs/formats/standby.md
       - Repair: docs/formats/repair.md
+      - Metrics: docs/formats/metrics.md

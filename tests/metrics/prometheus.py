@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: BSL-1.0
 """prometheus.py PROGRAM: has a real Prometheus scrape PROGRAM (service.cpp) on 127.0.0.1.
 
-It checks the text with promtool, the values, every query of the dashboard, and the table and the alerts of docs/monitoring.md.
+It checks the text with promtool, the values, every query of the dashboard, docs/formats/metrics.md, and the alerts of docs/monitoring.md.
 """
 
 import contextlib
@@ -22,6 +22,7 @@ from collections.abc import Callable, Iterator
 
 root = pathlib.Path(__file__).resolve().parents[2]
 page = (root / "docs/monitoring.md").read_text()
+table = (root / "docs/formats/metrics.md").read_text()
 direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 # What the work of service.cpp must come to.
@@ -131,15 +132,15 @@ def check_text(text: str) -> None:
 
 def check_page(text: str, directory: pathlib.Path) -> None:
     written = set(re.findall(r"^# TYPE (\w+)", text, re.M))
-    listed = set(re.findall(r"`(perdure_\w+)", "\n".join(line for line in page.split("\n") if line.startswith("|"))))
+    listed = set(re.findall(r"`(perdure_\w+)", "\n".join(line for line in table.split("\n") if line.startswith("|"))))
     if written != listed:
-        sys.exit(f"FAILED: only in the text: {written - listed}; only in docs/monitoring.md: {listed - written}")
+        sys.exit(f"FAILED: only in the text: {written - listed}; only in docs/formats/metrics.md: {listed - written}")
     rules = re.findall(r"```yaml\n(groups:.*?)```", page, re.S)[0]
     (directory / "rules.yml").write_text(rules)
     promtool("check", "rules", str(directory / "rules.yml"))
     if unknown := set(re.findall(r"perdure_\w+", rules)) - written:
         sys.exit(f"FAILED: the alerts use {unknown}")
-    print(f"docs/monitoring.md lists all {len(written)} metrics, and its alerts are valid")
+    print(f"docs/formats/metrics.md lists all {len(written)} metrics, and the alerts are valid")
 
 
 def dashboard_queries() -> list[str]:

@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-/** The tool's text models; docs/availability/tool.md describes them.
+/** The tool's text models; docs/formats/availability_input.md describes them.
  *
  *      component web   mtbf 720 h  mttr 10 min
  *      component disk  unavailability 1e-4

@@ -1,6 +1,15 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+/* A client for the REST interface of HDFS, which has these traps:
+ *
+ * - An unfinished file looks complete. So write each attempt under its own name, check the length,
+ *   and then rename it.
+ * - A refused rename has status 200, unless you pass `renameoptions=NONE`.
+ * - A namenode that restarts refuses requests for half a minute, and it sends clients to a dead
+ *   datanode for ten minutes.
+ */
+
 #ifndef HDFS_WEBHDFS_HPP
 #define HDFS_WEBHDFS_HPP
 

@@ -59,6 +59,17 @@ struct etcd_options {
  *  same queue. For a value that is bound to a lease, coordinated_value::lease is etcd's id of that
  *  lease. It equals the epoch only for a lease without a lock.
  *
+ *  @par Permissions
+ *  The user's role needs `readwrite` on your settings, on each lock's name followed by `/`, and on
+ *  the key `perdure/last-change`. To get, list, watch or look up a leader, `read` is enough.
+ *
+ *      etcdctl role grant-permission app readwrite --prefix settings/
+ *      etcdctl role grant-permission app readwrite --prefix counter/primary/
+ *      etcdctl role grant-permission app readwrite perdure/last-change
+ *
+ *  If you use both etcd_options::user and a client certificate, the certificate must have no common
+ *  name. Otherwise the gateway refuses it.
+ *
  *  @par Errors         unavailable: no member answered, or none that has a majority; nothing was
  *                      changed. timed_out: it may have been changed. closed. Of the system:
  *                      permission_denied, invalid_argument. too_large, no_space: etcd's own limits.

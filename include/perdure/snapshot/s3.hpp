@@ -102,6 +102,13 @@ inline s3_options s3_options_from_environment()
  *
  *  Attempts, keys and errors otherwise as http_object_client; errors of TLS are OpenSSL's.
  *
+ *  @par Permissions
+ *  - `s3:GetObject` under your prefix, for everything. It is enough to restore.
+ *  - `s3:PutObject`, `s3:DeleteObject` and `s3:AbortMultipartUpload` there, for saving.
+ *  - `s3:ListBucketMultipartUploads`, to remove unfinished uploads, which otherwise cost money.
+ *  - Optionally `s3:ListBucket`, to tell a missing object from a forbidden one.
+ *  - `kms:Decrypt` and `kms:GenerateDataKey`, if the bucket has your encryption key.
+ *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class s3_client : public basic_http_object_client<detail::s3_protocol> {

@@ -238,7 +238,7 @@ detail::part_with_name<Part> with_name(std::string name, Part const& part)
     return {std::move(name), part};
 }
 
-/** Writes the metrics of all these objects in Prometheus's text format. docs/monitoring.md lists them.
+/** Writes the metrics of all these objects in Prometheus's text format. docs/formats/metrics.md lists them.
  *
  *      perdure::write_metrics(out, shop, flows, perdure::with_name("bank", bank), nodes);
  *
