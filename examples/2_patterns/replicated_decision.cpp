@@ -25,7 +25,6 @@ class member {
 public:
     explicit member(std::string file) : file_(std::move(file)), acceptor_(load(file_)) {}
 
-    //[ send
     /// Nothing leaves before what it tells of is on disk.
     template <class Message>
     Message send(perdure::after_write<Message> held)
@@ -36,7 +35,6 @@ public:
         }
         return *held.message(written_);
     }
-    //]
 
     choice::acceptor& acceptor() { return acceptor_; }
 
@@ -56,7 +54,6 @@ private:
     perdure::on_disk written_;
 };
 
-//[ decide
 /// `self` wants `value`; returns what is decided.
 std::string decide(std::map<perdure::member_id, member>& up, perdure::member_id self,
                    std::string const& value)
@@ -74,7 +71,6 @@ std::string decide(std::map<perdure::member_id, member>& up, perdure::member_id 
     }
     return *learner.decided();
 }
-//]
 
 int main()
 {
