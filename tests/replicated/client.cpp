@@ -187,7 +187,15 @@ TEST_CASE("client: commands, keys and queries reach the state that it names", "[
     CHECK(s.wait(first.async_query(&ledger::at, 2)) == result(12));
     CHECK(s.wait(second.async_query(&ledger::at, 1)) == result(21));
 
-    CHECK((s.wait(twin.async_query(&ledger::size)).first == asio::error::address_in_use) == shared);
+    auto const second_of_name = s.wait(twin.async_query(&ledger::size)).first;
+    CHECK((second_of_name == asio::error::address_in_use) == shared);
+    if (shared)
+        CHECK_THAT(second_of_name.what(), Catch::Contains("is open already"));
+    for (auto const& ec : {s.wait(first.async_execute_once({8, 0}, 1)).first,
+                           s.wait(s.at(1).async_execute_once({8, 0}, 1)).first}) {
+        CHECK(ec == asio::error::invalid_argument);
+        CHECK_THAT(ec.what(), Catch::Contains("number a client's commands from 1"));
+    }
 
     CHECK(s.wait(first.async_execute(-1)).first == errc::apply_threw);
     CHECK(s.wait(first.async_query(&ledger::at, 99)).first == errc::query_threw);

@@ -427,7 +427,11 @@ TEST_CASE("coordination: a lock without a name is refused", "[replicated][sim]")
     auto const unnamed = g.lock(1, "");
     REQUIRE(g.ends(unnamed));
     CHECK(*unnamed->ec == asio::error::invalid_argument);
+    CHECK_THAT(unnamed->ec->what(), Catch::Contains("name of a lock"));
     CHECK(!unnamed->value.held());
+    CHECK(!perdure::detail::check_lease_time(100ms));
+    CHECK(perdure::detail::check_lease_time(99ms) == asio::error::invalid_argument);
+    CHECK_THAT(perdure::detail::check_lease_time(25h).what(), Catch::Contains("100 ms to a day"));
 }
 
 TEST_CASE("coordination: whoever holds a lock stops, freezes or is cut off", "[replicated][sim]")

@@ -202,6 +202,19 @@ TEST_CASE("operation: every member refuses an impossible change, and names the r
     CHECK(s[1].status().members.size() == 3);
 }
 
+TEST_CASE("operation: a wiped member that reaches nobody does not deny that its group exists")
+{
+    site s(3);
+    s.crash(1);
+    s.crash(2);
+    s.wipe(3);
+    s.start(3);
+    s.pass(3s);
+    CHECK_THAT(s[3].status().why_no_leader,
+               Catch::Contains("directory is empty, and 1 of 3 members answer") &&
+                   Catch::Contains("start the others"));
+}
+
 TEST_CASE("operation: a member that lags does not judge a change by its old list")
 {
     site s(3);

@@ -9,6 +9,7 @@
 #include <perdure/replicated/coordination_state.hpp>
 #include <perdure/replicated/detail/coordination_service.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/deferred.hpp>
@@ -219,8 +220,11 @@ private:
             [is_lock = name.has_value(), queue = std::string(name.value_or(std::string_view())),
              who = std::string(who), time](service& s, auto waiting) mutable {
                 if (is_lock && queue.empty()) // It would be a plain lease, which excludes nobody.
-                    return waiting->complete_all(asio::error::invalid_argument,
-                                                 coordination_lease());
+                    return waiting->complete_all(
+                        detail::explained(
+                            asio::error::invalid_argument,
+                            "the name of a lock or an election, which must not be empty"),
+                        coordination_lease());
                 s.lease(std::move(queue), std::move(who), time, std::move(waiting));
             },
             std::forward<Token>(token));

@@ -17,6 +17,7 @@
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/durable/event.hpp>
 #include <perdure/wal/detail/opening_error.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/runner.hpp>
 #include <perdure/world/waiter_queue.hpp>
@@ -202,7 +203,9 @@ public:
         if (!ec && following_)
             ec = errc::read_only;
         if (!ec && from && from->sequence == 0)
-            ec = asio::error::invalid_argument; // The log has no such record.
+            ec = explained(
+                asio::error::invalid_argument,
+                "client_command::sequence, which is 0; number a client's commands from 1");
         // A repeated command is logged again if others may lack the first one. A request in flight
         // may be the client's first command, so it forbids the shortcut too.
         bool const is_known = !ec && from && core_.requests() == 0 && !log()->waits_for_others() &&

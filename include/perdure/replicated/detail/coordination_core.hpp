@@ -121,8 +121,8 @@ public:
     void lease(std::string queue, std::string value, std::chrono::nanoseconds ttl,
                waiting<coordination_lease> who) override
     {
-        if (ttl < std::chrono::milliseconds(100) || ttl > std::chrono::hours(24))
-            return who->complete_all(asio::error::invalid_argument, {});
+        if (auto const ec = check_lease_time(ttl))
+            return who->complete_all(ec, {});
         coordination_command c;
         c.what = kind::grant;
         c.key = queue;

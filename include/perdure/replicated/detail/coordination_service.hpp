@@ -8,8 +8,10 @@
 #include <perdure/replicated/coordination_lease.hpp>
 #include <perdure/replicated/coordination_state.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/error.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -17,6 +19,15 @@
 #include <string>
 
 namespace perdure::detail {
+
+/// The error for a time to live that no lease can have; none if it is allowed.
+inline error_code check_lease_time(std::chrono::nanoseconds ttl)
+{
+    if (ttl >= std::chrono::milliseconds(100) && ttl <= std::chrono::hours(24))
+        return {};
+    return explained(asio::error::invalid_argument,
+                     "the time of a lease, lock or election, which must be from 100 ms to a day");
+}
 
 /// The engine behind any_coordination. The functions there have the same names, and document these.
 class coordination_service : public lease_keeper {

@@ -377,8 +377,8 @@ private:
                                         std::chrono::nanoseconds ttl,
                                         waiting<coordination_lease> who)
     {
-        if (ttl < std::chrono::milliseconds(100) || ttl > std::chrono::hours(24))
-            co_return std::pair(error_code(asio::error::invalid_argument), coordination_lease());
+        if (auto const refused = check_lease_time(ttl))
+            co_return std::pair(refused, coordination_lease());
         for (;;) {
             auto const l = std::make_shared<kept_lease>(executor());
             l->queue = queue;

@@ -42,7 +42,9 @@ inline std::string why_no_leader(replica const& r, member_id self, std::size_t a
     auto const& members = r.members();
     auto const of = std::to_string(reachable) + " of " + std::to_string(all) + " members ";
     if (members.index == 0)
-        return "the group has not begun: " + of + "were ever reached, and all are needed";
+        return "this member's directory is empty, and " + of +
+               "answer; it joins its group when it reaches one of that group's members, and a new "
+               "group needs all; start the others, or correct their addresses";
     if (!members.find(self))
         return "this member does not belong to the group";
     quorum_system const quorum(members.voters(), members.sizes);

@@ -10,6 +10,7 @@
 #include <perdure/replicated/detail/shared_link.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/shared_connections.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/error.hpp>
@@ -92,9 +93,14 @@ public:
             l->engine().open(ec);
         }
         if (!ec && l->engine().executor() != executor_)
-            ec = asio::error::invalid_argument;
-        if (!ec)
-            l->join(group_, ec);
+            ec = explained(asio::error::invalid_argument,
+                           "shared connections that are open on another executor; give all their "
+                           "groups and clients the same one");
+        if (!ec && !l->join(group_))
+            ec = explained(asio::error::address_in_use,
+                           "shared connections on which group '" + group_->name +
+                               "' is open already; give each group or client another name, or its "
+                               "own connections");
         if (!ec)
             shared_->link_ = link_ = std::move(l);
     }

@@ -80,7 +80,9 @@ public:
             return who.destroy(); // Nothing can complete any more.
         error_code ec = command.not_kept ? command.not_kept : open();
         if (from && from->sequence == 0)
-            ec = asio::error::invalid_argument;
+            ec = explained(
+                asio::error::invalid_argument,
+                "client_command::sequence, which is 0; number a client's commands from 1");
         if (ec) {
             command.conclude(ec);
             return post_waiter(who);
@@ -153,9 +155,7 @@ private:
         if (!open_)
             peers_->open(ec);
         open_ = !ec;
-        return ec ? explained(ec,
-                              "shared connections, which need different groups and one executor")
-                  : ec;
+        return ec;
     }
 
     void add(client_calls::kind what, request r)

@@ -85,16 +85,15 @@ public:
     /// The last group has left, and it takes no others.
     bool is_over() const noexcept { return groups_.empty(); }
 
-    /// address_in_use: a group of this name is open.
-    void join(group_ptr const& g, error_code& ec)
+    /// @returns false, without effect, if a group of this name is open.
+    bool join(group_ptr const& g)
     {
-        if (!groups_.emplace(g->name, g).second) {
-            ec = asio::error::address_in_use;
-            return;
-        }
+        if (!groups_.emplace(g->name, g).second)
+            return false;
         for (auto const& [id, where] : g->peers)
             find_address(id, *g);
         listen(g, true);
+        return true;
     }
     /// With `closes`, the group's queued messages are written, and it gets peers_closed().
     void leave(group_ptr const& g, bool closes)
