@@ -1,7 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// A counter that survives `kill -9`: counts until it is killed, and goes on from there when it is started again. counter.sh does so.
+// A counter that survives `kill -9`. It counts until it is killed, and continues from there when it
+// is started again, as counter.sh shows.
 
 #include <perdure/durable.hpp>
 
@@ -41,7 +42,7 @@ int main()
     });
     try {
         io.run();
-    } catch (std::exception const& e) { // It is open elsewhere, or must not be written.
+    } catch (std::exception const& e) { // Such as a locked or read-only directory.
         std::cerr << "counter.state: " << e.what() << '\n';
         return 1;
     }

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* Three members of a group in one process; usually each has its own. Member 1 asks the others for their names, and all of them
- * say what happens to their connections. Prints, in some order:
+/* Three members of a group in one process; usually each has its own. Member 1 asks the others for
+ * their names, and all of them report the events of their connections. Prints, in some order:
  *
  *   member 1: peer 2 at 127.0.0.1:...: connected
  *   ...
@@ -42,7 +42,7 @@ asio::awaitable<void> answer(perdure::peer_link& peers, std::string name)
 
 asio::awaitable<void> ask(perdure::peer_link& peers)
 {
-    // It waits for the connection, if there is none yet.
+    // Sending waits for the connection, if there is none yet.
     co_await peers.async_send(2, "Who are you?", asio::use_awaitable);
     co_await peers.async_send(3, "Who are you?", asio::use_awaitable);
     for (int i = 0; i != 2; ++i) {
@@ -61,7 +61,8 @@ int main()
     berta.open();
     carla.open();
 
-    // One address is enough for two. Usually all are known, and are given as options.
+    // It is enough if one of two members knows the other's address. Usually you list all addresses
+    // in the options.
     anna.add_peer({2, berta.address()});
     anna.add_peer({3, carla.address()});
     berta.add_peer({1, ""});

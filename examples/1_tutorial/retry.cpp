@@ -28,7 +28,7 @@
 namespace asio = boost::asio;
 using asio::ip::tcp;
 
-/// Books each order once, whoever asks how often, and answers with the receipt's number.
+/// Books each order once, however often it is sent, and answers with the receipt's number.
 asio::awaitable<void> serve(tcp::acceptor& acceptor, std::map<std::string, int>& booked)
 {
     for (int connection = 1;; ++connection) {
@@ -38,7 +38,7 @@ asio::awaitable<void> serve(tcp::acceptor& acceptor, std::map<std::string, int>&
                                         asio::use_awaitable);
         booked.emplace(order, booked.size() + 1);
         if (connection % 3 != 0)
-            continue; // It has booked, and the client does not hear of it.
+            continue; // The order is booked, but the client gets no answer.
         std::string const answer = std::to_string(booked[order]) + "\n";
         co_await asio::async_write(client, asio::buffer(answer), asio::use_awaitable);
     }
@@ -59,7 +59,7 @@ asio::awaitable<void> shop(asio::io_context& io, tcp::endpoint address)
 {
     perdure::retry bank(
         io, {.deadline = std::chrono::seconds(2),
-             .idempotent = true, // The bank knows an order by its number.
+             .idempotent = true, // The bank recognises an order by its number.
              .on_event = [](perdure::retry_event const& e) { std::cout << e << '\n'; }});
     std::string const order = "order-17: 1999 cents\n";
     auto const receipt = co_await bank.async_call(pay, address, order);

@@ -1,7 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* A counter with a copy on another machine: here two processes. The primary counts until it is killed, and the standby goes on. Prints
+/* A counter with a copy on another machine, here in another process. The primary counts until it is
+ * killed, and the standby takes over. Prints
  *
  *   the standby has caught up
  *   primary: 1
@@ -51,7 +52,7 @@ boost::asio::awaitable<void> be_standby(boost::asio::io_context& io, pid_t prima
     co_await copy.async_open();
     std::cout << "the standby has caught up" << std::endl;
     co_await copy.async_reach(5);
-    ::waitpid(primary, nullptr, 0); // You know that it is gone, or a coordination does.
+    ::waitpid(primary, nullptr, 0); // In a service, you or a lease decide that it is gone.
 
     co_await copy.async_promote();
     std::cout << "standby: " << co_await copy->async_execute(1) << std::endl;

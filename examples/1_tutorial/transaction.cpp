@@ -29,11 +29,11 @@
 
 namespace asio = boost::asio;
 
-/// Takes amounts, below 0 if money leaves.
+/// Its change is an amount, which is negative if money leaves.
 struct account {
     long cents = 0, held = 0;
 
-    // Whether it can be done. What it needs is held, so that nobody else takes that.
+    // Returns whether the change is possible, and reserves the money that it needs.
     bool prepare(long by)
     {
         if (cents - held + by < 0)
@@ -41,12 +41,12 @@ struct account {
         held -= by < 0 ? by : 0;
         return true;
     }
-    void commit(long by) // It is done,
+    void commit(long by) // Makes the prepared change.
     {
         abort(by);
         cents += by;
     }
-    void abort(long by) { held += by < 0 ? by : 0; } // or not.
+    void abort(long by) { held += by < 0 ? by : 0; } // Releases the reservation.
 
     void serialize(auto& archive, unsigned) { archive& cents& held; }
 };
@@ -60,7 +60,7 @@ asio::awaitable<void> serve(asio::io_context& io, int process)
     money.add("b", b);
     co_await a.async_open();
     co_await b.async_open();
-    auto const report = co_await money.async_open(); // Ends what a crash left in doubt.
+    auto const report = co_await money.async_open(); // Settles transactions in doubt.
 
     if (process == 1) {
         co_await a.async_change(10);

@@ -1,8 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* An etcd says which of two machines is primary: here two processes. The first one freezes, the second takes over, and when the first goes on,
- * nobody is told that it counted. coordination_etcd.sh runs it, with an etcd of its own. Prints
+/* A lock in etcd decides which of two machines is primary, here two processes. The first one
+ * freezes, and the second takes over. When the first resumes, it acknowledges nothing.
+ * coordination_etcd.sh runs it with its own etcd. Prints
  *
  *   first: 1
  *   first: 2

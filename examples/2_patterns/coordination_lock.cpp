@@ -1,7 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// One of several processes does the nightly report. Should it freeze and go on later, the archive refuses what it still writes.
+// One of several processes writes the nightly report. If it freezes and resumes later, the archive
+// refuses its late writes.
 
 #include <perdure/replicated/coordination.hpp>
 
@@ -12,7 +13,7 @@
 #include <string>
 #include <string_view>
 
-// What the lock protects: takes nothing from who held the lock before somebody else did.
+// The resource that the lock protects. It refuses writes from earlier holders (fencing).
 class archive {
 public:
     bool write(std::string_view report, std::uint64_t epoch)

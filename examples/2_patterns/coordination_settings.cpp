@@ -29,11 +29,12 @@ boost::asio::awaitable<void> run(boost::asio::io_context& io)
         io, {.directory = "settings", .self = 1, .members = {{1, "127.0.0.1:0"}}});
     co_await shared.async_open();
 
-    // This entry vanishes with the process, or when that cannot be reached any more.
+    // This entry vanishes when the process ends or becomes unreachable.
     auto const alive = co_await shared.async_lease();
     co_await shared.async_set("services/web", "10.0.0.7:8080", alive);
 
-    // Two may change a setting at the same time: who read an older one tries again.
+    // Two processes may change a setting concurrently. The one that read an older value tries
+    // again.
     co_await shared.async_set("settings/limit", "100");
     auto const limit = co_await shared.async_get("settings/limit");
     co_await shared.async_compare_and_swap("settings/limit", limit.revision, "200");

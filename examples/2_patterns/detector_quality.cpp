@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Which model, and with which options? Records the heartbeats that a detector hears, lets every model judge them
-// again, and computes options for a wanted quality.
+// Helps to choose a model and its options. Records the heartbeats that a detector receives, replays
+// them through every model, and calculates the options for a given quality.
 //
 //   example_2_patterns_detector_quality                             records 2 s of heartbeats on this machine
 //   example_2_patterns_detector_quality heartbeats.txt              takes a trace that a service has recorded
@@ -31,7 +31,7 @@ namespace {
 std::vector<traced_heartbeat> record_here()
 {
     asio::io_context loop;
-    std::stringstream text; // A service gives a std::ofstream.
+    std::stringstream text; // A service would use a std::ofstream.
     detector::options_type options;
     options.listener.listen = {asio::ip::address_v4::loopback(), 0};
     options.listener.heard = heartbeat_trace_writer(text);
@@ -49,7 +49,8 @@ std::vector<traced_heartbeat> record_here()
     return read_heartbeat_trace(text);
 }
 
-/// One model with more and more patience: `set` gives it an option for so much silence beyond the interval.
+/// Tries one model with longer and longer timeouts. `set` sets the option that allows this much
+/// silence beyond the interval.
 template <class Estimator, class Set>
 quality_curve curve_of(char const* name, std::vector<traced_heartbeat> const& trace, Set set)
 {

@@ -1,7 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// A state with several kinds of commands: goods are received and shipped. Run it again: what is in stock is still there.
+// A state with several kinds of commands: goods are received and shipped. Run it again, and the
+// stock is still there.
 
 #include <perdure/durable.hpp>
 

@@ -1,9 +1,10 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* Is a service right under crashes, when several clients use it at the same time? They record what they ask and get, and
- * the history is judged by the service's own state machine. Here clients count on a durable counter that loses its power
- * again and again, and repeat what got no answer. Prints
+/* Checks that a service stays correct under crashes while several clients use it concurrently. The
+ * clients record their requests and answers, and the service's own state machine checks that
+ * history. Here they use a durable counter that keeps losing its power, and repeat unanswered
+ * commands. Prints
  *
  *   async_execute: seed N: not linearizable: nothing explains
  *     client 2, 61.243 to 61.919 ms: 1 -> 34
@@ -46,11 +47,11 @@ struct counter {
 using durable_counter = perdure::basic_durable<counter, long, simulation::world>;
 using counter_history = simulation::history<long, long>;
 
-/// What a client knows, also while the service is down.
+/// A client's state, which outlives the service's crashes.
 struct client {
     std::uint64_t id = 0;
     std::uint64_t number = 1;                        // of its next command
-    std::optional<counter_history::call_id> asked{}; // what got no answer yet
+    std::optional<counter_history::call_id> asked{}; // the unanswered call
 };
 
 void rethrow(std::exception_ptr const& e)

@@ -71,7 +71,7 @@ asio::awaitable<bytes> receive(tcp::socket& from)
     co_return message;
 }
 
-// One machine answers, and keeps nothing of it.
+// One machine answers, and keeps no state between questions.
 asio::awaitable<void> answer(tcp::acceptor& at, prices& mine)
 {
     tcp::socket peer = co_await at.async_accept(asio::use_awaitable);
@@ -83,7 +83,7 @@ asio::awaitable<void> answer(tcp::acceptor& at, prices& mine)
             co_await send(peer, found);
         }
     } catch (boost::system::system_error const&) {
-        // It has all that it wanted.
+        // The other side has finished.
     }
 }
 

@@ -1,9 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Three members decide one thing, once and for ever: which of them is in charge of the migration.
+// Three members make one final decision: which of them is in charge of the migration.
 //
-// Everything runs in one process, and a call stands for a message; each member has a file of its own.
+// Everything runs in one process, and a call stands for a message. Each member has its own file.
 // Members 1 and 2 decide while 3 is away. Then all of them restart, 1 stays away, and 3 wants something else.
 
 #include <perdure/replicated/decision.hpp>
@@ -20,12 +20,12 @@
 
 using choice = perdure::decision<std::string>;
 
-/// A member: what it has promised and accepted lies in a file.
+/// A member, which keeps its promises and acceptances in a file.
 class member {
 public:
     explicit member(std::string file) : file_(std::move(file)), acceptor_(load(file_)) {}
 
-    /// Nothing leaves before what it tells of is on disk.
+    /// Saves the change that a message reports, before the message may leave.
     template <class Message>
     Message send(perdure::after_write<Message> held)
     {
@@ -43,7 +43,8 @@ private:
     {
         perdure::error_code ec;
         auto state = perdure::load<choice::state>(file, ec);
-        // A member that begins without its promises breaks them: only a new one may have no file.
+        // A member that starts without its promises would break them, so only a new one may have no
+        // file.
         if (ec && ec != boost::system::errc::no_such_file_or_directory)
             throw boost::system::system_error(ec, file);
         return state;
@@ -54,7 +55,7 @@ private:
     perdure::on_disk written_;
 };
 
-/// `self` wants `value`; returns what is decided.
+/// Proposes `value` as member `self`, and returns the decided value.
 std::string decide(std::map<perdure::member_id, member>& up, perdure::member_id self,
                    std::string const& value)
 {

@@ -30,7 +30,7 @@ struct counter {
     void serialize(auto& archive, unsigned) { archive& value; }
 };
 
-/// At a port of this machine that is free.
+/// Returns a member with a free port of this machine.
 perdure::member_address member(asio::io_context& io, perdure::member_id id)
 {
     tcp::acceptor const free(io, {asio::ip::address_v4::loopback(), 0});

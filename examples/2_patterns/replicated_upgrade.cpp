@@ -1,7 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* Three processes count together, and are upgraded one by one while they do. In the second release, whoever counts says why.
+/* Three processes count together, and are upgraded one by one meanwhile. In the second release,
+ * each command also carries a reason.
  *
  *   g++ -DRELEASE=1 ... -o first; g++ -DRELEASE=2 ... -o second
  *   first 1 & first 2 & first 3 &      then stop one after the other, and start `second` in its place

@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* Protects a database, and those who wait for it, while it hangs. Prints, with other numbers,
+/* Protects a database and its callers while it hangs. Prints, with other numbers,
  *
  *   it is well: 150 of 150 requests answered, 150 queries came to it
  *   it hangs: 0 of 150 requests answered, 18 queries came to it
@@ -27,15 +27,15 @@ namespace asio = boost::asio;
 using namespace std::chrono_literals;
 
 perdure::retry_options const careful{
-    .deadline = 200ms,       // The page has to be there by then, with or without an answer.
-    .attempt_longest = 50ms, // Well above what a query takes.
-    .idempotent = true,      // These only read.
-    .budget = {.share = 0.1, .reserve = 3}, // A tenth more queries, however many fail.
-    .breaker = {.calls = 10, .window = 200ms, .open_first = 200ms}, // In earnest: 20, 10 s, 1 s.
+    .deadline = 200ms,                      // The page is due by then, with or without an answer.
+    .attempt_longest = 50ms,                // Well above what a query takes.
+    .idempotent = true,                     // These only read.
+    .budget = {.share = 0.1, .reserve = 3}, // Retries add at most a tenth more queries.
+    .breaker = {.calls = 10, .window = 200ms, .open_first = 200ms}, // A service: 20, 10 s, 1 s.
     .running_max = 8,                                               // The database's connections.
-    .waiting_max = 20}; // Who comes when so many wait hears "overloaded" at once.
+    .waiting_max = 20}; // Further calls fail at once with `overloaded`.
 
-/// Stands for the real one.
+/// Stands in for the real database.
 struct server {
     bool hangs = false;
     int queries = 0, running = 0, most = 0;
@@ -65,7 +65,7 @@ asio::awaitable<void> request(perdure::retry* database, server* s, int customer,
 try {
     co_await database->async_call(query, s, customer);
     ++*answered;
-} catch (boost::system::system_error const&) { // The page says that it cannot tell now.
+} catch (boost::system::system_error const&) { // The page reports that it has no data.
 }
 
 asio::awaitable<void> serve(perdure::retry* database, server* s, std::string how)

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* Tasks that are to run for ever are started again when they fail, later each time, and given up if they fail too often within a time. Prints, with
- * other numbers,
+/* Restarts long-running tasks when they fail, with a growing pause, and gives up if they fail too
+ * often. Prints, with other numbers,
  *
  *   prices: connection lost; again in 12 ms
  *   mail: no route; again in 31 ms
@@ -31,7 +31,8 @@ namespace asio = boost::asio;
 using namespace std::chrono_literals;
 using steady = std::chrono::steady_clock;
 
-/// Runs a task until it ends without an exception. @throws that of its last failure, for who supervises the supervisor.
+/// Runs a task until it ends without an exception. If it gives up, it throws the last failure's
+/// exception to its own supervisor.
 asio::awaitable<void> supervise(std::string name, asio::awaitable<void> (*task)())
 {
     std::size_t const most = 3;

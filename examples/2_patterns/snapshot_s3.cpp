@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* Keeps accounts in a bucket of S3, or of what speaks like it.
+/* Keeps accounts in a bucket of S3, or of a compatible service.
  *
  *     export AWS_ENDPOINT_URL=https://s3.example.org AWS_REGION=us-east-1 AWS_ACCESS_KEY_ID=... AWS_SECRET_ACCESS_KEY=...
  *     snapshot_s3 BUCKET

@@ -1,8 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* A counter that moves house: what it logs goes to another storage while it counts, and another machine goes on from there. Here the storage is a
- * directory; docs/standby.md shows S3. Prints
+/* Moves a counter to another machine. A backup copies its log while it counts, and the other
+ * machine continues from that copy. Here the storage is a directory; docs/standby.md shows S3.
+ * Prints
  *
  *   the old machine: 1000
  *   backed up to position 1000, ...

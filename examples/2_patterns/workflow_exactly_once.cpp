@@ -1,8 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* Pays exactly once through a bank that knows nothing of workflows, although the process dies after the bank has booked and before its own journal
- * says so. The step is done again then, with the same key, by which the bank knows it. Prints
+/* Pays exactly once through a bank that knows nothing of workflows. The process dies after the bank
+ * has booked the payment, and before the journal records that. The step then runs again with the
+ * same idempotency key, which the bank recognises. Prints
  *
  *   the bank books 1999 cents for order-17/pay/0
  *   the process dies
@@ -28,7 +29,8 @@
 
 namespace asio = boost::asio;
 
-/// Stands for the outside service. A database does the same by `insert ... on conflict do nothing`, with the key as primary key.
+/// Stands in for the outside service. A database does the same with `insert ... on conflict do
+/// nothing`, and the key as its primary key.
 class bank {
 public:
     bank()
@@ -82,7 +84,7 @@ int main()
 {
     std::filesystem::remove_all("orders-paid-once");
     std::filesystem::remove("bank");
-    for (int status = 1; status != 0; ::wait(&status)) // Starts it again when it died.
+    for (int status = 1; status != 0; ::wait(&status)) // Restarts it when it dies.
         if (::fork() == 0) {
             asio::io_context io;
             bank b;

@@ -1,8 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* A job for each night, which needs no cron: a workflow that sleeps, works and begins again. It keeps its times while its program is stopped and
- * started, and makes up for a night that it missed. Here a day has half a second. Prints
+/* A nightly job without cron: a workflow that sleeps, works and starts again. It keeps its schedule
+ * across restarts of its program, and makes up for a night that it missed. Here a day lasts half a
+ * second. Prints
  *
  *   night 1: 10 old files are gone
  *   the program is started again
@@ -24,7 +25,7 @@
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
 
-constexpr std::chrono::nanoseconds day = 500ms; // In earnest: 24h.
+constexpr std::chrono::nanoseconds day = 500ms; // A service uses 24h.
 constexpr auto at = day / 8;                    // At three o'clock, UTC.
 
 int remove_old_files(int night)
@@ -38,7 +39,7 @@ perdure::workflow<void> clean_up(perdure::steps& run, int night)
     auto const today = run.now() % day;
     co_await run.sleep(at - today + (today < at ? 0ns : day));
     co_await run("remove old files", remove_old_files, night);
-    if (night != 3) // In earnest: always.
+    if (night != 3) // A service would continue forever.
         co_await run.again(clean_up, night + 1);
 }
 
@@ -47,7 +48,7 @@ asio::awaitable<void> serve(asio::io_context& io, bool* ended)
     perdure::workflows jobs(io, {.directory = "nightly"});
     jobs.add("clean up", 1, clean_up);
     co_await jobs.async_open();
-    co_await jobs.async_start("clean up", clean_up, 1); // Begins once, however often this is said.
+    co_await jobs.async_start("clean up", clean_up, 1); // Starts it only the first time.
     co_await jobs.async_result("clean up");
     *ended = true;
 }

@@ -1,8 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* The table in benchmarks/RESULTS.md: the same state on one machine, with a standby, and replicated. Simulated clients
- * give commands, and then the machine that takes them is gone with its disk.
+/* Prints the table in benchmarks/RESULTS.md: the same state on one machine, with a standby, and
+ * replicated. Simulated clients send commands, and then the machine that takes them is lost with
+ * its disk.
  *
  *   choosing_copies [round trip of the network in us [sync of a disk in us]]
  */
@@ -47,7 +48,7 @@ std::string name_of(unsigned machine)
     return "machine " + std::to_string(machine);
 }
 
-/// What runs on one machine.
+/// The objects of one machine.
 struct process {
     std::optional<perdure::basic_durable<counter, long, world>> alone{};
     std::optional<perdure::basic_primary<world>> lead{};
@@ -75,11 +76,12 @@ public:
             cluster_.add(name_of(i), [this, i](world const& w) { return begin(w, i); });
     }
 
-    /// Clients give commands for a second; then the machine burns. What was acknowledged and is nowhere else.
+    /// Lets clients send commands for a second, and then destroys the machine. Returns the number
+    /// of acknowledged commands that are lost.
     long run(std::size_t clients)
     {
         if (!cluster_.run_until([&] { return taker() != 0; }, 20s))
-            std::abort(); // Nothing is in their way.
+            std::abort(); // There are no faults yet.
         auto const first = taker();
         for (std::size_t i = 0; i != clients; ++i)
             give(first);
@@ -87,7 +89,7 @@ public:
         ended_ = true;
         cluster_.crash(name_of(first));
         cluster_.wipe(name_of(first));
-        cluster_.run_for(3s); // What is under way arrives, and others take over.
+        cluster_.run_for(3s); // Messages in flight arrive, and others take over.
         long left = 0;
         for (unsigned i = 1; i <= of_.machines; ++i)
             if (i != first)

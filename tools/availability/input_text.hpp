@@ -24,8 +24,8 @@ namespace tool {
 inline constexpr std::size_t text_bytes_max = std::size_t{4} << 20;
 inline constexpr std::size_t xml_bytes_max = std::size_t{256} << 20;
 
-/// What was read: UTF-8 without a byte order mark, lines end with one line feed, and blanks of any
-/// width are plain spaces (but in XML, which has rules of its own).
+/// The text that was read, as UTF-8 without a byte order mark. Lines end with one line feed, and
+/// blanks of any width are plain spaces, except in XML, which has its own rules.
 struct input_text {
     std::string text;
     bool xml = false;
@@ -139,7 +139,8 @@ inline void unify_lines(std::string& text)
     text.resize(to);
 }
 
-/// What looks like a space, a minus or a line end is one; what has no width is left out.
+/// Replaces characters that look like a space, a minus or a line end with plain ones, and drops
+/// those without width.
 inline std::string plain_signs(std::string_view text)
 {
     std::string out;
@@ -162,7 +163,7 @@ inline std::string plain_signs(std::string_view text)
     return out;
 }
 
-/// What <?xml encoding="..."?> says, in lower case.
+/// Returns the encoding that <?xml encoding="..."?> declares, in lower case.
 inline std::string declared_encoding(std::string_view text)
 {
     auto const declaration = text.substr(0, std::min(text.find("?>"), std::size_t{200}));

@@ -22,7 +22,7 @@ namespace tool {
 
 using time_point = std::chrono::sys_time<std::chrono::milliseconds>;
 
-/// What comes first in 03/04/2026.
+/// Whether the day or the month comes first in 03/04/2026.
 enum class date_order { unknown, day_first, month_first };
 
 /// A point of time as it is written.

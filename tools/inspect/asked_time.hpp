@@ -72,7 +72,8 @@ inline std::optional<asked_time> read_asked_time(std::string_view text)
     auto const [after, failure] = std::from_chars(text.data(), end, n);
     std::string_view const rest(after, static_cast<std::size_t>(end - after));
     if (failure == std::errc{} && (rest.empty() || is_fraction(rest))) {
-        // The size shows the unit: seconds, milli-, micro- or nanoseconds. What is smaller than all is by another clock.
+        // The size shows the unit: seconds, milli-, micro- or nanoseconds. Numbers too small for
+        // any of these come from another clock.
         std::uint64_t ms = n;
         if (n >= oldest_unix_ms / 100 && n < oldest_unix_ms) {
             std::string thousandths(rest.substr(rest.empty() ? 0 : 1));

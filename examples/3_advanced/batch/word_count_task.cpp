@@ -1,13 +1,14 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* A task of Spark or MapReduce that is not begun anew when its machine or process dies: it counts the words of one file, and goes on
- * from the last checkpoint of whoever tried before.
+/* A task of Spark or MapReduce that does not start over when its machine or process dies. It counts
+ * the words of one file, and resumes from the last checkpoint of any earlier attempt.
  *
  *   TASK=7 ATTEMPT=1 word_count_task INPUT SHARED
  *
- * The engine may run two attempts of one task at the same time. So each has checkpoints of its own, and the result gets its name,
- * SHARED/part-7, from whoever is done first. SHARED is a directory that all machines see.
+ * The engine may run two attempts of one task concurrently. So each has its own checkpoints, and
+ * the first to finish publishes the result as SHARED/part-7. SHARED is a directory that all
+ * machines see.
  */
 
 #include <perdure/snapshot/file.hpp>
@@ -34,9 +35,9 @@ constexpr std::size_t block_bytes = 1 << 20; // Read at once.
 constexpr int blocks_a_checkpoint = 4;
 
 struct progress {
-    std::uint64_t offset = 0;                   // Up to here the file is counted,
-    std::map<std::string, std::uint64_t> words; // which gave this,
-    std::string begun;                          // and a word that may go on.
+    std::uint64_t offset = 0;                   // The bytes counted so far.
+    std::map<std::string, std::uint64_t> words; // Their counts.
+    std::string begun;                          // A word that may continue.
     void serialize(auto& archive, unsigned) { archive& offset& words& begun; }
 };
 
@@ -48,7 +49,7 @@ std::string needed(char const* variable)
     return value;
 }
 
-/// The newest checkpoint of any attempt at this task. One that cannot be read is as good as none.
+/// Loads the newest readable checkpoint of any attempt at this task.
 progress begin_from(fs::path const& checkpoints, std::string const& task)
 {
     progress best;
@@ -76,7 +77,7 @@ void count(progress& p, std::string const& text)
     p.offset += text.size();
 }
 
-/// False if another attempt has published the same before.
+/// Returns false if another attempt has already published its result.
 bool publish(fs::path const& own, fs::path const& result, progress const& p)
 {
     {

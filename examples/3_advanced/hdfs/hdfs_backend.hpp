@@ -74,7 +74,7 @@ public:
             return;
         }
         owner = mine;
-        for (auto const& f : server.list(path(), ec)) // Of uploads that nobody will end.
+        for (auto const& f : server.list(path(), ec)) // Left by abandoned uploads.
             if (f.name.starts_with(temporary))
                 server.ask(verb::delete_, path(f.name), "op=DELETE", ec);
     }
@@ -90,9 +90,10 @@ public:
  *
  *      perdure::snapshot_store store(io, hdfs::backend({.host = "namenode"}, "/snapshots/accounts"), {.type = "accounts"});
  *
- *  Objects lie in a directory named `held-7` while its seventh owner has it, and `free-7` when that is done. To take it is to rename
- *  it, which only one can, and from then on every path of the owner before leads nowhere: one that was frozen does no harm.
- *  HDFS cannot tell whether an owner that did not say goodbye is alive, so it stays locked until a program says `take_over`.
+ * Objects are in a directory named `held-7` while its seventh owner has it, and `free-7`
+ * afterwards. An owner takes the directory by renaming it, which only one can do. The paths of the
+ * previous owner then lead nowhere, so one that was frozen does no harm. HDFS cannot tell whether
+ * an owner is alive, so after a crash the directory stays locked until a program sets `take_over`.
  */
 class backend {
 public:
@@ -102,7 +103,8 @@ public:
     {
     }
 
-    /// Bytes on their way. Each piece is a file of its own until all are there, so that it can be sent again under another name.
+    /// An object that is being written. Each piece is a separate file until all have arrived, so
+    /// that it can be sent again under another name.
     class upload {
     public:
         void append(std::span<std::span<std::byte const> const> parts, error_code& ec)
@@ -135,7 +137,8 @@ public:
                 ec = make_error_code(boost::system::errc::file_exists);
             else if (!ec)
                 to_->server.rename(pieces_[0], to_->path(name_), sent_, ec);
-            // HDFS makes missing directories: who has lost his would write to one that nobody reads.
+            // HDFS creates missing directories, so a replaced owner would write to one that nobody
+            // reads.
             if (!ec && to_->newest(ec).number != to_->owner && !ec)
                 ec = perdure::errc::locked;
         }
@@ -159,7 +162,7 @@ public:
         std::uint64_t sent_ = 0;
     };
 
-    /// What is there can be read in parts.
+    /// A stored object, which can be read in parts.
     class object {
     public:
         std::uint64_t size(error_code& ec) const

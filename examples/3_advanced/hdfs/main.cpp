@@ -5,8 +5,8 @@
  *
  *     snapshots_in_hdfs NAMENODE PORT DIRECTORY [--check]
  *
- * Saves a snapshot a second until it is killed, and says so. --check: whether the back end keeps the promises of
- * perdure::snapshot_backend, in a directory of its own.
+ * Saves and reports a snapshot every second until it is killed. With --check, it tests in a
+ * separate directory whether the back end meets the requirements of perdure::snapshot_backend.
  */
 
 #include "hdfs_backend.hpp"
@@ -31,7 +31,7 @@ struct accounts {
     std::vector<std::uint64_t> balances = std::vector<std::uint64_t>(1 << 20);
     void serialize(auto& archive, unsigned) { archive& changes& balances; }
 
-    /// All that a change does follows from its number, so that a copy can be judged.
+    /// A change depends only on its number, so a test can check any copy.
     void change()
     {
         ++changes;

@@ -51,7 +51,7 @@ struct server_options {
         90}; ///< Then a call has: a namenode needs half a minute to come back, a dead datanode is known after some time.
 };
 
-/// A path or a value as a URL has it (RFC 3986). Slashes and commas stay.
+/// Escapes a path or value for a URL (RFC 3986), except for slashes and commas.
 inline std::string escaped(std::string_view text)
 {
     constexpr std::string_view digits = "0123456789ABCDEF", as_they_are = "-._~/,";
@@ -67,8 +67,8 @@ inline std::string escaped(std::string_view text)
     return all;
 }
 
-/** The calls of WebHDFS that snapshots need. All block; a call that fails is tried again, and what became of the attempt before is
- *  looked up where it matters.
+/** The calls of WebHDFS that snapshots need. All of them block. A failed call is repeated, and
+ * where it matters, it first checks whether the previous attempt took effect.
  */
 class server {
 public:
@@ -79,7 +79,8 @@ public:
         std::uint64_t size = 0;
     };
 
-    /// A call that may be given twice; values in the query are escaped. Gives what the namenode says, or null if it knows no such file.
+    /// Makes an idempotent call; the values in the query must be escaped. Returns the namenode's
+    /// answer, or null if there is no such file.
     json::value ask(verb method, std::string const& path, std::string const& query, error_code& ec)
     {
         json::value said;
@@ -101,14 +102,15 @@ public:
         return all;
     }
 
-    /// -1: there is none.
+    /// Returns -1 if there is no such file.
     long length(std::string const& path, error_code& ec)
     {
         auto const said = ask(verb::get, path, "op=GETFILESTATUS", ec);
         return ec || said.is_null() ? -1 : said.at("FileStatus").at("length").to_number<long>();
     }
 
-    /// Gives the name that it got. A datanode that dies leaves a part of a file, which looks complete: so each attempt has a name of its own, and the length is checked.
+    /// Returns the name that the file got. A datanode that dies leaves a partial file that looks
+    /// complete, so each attempt has its own name, and checks the length.
     template <class Name>
     std::string create(Name new_name, std::string_view content, error_code& ec)
     {
@@ -179,7 +181,7 @@ private:
                "?user.name=" + escaped(options_.user) + '&' + query;
     }
 
-    /// Until `attempt` says that it is done, or patience ends.
+    /// Repeats `attempt` until it reports that it is done, or the timeout has passed.
     template <class Attempt>
     void again(error_code& ec, Attempt attempt)
     {
@@ -221,7 +223,7 @@ private:
             .failed(); // Not of RetriableException, SafeModeException, StandbyException, and a datanode that is gone.
     }
 
-    /// The same for an answer that is none of those that were expected: that there is no such file is an error, too.
+    /// The same for an unexpected answer, where a missing file is an error too.
     static bool is_refused(unsigned status, json::value& said, error_code& ec)
     {
         if (!status_is_final(status == 200 ? 0 : status, said, ec))
@@ -231,7 +233,7 @@ private:
         return true;
     }
 
-    /// An object without members if it is no JSON: of a datanode, say.
+    /// Returns an empty object if the body is not JSON, such as a datanode's answer.
     static json::value parsed(std::string const& body)
     {
         error_code no_json;
@@ -248,7 +250,7 @@ private:
         return status;
     }
 
-    /// One request on a connection of its own. `where` is http://host:port/rest.
+    /// Sends one request on a new connection. `where` is http://host:port/rest.
     unsigned exchange(verb method, std::string_view where, std::string_view content,
                       std::string& body, error_code& ec)
     {

@@ -18,14 +18,14 @@
 
 namespace store {
 
-/// What a request comes to: questions or changes of single keys, and how their replies make one.
+/// How to carry out a request: reads or changes of single keys, and how to join their replies.
 struct plan {
     enum class joining { only, sum, all, ok };
     enum class target {
         keys,   ///< Each part to the shard of the key that is its second word.
         shards, ///< The one part to every shard.
         shard,  ///< The one part to one shard, if this node has it: another node asks.
-        nodes,  ///< To who knows which nodes there are.
+        nodes,  ///< To the node, which keeps the list of nodes.
         client, ///< To the connection that it came from.
     };
 
@@ -36,7 +36,7 @@ struct plan {
     std::size_t shard = 0;
 };
 
-/// A plan, or the reply to what needs no shard.
+/// A plan, or the reply to a request that needs no shard.
 using planned = std::variant<plan, std::string>;
 
 namespace detail {
@@ -77,13 +77,13 @@ inline constexpr form simple[] = {
     {"UNWATCH", 1, 1, true, plan::target::client},
     {"QUIT", 1, any, true, plan::target::client},
 };
-/// What nodes ask shards for transactions; see shard.hpp.
+/// The commands that nodes send to shards for transactions; see shard.hpp.
 inline constexpr form of_transactions[] = {
     {"PREPARE", 3, any, true}, {"COMMIT", 2, 2, true}, {"ABORT", 2, 2, true},
     {"PROMISED", 1, 1, false}, {"LATE", 2, 2, false},  {"VERSION", 2, 2, false},
 };
 
-/// What clients say when they connect.
+/// Answers the commands that clients send when they connect.
 inline std::string greet(std::string const& name, redis::request const& w)
 {
     if (name == "PING")
@@ -116,7 +116,7 @@ inline std::string greet(std::string const& name, redis::request const& w)
 
 inline planned plan_for(redis::request w);
 
-/// Whether it may be a part of a transaction.
+/// Whether the request may be part of a transaction.
 inline bool is_of_one_key(redis::request const& w)
 {
     if (w.size() == 3 && w[0] == "WATCHED")
@@ -189,7 +189,7 @@ inline planned plan_for(redis::request w)
     return detail::greet(name, w);
 }
 
-/// One reply of those to the parts. An error of one is that of all.
+/// Joins the replies to the parts. If one is an error, that is the reply.
 inline std::string join(plan::joining how, std::vector<std::string> const& replies)
 {
     std::int64_t sum = 0;
@@ -206,10 +206,10 @@ inline std::string join(plan::joining how, std::vector<std::string> const& repli
                                       : all;
 }
 
-/// What a client says between MULTI and EXEC.
+/// The requests that a client sends between MULTI and EXEC.
 class multi {
 public:
-    /// @returns QUEUED, or why it cannot be. Then nothing is done in the end.
+    /// @returns QUEUED, or the reason for a refusal. After a refusal, EXEC does nothing.
     std::string queue(planned next)
     {
         auto const* const p = std::get_if<plan>(&next);
@@ -232,7 +232,7 @@ public:
 
     bool wrong() const noexcept { return wrong_; }
 
-    /// All of single keys.
+    /// The queued requests, each for a single key.
     std::vector<redis::request> requests() const
     {
         std::vector<redis::request> all;
@@ -241,7 +241,7 @@ public:
                 all.insert(all.end(), p->parts.begin(), p->parts.end());
         return all;
     }
-    /// To EXEC, from those to requests().
+    /// Makes the reply to EXEC from the replies to requests().
     std::string reply(std::vector<std::string> const& replies) const
     {
         auto all = redis::array(queued_.size());
@@ -257,7 +257,7 @@ public:
     }
 
 private:
-    /// Of what is sent to other nodes, at most.
+    /// The largest size that is sent to other nodes.
     static constexpr std::size_t size_max = 3'000'000;
 
     std::vector<planned> queued_;

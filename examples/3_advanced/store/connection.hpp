@@ -31,10 +31,10 @@
 
 namespace store {
 
-/** One client. It may send on without waiting for replies.
+/** The connection of one client, which may send requests without waiting for replies (pipelining).
  *
- *  Requests that follow one another and all change something, or all ask, are under way together; their replies go back in order.
- *  Others wait, so that a client that reads what it has just written finds it.
+ * Consecutive changes run concurrently, and so do consecutive reads. Their replies go back in
+ * order. A read after a change waits, so that a client sees its own writes.
  */
 class connection : public std::enable_shared_from_this<connection> {
 public:
@@ -123,7 +123,7 @@ private:
         }
     }
 
-    /// QUIT, and MULTI with what belongs to it. Nothing else is under way meanwhile.
+    /// Handles QUIT, MULTI and its related commands. No other request runs meanwhile.
     asio::awaitable<void> transact(redis::request words)
     {
         while (!pending_.empty())

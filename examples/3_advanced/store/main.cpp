@@ -5,12 +5,13 @@
  *
  *   store NODE HOST...     runs node NODE, from 1, of those on these hosts; keeps its part in ./store-NODE
  *
- * A store begins with three nodes. For a fourth, start `store 4 HOST1 HOST2 HOST3 HOST4` and say `NODE ADD 4 HOST4` to any other. Shards
- * move to it while they are used. `NODE REMOVE 1` has them leave a node, which may then be stopped.
+ * A store begins with three nodes. For a fourth, start `store 4 HOST1 HOST2 HOST3 HOST4`, and send
+ * `NODE ADD 4 HOST4` to any other. Shards move to it while they are in use. `NODE REMOVE 1` moves
+ * them off a node, which you can then stop.
  *
  * Node 1 answers Redis' clients at port 6401, other nodes at 7401 and browsers at 8401, node 2 at 6402, and so on. store.sh starts three here.
- * A change is on the disks of a majority before it is answered, and every later question sees it, on any node. A request about several
- * keys is one for each of them: others may see some changed and some not yet. What stands between MULTI and EXEC takes effect as a whole.
+ * A change is on the disks of a majority before it is answered, and every later read sees it, on
+ * any node. A request with several keys is not atomic, but the requests between MULTI and EXEC are.
  */
 
 #include "connection.hpp"

@@ -50,11 +50,13 @@ struct ports {
     static int page(std::size_t node) { return static_cast<int>(8400 + node); }
 };
 
-/** One process of the store: a member of some shards' groups, which passes on what belongs to others.
+/** One process of the store. It is a member of some shards' groups, and forwards requests for other
+ * shards.
  *
- *  All nodes share two kinds of settings: `node/4` is where node 4 is, and `shard/0` who has shard 0, its leader first. From the
- *  first follows which nodes should have which shard. Who leads a shard brings its group there, one member at a time, and writes
- *  the second, by which the others find it. The shard is used meanwhile.
+ * All nodes share two kinds of settings: `node/4` has the host of node 4, and `shard/0` lists the
+ * nodes that have shard 0, its leader first. The first kind determines which nodes should have
+ * which shard. A shard's leader moves its group there, one member at a time, and updates the second
+ * kind, so that others find it. The shard stays in use meanwhile.
  */
 class node {
 public:
@@ -62,7 +64,8 @@ public:
 
     static constexpr std::size_t shard_count = 8;
 
-    /// @param hosts  of the nodes with which the store begins; later, some of those that there are, and this one.
+    /// @param hosts  the hosts of the store's first nodes; for a later node, some existing ones and
+    /// its own.
     node(asio::any_io_executor const& on, std::vector<std::string> const& hosts, std::size_t self,
          std::string directory)
         : executor_(on),
@@ -96,7 +99,7 @@ public:
     std::size_t shards() const noexcept { return shard_count; }
     std::size_t shard_of(std::string const& key) const { return std::stoul(ring_.node_for(key)); }
 
-    /// Wherever the shard is.
+    /// Runs a request on the node that has the shard.
     void run(std::size_t shard_index, redis::request words, bool changes, reply_function reply)
     {
         if (changes)
@@ -115,7 +118,7 @@ public:
                 std::move(reply));
     }
 
-    /// Only if this node has the shard.
+    /// Runs a request only if this node has the shard.
     void run_here(std::size_t shard_index, redis::request words, bool changes, reply_function reply)
     {
         if (shard_index >= shard_count || !has(shard_index))
@@ -150,11 +153,11 @@ public:
             start, asio::use_awaitable);
     }
 
-    /** Has requests of single keys take effect together or not at all, and only if the watched keys are as they were.
+    /** Applies requests for single keys atomically, and only if the watched keys are unchanged.
      *
      *  @param watched  WATCHED, a key and what was replied to VERSION
-     *  @param replies  become those to `all`
-     *  @returns        what to tell the client if they did not, or nobody knows; else nothing
+     *  @param replies  receives the replies to `all`
+     *  @returns the reply for the client if they had no effect or the outcome is unknown; otherwise nothing
      */
     asio::awaitable<std::string> execute(std::vector<redis::request> watched,
                                          std::vector<redis::request> all,
@@ -196,7 +199,7 @@ public:
             shared_.async_erase(key, perdure::coordination_command::any, std::move(ended));
     }
 
-    /// Does what is due. Call it once a second.
+    /// Does the work that is due. Call it once a second.
     void look()
     {
         know_settings();
@@ -232,7 +235,7 @@ public:
         }
     }
 
-    /// For the page, as JSON.
+    /// Returns the data of the status page, as JSON.
     std::string status() const
     {
         std::ostringstream out;
@@ -267,7 +270,7 @@ public:
 private:
     using shard_group = perdure::replicated<shard, change>;
 
-    /// What this node knows of a shard.
+    /// This node's view of a shard.
     struct part {
         std::shared_ptr<shard_group> group{}; ///< Null if this node is none of its members.
         std::vector<member_id> holders{};
@@ -297,7 +300,7 @@ private:
         return all;
     }
 
-    /// Also of a node that was taken out and still has shards.
+    /// Also knows a removed node that still has shards.
     std::string host_of(member_id id) const
     {
         auto const at = hosts_.find(id);
@@ -327,9 +330,11 @@ private:
         o.group = "store-" + name;
         o.connections = connections_; // One port for all groups of this node.
         o.patience = std::chrono::seconds(5);
-        // A long word keeps an event loop busy for tenths of a second, which others must not take for a failure.
+        // A long value keeps an event loop busy for tenths of a second, which others must not take
+        // for a failure.
         o.consensus.election_timeout = std::chrono::seconds(1);
-        // One word may be as long as Redis allows. If the disks take longer than `patience` for it, the client is told that nobody knows.
+        // A value may be as long as Redis allows. If the disks take longer than `patience` for it,
+        // the reply says that the outcome is unknown.
         constexpr std::size_t beside = std::size_t(1) << 20;
         o.consensus.command_bytes_max = redis::word_max + beside;
         o.consensus.bytes_waiting_max = 2 * o.consensus.command_bytes_max;
@@ -355,7 +360,7 @@ private:
         }
     }
 
-    /// The store is new: who leads writes down which nodes there are.
+    /// In a new store, the leader records the list of nodes.
     void begin()
     {
         if (shared_.status().leader != self_)
@@ -378,9 +383,9 @@ private:
 
     // -- groups
 
-    /** The next step towards a group of these members, if this node leads it.
+    /** Takes the next step towards a group of these members, if this node leads it.
      *
-     *  @returns true when all of them have votes and this one stays: requests may go to them. Others are taken out after that.
+     *  @returns true once all of them vote and this node stays, so that they can take requests. Others are removed after that.
      */
     template <class Group>
     bool bring(Group& g, std::size_t shard_index, std::vector<member_id> const& wanted)
@@ -424,7 +429,7 @@ private:
         for (auto const id : p.holders.empty() ? wanted : p.holders)
             members.emplace(id, host_of(id));
         auto const name = "shard-" + std::to_string(s);
-        // Each group has its files on a thread of its own, so that none waits for the disk of another.
+        // Each group has its own file thread, so that none waits for another's writes.
         perdure::system_world const world(executor_, disks_.get_executor());
         p.group = std::make_shared<shard_group>(world, options(name, members));
         p.group->async_open(
@@ -436,14 +441,14 @@ private:
             });
     }
 
-    /// What it has on disk stays there, in case the shard comes back.
+    /// The shard's files stay on disk, in case it comes back.
     static void leave(part& p)
     {
         auto const g = std::exchange(p.group, nullptr);
         g->async_close([g](perdure::error_code) {});
     }
 
-    /// To a change that waits for a transaction.
+    /// Fetches the reply to a change that waits for a transaction.
     asio::awaitable<std::string> late_reply(std::size_t s, std::string text)
     {
         auto const digits = text.find('\r') - shard::later.size();
@@ -469,7 +474,7 @@ private:
         if (tried >= holders.size())
             return reply(redis::error("CLUSTERDOWN nothing was changed: shard " +
                                       std::to_string(s) + " is not found"));
-        // Changes do not wait for questions, nor these for them.
+        // Changes and reads use separate connections, so they do not wait for each other.
         std::pair const at(host_of(holders[tried]), ports::redis(holders[tried]));
         auto& r = remotes_[{at, changes}];
         if (!r)

@@ -19,7 +19,7 @@ using perdure::member_id;
 
 /** Which nodes should have a shard, and which of them should lead it.
  *
- *  Whoever asks gets the same, and when a node comes or goes, little else changes.
+ * Every node calculates the same result, and little changes when a node comes or goes.
  */
 class placing {
 public:
@@ -35,7 +35,7 @@ public:
             auto& holders = holders_.emplace_back();
             for (auto const& name : ring.nodes_for("shard " + std::to_string(s), copies))
                 holders.push_back(static_cast<member_id>(std::stoul(name)));
-            // All nodes shall have work.
+            // Spreads the leaders over all nodes.
             auto const leader =
                 std::min_element(holders.begin(), holders.end(),
                                  [&](member_id a, member_id b) { return led[a] < led[b]; });
@@ -46,7 +46,7 @@ public:
         }
     }
 
-    /// The one that should lead is the first; empty if there are no nodes.
+    /// The intended leader comes first. Empty if there are no nodes.
     std::vector<member_id> const& holders(std::size_t shard) const { return holders_[shard]; }
 
 private:

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-/* The protocol of Redis, version 2 (RESP2): what a client sends, and what it gets.
+/* The protocol of Redis, version 2 (RESP2): requests and replies.
  * https://redis.io/docs/latest/develop/reference/protocol-spec/
  */
 namespace store::redis {
@@ -23,13 +23,13 @@ namespace store::redis {
 /// The words of a request; the first is the command.
 using request = std::vector<std::string>;
 
-constexpr std::size_t word_max = std::size_t(512) << 20; ///< Bytes; so Redis has it.
+constexpr std::size_t word_max = std::size_t(512) << 20; ///< Bytes, as in Redis.
 
 struct protocol_error : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
 
-/// Takes bytes as they come, and gives whole requests.
+/// Takes bytes as they arrive, and returns whole requests.
 class reader {
 public:
     static constexpr std::size_t line_max = std::size_t(1) << 16;
@@ -44,7 +44,8 @@ public:
         bytes_ += bytes;
     }
 
-    /// The next one, if all of it is there. @throws protocol_error as a Redis server words it.
+    /// Returns the next request if it is complete. @throws protocol_error with the text of a Redis
+    /// server.
     std::optional<request> next()
     {
         if (missing_ == 0) {
@@ -70,7 +71,7 @@ public:
                 if (size_ > request_max)
                     throw protocol_error("too big request");
             }
-            // Takes memory for what has come, whatever is announced.
+            // Allocates only for the bytes that have arrived, not for the announced length.
             auto const some = std::min(*word_, bytes_.size() - at_);
             words_.back().append(bytes_, at_, some);
             at_ += some;
@@ -84,7 +85,8 @@ public:
     }
 
 private:
-    /// By a person. Quotes keep a word together: in "" a backslash begins \n, \r, \t, \b, \a and \x41, in '' it stands before '.
+    /// Parses an inline command. Quotes keep a word together. In "", a backslash begins \n, \r, \t,
+    /// \b, \a or \x41; in '', it escapes '.
     static request typed(std::string_view text)
     {
         constexpr std::string_view blanks = " \t\v\f\r";
@@ -111,7 +113,8 @@ private:
         return words;
     }
 
-    /// Adds what a backslash at `i` and what follows it stand for. @returns the place of its last character.
+    /// Appends the character for the escape sequence at `i`. @returns the index of the sequence's
+    /// last character.
     static std::size_t unescape(std::string_view text, std::size_t i, char quote, std::string& word)
     {
         auto const next = i + 1 != text.size() ? text[i + 1] : '\0';
@@ -132,7 +135,8 @@ private:
         return i + 1;
     }
 
-    /// Without its end, which is a newline; clients write a return before it, people may not.
+    /// Returns a line without its newline, and without the carriage return that clients put before
+    /// that.
     std::optional<std::string_view> line()
     {
         auto const end = bytes_.find('\n', at_);
@@ -156,8 +160,8 @@ private:
     }
 
     std::string bytes_;
-    std::size_t at_ = 0; ///< What is before it was taken.
-    // Of the request that is on its way.
+    std::size_t at_ = 0; ///< The first unread byte.
+    // The request that is being read.
     request words_;
     std::size_t missing_ = 0;         ///< Words.
     std::optional<std::size_t> word_; ///< Bytes that the last one of `words_` lacks.
@@ -169,7 +173,7 @@ private:
 inline std::string const ok = "+OK\r\n";
 inline std::string const none = "$-1\r\n";
 
-/// One line, whatever words of a client are in it.
+/// Makes an error of one line, even if it quotes a client's words.
 inline std::string error(std::string_view why)
 {
     auto line = "-" + std::string(why.substr(0, 1000));
@@ -201,13 +205,13 @@ inline std::string encode(request const& words)
     return all;
 }
 
-/// Several requests in one: each stands behind its number of words.
+/// Packs several requests into one, each after its number of words.
 inline void pack(request& all, request const& one)
 {
     all.push_back(std::to_string(one.size()));
     all.insert(all.end(), one.begin(), one.end());
 }
-/// What was packed, from this word on. A wrong number makes short requests.
+/// Unpacks the requests from this word on. A wrong number gives short requests.
 inline std::vector<request> unpack(request const& all, std::size_t from)
 {
     std::vector<request> result;
@@ -222,7 +226,8 @@ inline std::vector<request> unpack(request const& all, std::size_t from)
     return result;
 }
 
-/// How long the reply is that `bytes` begin with, which is no array; 0 if its end has not come yet.
+/// Returns the size of the reply at the start of `bytes`, or 0 if it is incomplete. It must not be
+/// an array.
 inline std::size_t reply_size(std::string_view bytes)
 {
     auto const line = bytes.find("\r\n");

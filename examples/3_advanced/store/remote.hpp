@@ -55,7 +55,8 @@ public:
                 asio::detached);
     }
 
-    /// Gives up a node that has been silent for some of these calls, while replies are due.
+    /// Closes the connection if replies are due, and the node has been silent for six of these
+    /// calls.
     void look()
     {
         if (waiting_.empty() || ++silent_ < 6)

@@ -17,7 +17,7 @@
 #include <string_view>
 #include <utility>
 
-// The test builds the version before, too, and upgrades from it.
+// The test also builds the previous version, and upgrades from it.
 #ifndef STORE_VERSION
 #define STORE_VERSION 2
 #endif
@@ -27,7 +27,8 @@ namespace store {
 /// A request that changes a shard.
 struct change {
     redis::request words{};
-    /// Milliseconds since 1970, by the clock of the process that took it: all members have to come to the same.
+    /// Milliseconds since 1970, by the clock of the process that received it, so that all members
+    /// use the same time.
     std::int64_t now = 0;
 
     void serialize(auto& archive, unsigned) { archive& words& now; }
@@ -44,14 +45,15 @@ inline std::string upper(std::string_view text)
 
 /* A share of all keys, as a state machine that `perdure::replicated` keeps on several machines.
  *
- * Time only goes forward here: what a request says of it counts if nobody said more before.
+ * Time only moves forward here: it is the latest time that any request has carried.
  *
- * It takes part in transactions: what a promise will make of its keys is known at once, and the keys are held until it is made or given
- * up. Meanwhile changes of them wait here, in their order.
+ * A shard takes part in transactions. Preparing calculates the new values at once, and locks their
+ * keys until the commit or abort. Meanwhile, other changes of these keys wait here, in order.
  */
 class shard {
 public:
-    /// To a question about a key that is held there are two: `transaction` knows which one is right.
+    /// A read of a locked key has two answers. The outcome of `transaction` decides which one is
+    /// right.
     struct answer {
         std::string text{};
         std::string transaction{}; ///< Its key; empty if there is only one answer.
@@ -61,7 +63,7 @@ public:
     /// Version 2 knows EXPIREAT and PEXPIREAT. A group applies its changes as version 1 did until all its members have version 2.
     static constexpr int apply_version = STORE_VERSION;
 
-    /// The reply to what changes something.
+    /// Applies a change, and returns its reply.
     std::string apply(change const& c, std::uint8_t version = apply_version)
     {
         version_ = version;
@@ -90,7 +92,7 @@ public:
         return run(w);
     }
 
-    /// The reply to what changes nothing.
+    /// Returns the reply to a read.
     answer ask(redis::request const& w, std::int64_t now) const
     {
         auto const name = upper(w[0]);
@@ -118,7 +120,7 @@ public:
     }
 
     std::size_t size() const noexcept { return values_.size(); }
-    /// Promises that were neither made nor given up.
+    /// The number of transactions that are prepared, and neither committed nor aborted.
     std::size_t promised() const noexcept { return promised_.size(); }
 
     void serialize(auto& archive, unsigned)
@@ -126,12 +128,13 @@ public:
         archive& now_& values_& ending_& changes_& promised_& held_& last_waiting_& late_;
     }
 
-    /// Begins the reply to a change that waits for a transaction. Its number follows, by which LATE asks for the real one.
+    /// Begins the reply to a change that waits for a transaction. A number follows, with which LATE
+    /// fetches the real reply.
     inline static std::string const later = "-LATER ";
     /// The reply to PREPARE if another transaction holds one of the keys.
     inline static std::string const held =
         redis::error("TRYAGAIN nothing was changed: another transaction uses the same keys");
-    /// The same if one of the keys was changed that a client watches.
+    /// The reply to PREPARE if a watched key has changed.
     inline static std::string const changed = redis::none;
     /// Whether the reply to PREPARE is none of these, nor an error; then the replies to its requests are in it.
     static bool promises(std::string const& reply)
@@ -142,8 +145,8 @@ public:
 private:
     struct value {
         std::string text{};
-        std::int64_t until = 0;    ///< It vanishes then; 0: it stays.
-        std::uint64_t version = 0; ///< No other one of this shard has it.
+        std::int64_t until = 0;    ///< Its expiry; 0: never.
+        std::uint64_t version = 0; ///< Unique in this shard.
 
         void serialize(auto& archive, unsigned) { archive& text& until& version; }
     };
@@ -151,7 +154,7 @@ private:
 
     struct promise {
         std::set<std::string> keys{};
-        all_values values{}; ///< What will be under these keys; nothing where none is.
+        all_values values{}; ///< The keys' new values; a deleted key has none.
 
         void serialize(auto& archive, unsigned) { archive& keys& values; }
     };
@@ -169,7 +172,8 @@ private:
 
     // -- transactions
 
-    /// PREPARE transaction, and the requests as `pack` has them. Without a transaction it is done at once.
+    /// Handles PREPARE, with a transaction and packed requests. Without a transaction, it commits
+    /// at once.
     std::string prepare(redis::request const& w)
     {
         shard after;
@@ -214,10 +218,10 @@ private:
     {
         auto const p = promised_.extract(transaction);
         if (p.empty())
-            return; // It was told before.
+            return; // The decision has arrived before.
         if (commit)
             make(p.mapped());
-        remove_ended(); // Time went on since the promise.
+        remove_ended(); // Time has passed since PREPARE.
         for (auto const& key : p.mapped().keys) {
             auto const h = held_.extract(key);
             for (auto const& [number, words] : h.mapped().waiting)
@@ -285,7 +289,7 @@ private:
         }
     }
 
-    /// To a question about a key that has this value, or none.
+    /// Returns the reply to a read of a key that has this value, or none.
     std::string reply(redis::request const& w, value const* v, std::int64_t now) const
     {
         auto const name = upper(w[0]);
@@ -340,7 +344,7 @@ private:
         return at == all.end() ? nullptr : &at->second;
     }
     value const* find(std::string const& key) const { return find(values_, key); }
-    /// To be changed.
+    /// Returns the value for a change, with a new version.
     value& at(std::string const& key)
     {
         auto& v = values_[key];
@@ -420,7 +424,7 @@ private:
     std::uint8_t version_ = 1; ///< Of the change that is applied just now, so it is not stored.
     std::int64_t now_ = 0;
     all_values values_;
-    std::set<std::pair<std::int64_t, std::string>> ending_; ///< What vanishes, by when.
+    std::set<std::pair<std::int64_t, std::string>> ending_; ///< Keys by their expiry.
     std::uint64_t changes_ = 0;
 
     std::map<std::string, promise> promised_;   ///< By their transactions.

@@ -37,7 +37,7 @@ namespace store {
 
 namespace asio = boost::asio;
 
-/// What a client is told of a request that ended so.
+/// Returns the reply to a request that ended with this error.
 inline std::string error_of(perdure::error_code ec)
 {
     if (ec == perdure::errc::timed_out || ec == perdure::errc::result_forgotten ||
@@ -53,7 +53,7 @@ using ask_function =
 /// A shard as a participant of transactions.
 class shard_in_transactions final : public perdure::transaction_participant {
 public:
-    /// Its part of one.
+    /// The shard's part of a transaction.
     struct part {
         redis::request work{};                ///< As redis::pack has it.
         std::shared_ptr<std::string> reply{}; ///< To PREPARE.
@@ -115,11 +115,12 @@ private:
 
 /** Requests of several shards that take effect together, or none of them.
  *
- *  The shards promise their parts, then a group of all nodes decides. So if a node is lost, the others end what it has left.
+ * The shards prepare their parts, and then a group of all nodes decides. So if a node is lost, the
+ * others finish its transactions.
  */
 class transactions {
 public:
-    /// What each shard is asked, as redis::pack has it, or what it has replied.
+    /// Each shard's requests or replies, packed by redis::pack.
     using parts = std::map<std::size_t, redis::request>;
     using replies = std::map<std::size_t, std::string>;
 
@@ -132,7 +133,8 @@ public:
             decided_.add("shard " + std::to_string(s), shards_.emplace_back(on, s, ask));
     }
 
-    /// Ends when a majority of nodes is there. Until then transactions of several shards are refused.
+    /// The opening completes when a majority of nodes is up. Until then, transactions of several
+    /// shards are refused.
     void open()
     {
         decided_.async_open([](perdure::error_code ec, perdure::transaction_report const& report) {
@@ -148,7 +150,7 @@ public:
     /// For its members.
     auto& group() const noexcept { return decided_.group(); }
 
-    /// Which of two answers is right, to a question about a key that a transaction holds.
+    /// Finds out which of two answers is right, for a read of a key that a transaction has locked.
     template <class F>
     void choose(shard::answer a, F f) const
     {
@@ -162,7 +164,7 @@ public:
 
     /** Tries again for some seconds if other transactions use the same keys.
      *
-     *  @returns what to tell the client if nothing was done, or nobody knows; else nothing
+     *  @returns the reply for the client if nothing was done or the outcome is unknown; otherwise nothing
      */
     asio::awaitable<std::string> execute(parts all, replies& got)
     {
@@ -185,7 +187,7 @@ public:
     }
 
 private:
-    /// One shard needs nobody's decision.
+    /// A single shard needs no coordinator.
     asio::awaitable<std::string> alone(parts::value_type const& all, replies& got)
     {
         redis::request words{"PREPARE", ""};
