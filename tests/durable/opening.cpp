@@ -273,10 +273,25 @@ TEST_CASE("opening: damage brings back no commands that were cut off", "[durable
             records.push_back(copy.at(at));
         done(error_code(), std::move(records));
     };
-    process p(d, o);
+    // Until a snapshot has the fetched commands, each opening must fetch them again.
+    auto const check = [&](disk& left) {
+        bool const has_snapshot = std::ranges::any_of(left.paths(), [](auto const& path) {
+            return path.starts_with("d/snapshots/snapshot-") && path.ends_with(".snap");
+        });
+        asked = {};
+        process again(left, o);
+        bool const is_whole = !again.open() && again.entries() == 6;
+        return is_whole && (has_snapshot || asked == perdure::position_range{1, 4})
+                   ? std::string()
+                   : "it has asked for " + to_string(asked);
+    };
+    perdure::simulation::crash_search search(d, check, {2, 1, 1});
+    process p(search.files(), o);
     REQUIRE(!p.open());
-    CHECK(asked == perdure::position_range{1, 4});
     CHECK(p.entries() == 6);
+    search.cut();
+    INFO(search.report());
+    CHECK(search.report().ok());
 }
 
 TEST_CASE("opening: a state whose log is gone does not begin anew", "[durable][sim]")
@@ -414,7 +429,7 @@ TEST_CASE("durable: a client continues after first commands that throw", "[durab
     }
 }
 
-TEST_CASE("opening: a state's own salvage does not accept a lost second directory", "[durable]")
+TEST_CASE("opening: a state's own salvage does not accept the loss of either disk", "[durable]")
 {
     using world = perdure::basic_system_world<perdure::faulty_calls>;
     temporary_directory const d;
@@ -445,5 +460,11 @@ TEST_CASE("opening: a state's own salvage does not accept a lost second director
     o.lost_ranges = [](perdure::position_range, auto const& done) { done(errc::closed, {}); };
     CHECK(open_and_write(0) == errc::segment_missing);
     std::filesystem::rename(d / "away", d / "second");
+    std::filesystem::rename(d / "state/log", d / "away");
+    CHECK(open_and_write(0) == errc::segment_missing);
+    o.lost_ranges = nullptr;
+    CHECK(open_and_write(0) == errc::segment_missing);
+    std::filesystem::remove_all(d / "state/log");
+    std::filesystem::rename(d / "away", d / "state/log");
     CHECK(!open_and_write(0));
 }

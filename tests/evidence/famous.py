@@ -16,7 +16,7 @@ FAMOUS = [
         "etcd 20418", "https://github.com/etcd-io/etcd/issues/20418",
         "Stale reads after a process paused, because retries reused a request id."),
     Bug("etcd-13766", "state", "After a restart, a state counts one more command as applied than its snapshot holds.",
-        [("stored + (of_group ? 1 : 0)", "stored + (BUG || of_group ? 1 : 0)")],
+        [("stored + layout.position_offset", "stored + (BUG ? 1 : layout.position_offset)")],
         "etcd 13766", "https://github.com/etcd-io/etcd/issues/13766",
         "Members differed after a crash, because the applied index was not saved atomically with the data."),
     Bug("hashicorp-229", "state", "A snapshot file is not synced before it is renamed.",

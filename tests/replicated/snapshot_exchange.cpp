@@ -114,7 +114,7 @@ struct two_machines {
         detail::durable_codec{
             detail::types_of<cells, std::uint32_t, archive_command_codec<std::uint32_t>>(),
             {},
-            true}
+            detail::snapshot_layout::of_member()}
             .decode(source, image);
         return image;
     }

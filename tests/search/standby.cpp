@@ -323,6 +323,7 @@ private:
                 execute(*primary_, small_command(random), false);
             execute(*primary_, small_command(random), false, done);
         };
+        bool may_be_copying = false;
         for (auto& n : nodes_) { // Each is lost while it catches up.
             if (&n == primary_)
                 continue;
@@ -331,8 +332,11 @@ private:
             n.host.start();
             cluster_.wait([&] { return has_joined(n); }, 5s);
             all.run_for(cluster::span(random, 20ms));
+            may_be_copying |= !n.copy() || !n.copy()->status().following;
             n.host.cut_power();
         }
+        if (may_be_copying) // The primary gives a standby a minute to write a copy.
+            all.run_for(60s);
         auto const newest = primary_->host.paths(perdure::wal_format::segment_suffix).back();
         for (int round = 0; primary_->host.disk().exists(newest); ++round) {
             require(round != 60, "a primary keeps its log for a lost standby");

@@ -48,6 +48,8 @@ public:
     /// The program follows this one from its next start on, or leads if that is itself. Null: it does nothing.
     standby_node const* primary = nullptr;
     std::shared_ptr<backup_store> store;
+    /// A disk with records of its log is not mounted.
+    bool lacks_disk = false;
 
     void install()
     {
@@ -249,6 +251,10 @@ private:
     {
         if (of != generation_)
             return false;
+        if (lacks_disk) {
+            require(ec.failed(), what, " opens without a disk of its log; ", report);
+            return false;
+        }
         require(!ec || is_passing(ec), what, " does not open: ", ec, "; ", report);
         if (ec)
             restart_soon();

@@ -296,6 +296,26 @@ private:
         }
     }
 
+    /// Starts a machine on an empty mount point. The operator then mounts the disk.
+    void start_without(node& n, std::string const& disk, random_stream& random)
+    {
+        note("  ", disk, " on ", n.host.name);
+        n.host.cut_power();
+        if (n.host.disk().exists("disk1/manifest")) {
+            auto const hidden = n.host.files(disk);
+            n.host.replace_files(disk, {});
+            n.lacks_disk = true;
+            n.host.start();
+            cluster_.simulator().run_for(cluster::span(random, 10s));
+            n.host.cut_power();
+            for (auto const& [path, bytes] : n.host.files(disk))
+                require(bytes.empty(), "a program writes to an empty mount point; ", path);
+            n.lacks_disk = false;
+            n.host.replace_files(disk, hidden);
+        }
+        n.host.start();
+    }
+
     /// No disk is lost during an open promotion, because a standby needs a primary to catch up.
     void add_disk_actions()
     {
@@ -323,6 +343,13 @@ private:
                 replace_disk(*back.of, back.files);
             }
             back.of->host.start();
+        });
+        frequent_fault("unmount", 2, [this](random_stream& random) {
+            auto& n = any_node(random);
+            // An opening on a full disk may not have marked the second directory yet.
+            auto const is_second = !storage().log.second_directory.empty() && n.state() &&
+                                   !run_.drew("fill_disk") && random.chance(0.5);
+            start_without(n, is_second ? "disk2/" : "disk1/log/", random);
         });
         cluster_.fault("rot_log", 1, [this](random_stream& random) {
             auto& n = any_node(random);

@@ -70,35 +70,65 @@ struct replaced_state {
     detail::state_directory directory{"s", "second"};
 };
 
+/// Files of which those in "s/log" may be on another disk.
+struct mounted_files : simulation::disk_files {
+    bool has_log_disk;
+
+    void rename(std::string const& from, std::string const& to, rename_mode mode, error_code& ec)
+    {
+        if (has_log_disk && from.starts_with("s/log/") != to.starts_with("s/log/"))
+            ec = make_error_code(boost::system::errc::cross_device_link);
+        else
+            disk_files::rename(from, to, mode, ec);
+    }
+};
+
 } // namespace
 
 TEST_CASE("state directory: a switch to a copy leaves the old state or the new one",
           "[standby][sim]")
 {
     replaced_state s;
+    bool const has_log_disk = GENERATE(false, true);
     auto const check = [&](simulation::disk& left) -> std::string {
-        simulation::disk_files files(left);
+        mounted_files files{simulation::disk_files(left), has_log_disk};
         error_code ec;
         s.directory.finish_switch(files, ec);
         auto const found = files_of_state(left);
         return ec ? ec.message() : found == s.before || found == s.after ? "" : "a mixed state";
     };
     // The process is killed before each operation, and the power may fail during the next start.
-    simulation::disk_files files(s.disk, [&](std::string_view) {
+    simulation::disk_files const killed(s.disk, [&](std::string_view) {
         auto left = s.disk;
         simulation::crash_search search(left, check, {.tries_per_cut = 8, .drawn_per_cut = 2});
         search.cut();
-        auto restarted = search.files();
+        mounted_files restarted{search.files(), has_log_disk};
         error_code ec;
         s.directory.finish_switch(restarted, ec);
         search.cut();
         INFO(search.report());
         CHECK(search.report().ok());
     });
+    mounted_files files{killed, has_log_disk};
     error_code ec;
     s.directory.switch_to_copy(files, ec);
     CHECK(!ec);
     CHECK(files_of_state(s.disk) == s.after);
+}
+
+TEST_CASE("state directory: a switch does not continue while the log's disk is not mounted",
+          "[standby][sim]")
+{
+    replaced_state s;
+    put(s.disk, {{"s/copy/ready", ""}});
+    simulation::disk_files files(s.disk);
+    error_code ec;
+    files.remove("s/log/wal-lock", ec);
+    files.remove("s/log/" + s.segment_1, ec);
+    auto const before = s.disk.paths();
+    s.directory.finish_switch(files, ec);
+    CHECK(ec == errc::acknowledged_data_lost);
+    CHECK(s.disk.paths() == before);
 }
 
 TEST_CASE("state directory: the switch of a released version is finished", "[standby][sim]")

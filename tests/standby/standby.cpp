@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <numeric>
 #include <optional>
@@ -985,4 +986,66 @@ TEST_CASE("standby: it gets a copy if its snapshots are lost", "[standby][sim]")
     m.cluster.restart("b");
     REQUIRE(m.opened(1));
     CHECK(values(m, 1) == up_to(1));
+}
+
+TEST_CASE("standby: it refuses to open while a disk of its log is not mounted", "[standby][sim]")
+{
+    std::string const mount = GENERATE("state/log/", "second/");
+    bool const has_manifest = GENERATE(true, false); // A released version wrote none.
+    CAPTURE(mount, has_manifest);
+    journals m(36, 2);
+    m.storage.log.second_directory = "second";
+    m.storage.log.after_failure = after_failure::continue_elsewhere;
+    m.start();
+    REQUIRE(m.opened(1));
+    REQUIRE(!m.execute(0, 1));
+    m.cluster.crash("b");
+
+    auto& disk = m.cluster.disk("b");
+    auto const files = [&] {
+        std::map<std::string, std::vector<std::byte>> all;
+        for (auto const& path : disk.paths())
+            all[path] = disk.contents(path);
+        return all;
+    };
+    error_code ec;
+    if (!has_manifest)
+        simulation::disk_files(disk).remove("state/manifest", ec);
+    auto const mounted = files();
+    for (auto const& [path, bytes] : mounted)
+        if (path.starts_with(mount))
+            simulation::disk_files(disk).remove(path, ec);
+    auto const unmounted = files();
+    m.cluster.restart("b");
+    REQUIRE(m.wait([&] { return m.at(1) && (m.at(1)->failed || m.at(1)->opened); }));
+    CHECK(m.at(1)->failed ==
+          (mount == "second/" ? errc::segment_missing : errc::acknowledged_data_lost));
+    CHECK_THAT(m.at(1)->failed.what(), Catch::Contains("mount it"));
+    CHECK((files() == unmounted));
+
+    m.cluster.kill("b");
+    for (auto const& [path, bytes] : mounted)
+        if (path.starts_with(mount))
+            disk.put(path, bytes);
+    m.cluster.restart("b");
+    REQUIRE(m.opened(1));
+    REQUIRE(!m.execute(0, 2));
+    CHECK(values(m, 1) == up_to(2));
+}
+
+TEST_CASE("standby: it follows again if its log has lost all segments", "[standby][sim]")
+{
+    journals m(37, 2);
+    m.start();
+    REQUIRE(m.opened(1));
+    REQUIRE(!m.execute(0, 1));
+    m.cluster.crash("b");
+    error_code ec;
+    for (auto const& path : m.cluster.disk("b").paths())
+        if (path.ends_with(".seg"))
+            simulation::disk_files(m.cluster.disk("b")).remove(path, ec);
+    m.cluster.restart("b");
+    REQUIRE(m.opened(1));
+    REQUIRE(!m.execute(0, 2));
+    CHECK(values(m, 1) == up_to(2));
 }

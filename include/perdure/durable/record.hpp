@@ -62,6 +62,11 @@ namespace detail {
 /// Replaces `bytes` with the part of a record that precedes its command.
 inline void assign_record_header(std::vector<std::byte>& bytes, durable_record const& r)
 {
+    if (!r.from && r.key.text.empty() && r.state.empty() && r.apply == 1) { // The usual command.
+        bytes.resize(4);
+        store_little(bytes.data(), std::uint32_t{1} | std::uint32_t{r.version} << 16);
+        return;
+    }
     bytes.resize(durable_record_header_max + 2 + r.key.text.size() + r.state.size());
     span_writer w(bytes);
     if (!r.key.text.empty()) {

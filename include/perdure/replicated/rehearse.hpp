@@ -12,6 +12,7 @@
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/durable/detail/state_recovery.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
@@ -70,13 +71,14 @@ namespace detail {
  */
 class rehearsal {
 public:
-    rehearsal(durable_types const& types, durable_options const& options, std::uint64_t state_every,
+    /// `codec` and `options` outlive it.
+    rehearsal(durable_codec const& codec, durable_options const& options, std::uint64_t state_every,
               std::ostream& digests)
-        : types_(types),
+        : types_(codec.types),
           state_every_(state_every),
           limits_(options.archive),
-          skipped_(options.skip_commands),
-          state_(types, options.sessions),
+          state_(types_, options.sessions),
+          recovery_(options, codec, state_),
           digests_(digests)
     {
         if (types_.beside)
@@ -84,26 +86,24 @@ public:
                 state_.add(type);
     }
 
-    void load(durable_image image, position next) { state_.load(std::move(image), next); }
+    state_recovery<durable_types>& recovery() noexcept { return recovery_; }
     bool refused() const noexcept { return report_.refused != 0; }
 
     void apply(position at, std::span<std::byte const> record)
     {
-        if (refused())
+        if (refused() || recovery_.skip(at))
             return;
         auto const header = decode_durable_record(record);
-        bool const of_another = header && !header->state.empty() && !types_.beside;
-        if (of_another || std::find(skipped_.begin(), skipped_.end(), at) != skipped_.end())
-            return state_.skip(at);
+        if (header && !header->state.empty() && !types_.beside)
+            return state_.skip(at); // It is for another state.
         bool const known = state_.whole();
-        error_code ec, refused;
-        std::string reason;
         auto& command = commands_(types_, record);
         if (known)
             look_before(at, command, record);
-        state_.apply_record(command, at, record, ec, reason, refused);
-        if (refused || state_.broken())
-            return refuse(at, refused ? reason : "made the state's apply throw");
+        error_code refused;
+        auto const ec = recovery_.replay(command, at, record, refused);
+        if (refused)
+            return refuse(at, recovery_.reason);
         if (report_.commands++ == 0)
             report_.first = at;
         report_.last = at;
@@ -189,11 +189,11 @@ private:
         }
     };
 
-    durable_types types_;
+    durable_types const& types_;
     std::uint64_t state_every_; ///< commands
     archive_limits limits_;
-    std::vector<position> skipped_;
     applied_state<durable_types> state_;
+    state_recovery<durable_types> recovery_;
     other_commands<durable_types> commands_;
     std::ostream& digests_;
     rehearsal_report report_;
@@ -203,22 +203,21 @@ private:
 /// If there is no such snapshot, `why` may hold the reason.
 inline std::optional<durable_image> oldest_image(durable_codec const& codec,
                                                  durable_options const& options, position first,
-                                                 position& next, error_code& why)
+                                                 snapshot_info& info, error_code& why)
 {
     asio::io_context io; // Nothing runs on it.
     snapshot_store store(io, state_directory(options.directory).snapshots(), options.snapshots);
     error_code ec;
     for (auto const id : store.ids(ec)) {
         auto const content = store.read(id, ec);
-        auto const at = codec.next_position(content.header().position);
-        if (ec || at < first)
+        if (ec || codec.next_position(content.header().position) < first)
             continue;
         durable_image image;
         segmented_source source(content.bytes());
         translate_decode([&] { codec.decode(source, image); }, why);
         if (why)
             continue;
-        next = at;
+        info.position = content.header().position;
         return image;
     }
     return std::nullopt;
@@ -251,7 +250,7 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
     options.log.read_only = true;
     closed_log_copy<posix_files<>> log({}, options.log, 0);
     log.open(ec);
-    durable_codec codec{types, options.archive, false};
+    bool is_member = false; // The log has a group's entries, instead of commands.
     position first = 0;
     if (!ec)
         read_all(
@@ -259,12 +258,12 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
             [&](position at, std::span<std::byte const> record) {
                 error_code other;
                 decode_log_record(record, other);
-                codec.of_group = !other;
+                is_member = !other;
                 return first = at, false;
             },
             [] {}, ec);
     lone_member member;
-    if (!ec && codec.of_group) {
+    if (!ec && is_member) {
         read_all(
             log,
             [&](position, std::span<std::byte const> record) {
@@ -279,25 +278,27 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
     if (ec)
         return {};
 
-    rehearsal all(types, options, state_every, digests);
-    if (auto const moved = merge_commands(stored.commands, listed_commands(types));
-        !moved.empty()) {
+    durable_codec const codec{types, options.archive,
+                              is_member ? snapshot_layout::of_member() : snapshot_layout()};
+    rehearsal all(codec, options, state_every, digests);
+    if (all.recovery().check_commands(stored.commands)) {
         all.refuse((std::max)(first, position{1}),
-                   "cannot be read: " + text_of_moved(moved, directory.root()));
+                   "cannot be read: " + all.recovery().report.detail);
         return all.finish();
     }
     position next = 1;
     log_point point;
     error_code why;
-    if (auto image = oldest_image(codec, options, first, next, why)) {
-        if (codec.of_group)
+    snapshot_info info;
+    if (auto image = oldest_image(codec, options, first, info, why)) {
+        if (is_member)
             point = decode_log_point(image->resume, ec);
-        all.load(std::move(*image), next);
+        next = all.recovery().load(std::move(*image), info);
     }
     if (first > next)
         all.refuse(next, why ? "is only in snapshots, which cannot be loaded: " + why.message()
                              : "is lost here, and there is no snapshot that has it");
-    if (!codec.of_group)
+    if (!is_member)
         read_all(
             log,
             [&](position at, std::span<std::byte const> record) {
@@ -310,7 +311,7 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
             [] {}, ec);
     auto const& entries = member.log();
     // The last ones may not be chosen yet. Most likely they will be.
-    for (auto i = next; codec.of_group && i <= entries.length() && !ec && !all.refused(); ++i) {
+    for (auto i = next; is_member && i <= entries.length() && !ec && !all.refused(); ++i) {
         auto const& e = entries[i];
         if (e.kind == entry_kind::lost && i > entries.chosen())
             break;

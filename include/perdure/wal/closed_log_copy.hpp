@@ -65,7 +65,8 @@ public:
         auto const notes = ec ? detail::lock_notes() : lock_.read(ec);
         detail::second_directory second;
         if (!ec)
-            second = detail::second_directory(files_, options_.second_directory, notes, ec);
+            second = detail::second_directory(files_, options_.directory, options_.second_directory,
+                                              notes, ec);
         source_ = detail::directory_source<Files>(files_, {options_.directory, second.to_read()});
         if (!ec)
             source_.list(ec);

@@ -56,6 +56,9 @@ struct recovery_options {
     /// Segments that end before this position may be missing, because a trim has removed them on a
     /// full disk. The log's lock file has it.
     position removed_before = 0;
+    /// Salvage takes the positions in recovery_report::uncertain for lost, and keeps none of their
+    /// records.
+    bool drops_uncertain = false;
 };
 
 } // namespace perdure

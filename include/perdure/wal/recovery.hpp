@@ -6,6 +6,7 @@
 
 #include <perdure/wal/detail/log_end.hpp>
 #include <perdure/wal/detail/log_path.hpp>
+#include <perdure/wal/detail/log_rewriting.hpp>
 #include <perdure/wal/detail/lost_link.hpp>
 #include <perdure/wal/recovered_log.hpp>
 #include <perdure/wal/segment_survey.hpp>
@@ -59,8 +60,8 @@ public:
     {
         out_.report.mode = options_.mode;
         decide();
-        if (options_.found && options_.mode == recovery_mode::salvage)
-            fill();
+        if (options_.found && options_.mode == recovery_mode::salvage && !out_.error)
+            detail::count_found(*options_.found, out_);
         // What could not be read is not known to be lost.
         if (survey_.io_error() && options_.mode != recovery_mode::salvage)
             out_.error = survey_.io_error();
@@ -96,69 +97,26 @@ public:
         wanted.last = (std::min)(wanted.last, out_.last);
         if (wanted.empty() && out_.next_link.last < out_.last)
             return;
-        position next = wanted.first;
-        error_code found_ec;
-        auto skip_to = [&](position p) {
-            if (options_.found && next < p && !found_ec)
-                options_.found->read(
-                    {next, p - 1},
-                    [&](position at, std::span<std::byte const> bytes) {
-                        if (at > next)
-                            gap(position_range{next, at - 1});
-                        record(at, bytes);
-                        next = at + 1;
-                    },
-                    found_ec);
-            if (next < p)
-                gap(position_range{next, p - 1});
-            next = p;
-        };
+        detail::gap_filler<Record, Gap> out{record, gap, options_.found, wanted.first};
         auto emit = [&](position p, std::span<std::byte const> bytes) {
-            if (p < next || p > (std::min)(rewrite_last_, wanted.last))
-                return;
-            skip_to(p);
-            record(p, bytes);
-            next = p + 1;
+            if (p <= (std::min)(rewrite_last_, wanted.last) && !dropped_.contains(p))
+                out.add(p, bytes);
         };
-        if (rewrite_begin_ < rewrite_end_) {
-            segment_scanner scanner =
-                rewrite_begin_ == wal_format::page_bytes
-                    ? segment_scanner(head().header)
-                    : segment_scanner(head().header, rewrite_begin_, out_.next_link.last,
-                                      out_.next_link.digest);
-            segment_window<Source> window(*source_, head().header.sequence, rewrite_end_);
-            while (scanner.offset() < rewrite_end_) {
-                auto const bytes = window.at(scanner.offset(), scanner.wanted(), ec);
-                if (ec)
-                    return;
-                auto const status = scanner.next(bytes, window.at_end());
-                if (status == segment_scanner::status::more)
-                    continue;
-                if (status != segment_scanner::status::group) {
-                    ec = errc::checksum_mismatch;
-                    return;
-                }
-                auto group = scanner.group();
-                unpacker_.forget();
-                if (!unpacker_.unpack(head().header, group)) {
-                    ec = errc::checksum_mismatch;
-                    return;
-                }
-                written_ms_ = group.seal.written_ms;
-                for_each_record(group, emit);
-            }
-            written_ms_ = 0;
-            if (scanner.digest() != head_scan_.end.digest) {
-                ec = errc::checksum_mismatch;
-                return;
-            }
-        }
-        if (salvage_)
+        auto const emit_group = [&](auto const& group) {
+            written_ms_ = group.seal.written_ms;
+            for_each_record(group, emit);
+        };
+        if (rewrite_begin_ < rewrite_end_)
+            detail::read_again(*source_, head().header,
+                               {rewrite_begin_, out_.next_link.last, out_.next_link.digest},
+                               head_scan_.end, unpacker_, emit_group, ec);
+        written_ms_ = 0;
+        if (salvage_ && !ec)
             search(salvage_step_, salvage_offset_, nullptr, emit, ec, wanted);
         if (!ec)
-            skip_to(wanted.last + 1);
+            out.skip_to(wanted.last + 1);
         if (!ec)
-            ec = found_ec;
+            ec = out.ec;
     }
     /// While for_each_rewritten passes a record: its wal_format::seal::written_ms, 0 if unknown.
     std::uint64_t written_ms() const { return written_ms_; }
@@ -342,6 +300,8 @@ private:
             return;
         }
 
+        if (options_.drops_uncertain && mode == recovery_mode::salvage && !uncertain_.empty())
+            drop_uncertain();
         wreck_findings found;
         error_code ec;
         auto ignore = ignore_record;
@@ -370,7 +330,8 @@ private:
         }
 
         report.outcome = recovery_outcome::damaged;
-        bool const in_head = has_head() && damage_step_ + 1 == path_.size();
+        bool const in_head = has_head() && damage_step_ + 1 == path_.size() &&
+                             (dropped_.empty() || out_.chain.size() == path_.size());
         if (in_head)
             keep_up_to(cut_at(found.durable), head_scan_.end);
         else
@@ -395,6 +356,8 @@ private:
         report.uncertain = {(std::max)(uncertain_.first, report.recovered.first),
                             (std::min)(uncertain_.last, report.recovered.last)};
         out_.uncertain = !report.uncertain.empty();
+        if (out_.uncertain && !dropped_.empty())
+            detail::add_range(report.lost, report.uncertain);
         if (in_chain(path_[damage_step_].sequence))
             out_.damaged = path_[damage_step_].sequence;
         for (std::size_t i = damage_step_; i != path_.size(); ++i)
@@ -453,23 +416,19 @@ private:
                           (std::max)(uncertain_.last, r.last)};
     }
 
-    // What was found is not lost, and may go on behind the log's end.
-    void fill()
+    // Moves the damage back to the first segment that has uncertain records, so that none stays.
+    void drop_uncertain()
     {
-        if (out_.error)
+        dropped_ = uncertain_;
+        given_ = (std::max)(given_, damage_at_.last);
+        auto kept = out_.chain.begin();
+        while (kept != out_.chain.end() && kept->positions.last < dropped_.first)
+            ++kept;
+        if (kept == out_.chain.end())
             return;
-        std::vector<position_range> missing;
-        auto const look = [&](position_range r) {
-            auto const still = options_.found->missing_from(r);
-            missing.insert(missing.end(), still.begin(), still.end());
-        };
-        for (auto const& r : out_.report.lost)
-            look(r);
-        if (auto const last = options_.found->last(); last > out_.last) {
-            look({out_.last + 1, last});
-            out_.report.recovered.last = out_.last = last;
-        }
-        out_.report.lost = std::move(missing);
+        damage_step_ = static_cast<std::size_t>(kept - out_.chain.begin());
+        damage_at_ = {wal_format::page_bytes, kept->link.last, kept->link.digest};
+        out_.chain.erase(kept, out_.chain.end());
     }
 
     // In the damaged newest segment, the last group that is durable for certain.
@@ -626,6 +585,7 @@ private:
     mark damage_at_;
     position_range uncertain_; ///< Of all segments before a lost link; see segment_bound.
     position given_ = 0;       ///< Likewise.
+    position_range dropped_;   ///< See recovery_options::drops_uncertain.
     std::uint64_t rewrite_begin_ = 0;
     std::uint64_t rewrite_end_ = 0;
     position rewrite_last_ = 0;

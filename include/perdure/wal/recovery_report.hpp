@@ -157,6 +157,16 @@ struct recovery_report {
     friend bool operator==(recovery_report const&, recovery_report const&) = default;
 };
 
+namespace detail {
+
+/// Whether the log may have records in a second directory that is missing. `detail` explains it.
+inline bool lacks_second_directory(recovery_report const& r) noexcept
+{
+    return r.proof == recovery_proof::lost_file && r.segment.empty() && !r.detail.empty();
+}
+
+} // namespace detail
+
 inline std::string to_string(position_range r)
 {
     if (r.empty())

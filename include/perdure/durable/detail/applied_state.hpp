@@ -148,19 +148,18 @@ public:
                 ec);
     }
 
-    /// Applies a record during replay, and decodes it into `command`. On failure, `ec` and `reason`
-    /// say why.
-    void replay(any_command& command, position at, std::span<std::byte const> bytes,
-                std::string& reason, error_code& ec)
+    /// Applies a record during replay, and decodes it into `command`. Returns why it has no result.
+    /// If the replay cannot continue, `ec` and `reason` say why.
+    error_code replay(any_command& command, position at, std::span<std::byte const> bytes,
+                      std::string& reason, error_code& ec)
     {
-        error_code ignored;
-        apply_record(command, at, bytes, ignored, reason, ec);
-        if (ec)
-            return;
-        if (broken_) {
+        error_code result;
+        apply_record(command, at, bytes, result, reason, ec);
+        if (!ec && broken_) {
             ec = code_of(thrown_, errc::apply_threw);
             reason = "made the state's apply throw: " + text_of(thrown_);
         }
+        return result;
     }
 
     /** Applies a record in the same way on every copy, whatever its options. `command` receives the

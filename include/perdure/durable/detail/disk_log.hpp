@@ -92,6 +92,8 @@ public:
 
     void open(durable_report& report, done_function done) override
     {
+        // If they stayed in the repaired log, the next opening would take them for certain.
+        records_->drop_uncertain();
         records_->open(this->weak_from_this(),
                        [self = this->shared_from_this(), &report,
                         done = std::move(done)](error_code ec, recovery_report const& found) {
@@ -121,19 +123,18 @@ public:
                                ? errc::no_good_snapshot
                                : errc::acknowledged_data_lost);
         }
-        if (first_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
-            return refuse_gap();
         auto const& uncertain = report.log.uncertain;
         if (!uncertain.empty() && !lost_ranges_ && (first_scan_ || uncertain.last >= next)) {
             report.detail = "damage hides where a segment ends, so commands that were cut off "
                             "could count again: restore a backup";
             return started(errc::acknowledged_data_lost);
         }
+        if (first_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
+            return refuse_gap();
         // Salvage also accepts the loss of a second directory, whose records it cannot list.
         bool const is_own_salvage =
             lost_ranges_ || (first_scan_ && options_.mode == recovery_mode::tail);
-        if (is_own_salvage && report.log.proof == recovery_proof::lost_file &&
-            report.log.segment.empty() && !report.log.detail.empty()) {
+        if (is_own_salvage && lacks_second_directory(report.log)) {
             report.detail = report.log.detail;
             return started(errc::segment_missing);
         }
@@ -147,7 +148,7 @@ public:
         records_->replay(
             first,
             [self = this->shared_from_this()](position at, std::span<std::byte const> record) {
-                // Uncertain records are left out, so that they are fetched like lost ones.
+                // A log of the program's own may have kept its uncertain records.
                 if (self->owner_ && !self->report_->log.uncertain.contains(at) &&
                     self->gaps_.accept(at, record))
                     self->pass_on(at, record);

@@ -102,14 +102,36 @@ void save_front(Archive& ar, std::uint16_t version, durable_image const& image, 
     ar << static_cast<std::uint8_t>(sliced ? 1 : 0);
 }
 
+/// The two layouts that snapshots have on disk: docs/formats/durable.md.
+struct snapshot_layout {
+    std::uint32_t codec = slices_codec::id();
+    /// The header's position plus this is the first position that the snapshot lacks.
+    position position_offset = 0;
+    bool has_resume = false;
+    bool has_named_states = false;
+
+    /// The layout of a group's members. The default is that of a state on one disk.
+    static constexpr snapshot_layout of_member() noexcept
+    {
+        return {bytes_codec::id(), 1, true, true};
+    }
+};
+
 struct durable_codec {
     durable_types types{};
     archive_limits limits{};
-    bool of_group = false; ///< Images have something to resume.
+    snapshot_layout layout{};
 
-    std::uint32_t id() const noexcept { return of_group ? bytes_codec::id() : slices_codec::id(); }
-    /// The first position that a snapshot lacks. A group's snapshot names its last entry instead.
-    position next_position(std::uint64_t stored) const noexcept { return stored + (of_group ? 1 : 0); }
+    std::uint32_t id() const noexcept { return layout.codec; }
+    /// Converts between a header's position and the first position that the snapshot lacks.
+    position next_position(std::uint64_t stored) const noexcept
+    {
+        return stored + layout.position_offset;
+    }
+    std::uint64_t stored_position(position next) const noexcept
+    {
+        return next - layout.position_offset;
+    }
     static constexpr std::uint32_t version() noexcept { return 1; }
     static constexpr bool reads(std::uint32_t v) noexcept { return v == 1; }
 
@@ -131,7 +153,7 @@ struct durable_codec {
         portable_iarchive ar(source, limits);
         std::uint16_t version = 0;
         std::uint8_t form = 0;
-        if (of_group) {
+        if (layout.has_resume) {
             std::uint32_t size = 0;
             ar >> size;
             if (size > ar.remaining())
@@ -151,7 +173,7 @@ struct durable_codec {
         ar >> image.complete;
         if (image.sliced)
             image.sessions_when_complete.load(ar);
-        if (of_group && ar.remaining() != 0)
+        if (layout.has_named_states && ar.remaining() != 0)
             load_beside(ar, *image.loaded);
         if (ar.remaining() != 0)
             throw_archive_error(errc::malformed, "bytes are left over behind the state");

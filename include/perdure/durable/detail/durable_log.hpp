@@ -35,6 +35,8 @@ public:
     using done_function = std::function<void(error_code)>;
 
     virtual ~durable_log() = default;
+    /// See recovery_options::drops_uncertain. Call it before open().
+    virtual void drop_uncertain() {}
     /// See log_engine::defer_writing. `listener` receives the outcome of each append.
     virtual void open(std::weak_ptr<log_listener> listener, opened_function) = 0;
     /// Updates the report of open(), which stays valid until `done` is called.
@@ -129,6 +131,7 @@ public:
     {
     }
 
+    void drop_uncertain() override { engine().drop_uncertain(); }
     void open(std::weak_ptr<log_listener> listener, opened_function f) override
     {
         engine().listen(std::move(listener));

@@ -116,7 +116,7 @@ public:
                    std::uint16_t version) const override
     {
         auto const append = [&](std::span<std::byte const> bytes) {
-            if (!(is_archived && is_plain_command<Command>)&&!decoded(bytes, version))
+            if (!can_load(bytes, version))
                 throw boost::system::system_error(explained(
                     errc::cannot_encode, "the command's type cannot load what it has saved"));
             record.insert(record.end(), bytes.begin(), bytes.end());
@@ -188,6 +188,24 @@ private:
                                               "the codec writes only the newest version");
         }
         return Codec::encode(*command);
+    }
+    static bool can_load([[maybe_unused]] std::span<std::byte const> bytes,
+                         [[maybe_unused]] std::uint16_t version)
+    {
+        if constexpr (is_archived && is_plain_command<Command>) {
+            return true;
+        } else if constexpr (is_archived && !has_previous_version<Command>) {
+            try { // As decoded() does, without moving the command twice.
+                Command read{};
+                memory_source source(bytes);
+                portable_codec{}.decode(source, read);
+                return version == codec_version<Codec>();
+            } catch (std::exception const&) {
+                return false;
+            }
+        } else {
+            return decoded(bytes, version).has_value();
+        }
     }
     static std::optional<Command> decoded(std::span<std::byte const> bytes, std::uint16_t version)
     {

@@ -137,16 +137,22 @@ public:
             write_manifest(files, *found.manifest, true, ec);
     }
 
-    /// Whether there is a log to open.
+    /// Whether there is a log to open, even a damaged one. If not, the directory is new.
+    /// @par Errors  acknowledged_data_lost: other files prove that it had a log.
     template <class Files>
     bool has_log(Files& files, error_code& ec) const
     {
-        auto const entries = files.list(log(), ec);
-        if (ec == boost::system::errc::no_such_file_or_directory)
-            ec = {};
-        return std::ranges::any_of(entries, [](directory_entry const& e) {
-            return e.name.ends_with(wal_format::segment_suffix);
-        });
+        // The lock file has the log's identity, even if all segments are in the second directory.
+        for (auto const& e : files.list(log(), ec))
+            if (e.name.ends_with(wal_format::segment_suffix) ||
+                (e.name == wal_format::lock_name && e.size != 0))
+                return true;
+        if (ec && !is_missing(ec))
+            return false;
+        if (exists(files, path(manifest_name), ec) || (!ec && exists(files, path("epochs"), ec)) ||
+            (!ec && !snapshot_files::snapshots_in(files, snapshots()).empty()))
+            ec = missing_log();
+        return false;
     }
 
     /// The last record that a snapshot covers. 0 if there is none.
@@ -191,6 +197,8 @@ public:
     void switch_to_copy(Files& files, error_code& ec) const
     {
         auto held = lock(files, ec);
+        if (!ec) // finish_switch() recognises the log's disk by the lock file.
+            files.sync_directory(log(), ec);
         if (!ec)
             write_small_file(files, copy().root(), "ready", {}, ec);
         if (!ec)
@@ -213,6 +221,11 @@ public:
     void finish_switch(Files& files, error_code& ec) const
     {
         if (!is_switching(files, ec))
+            return;
+        // The switch of a released version removes the lock file, and its copy has no manifest.
+        if (exists(files, copy().path(manifest_name), ec) && !exists(files, lock_path(), ec) && !ec)
+            ec = missing_log();
+        if (ec)
             return;
         auto held = lock(files, ec);
         if (!ec)
@@ -278,6 +291,16 @@ private:
         position next; ///< The first record after it. 0: its header is damaged.
     };
 
+    std::string lock_path() const { return log() + '/' + std::string(wal_format::lock_name); }
+
+    error_code missing_log() const
+    {
+        return explained(errc::acknowledged_data_lost,
+                         root_ + " has a state, but " + log() +
+                             " has no log: mount it, or empty the state's directory to get a new "
+                             "copy");
+    }
+
     /// Adds the entries and alternatives that only `more` has. Returns whether there were any.
     static bool extend(std::vector<listed_command>& commands,
                        std::vector<listed_command> const& more)
@@ -319,8 +342,7 @@ private:
         typename Files::file file;
         files.create_directories(log(), ec);
         if (!ec)
-            file =
-                files.open(log() + '/' + std::string(wal_format::lock_name), open_mode::create, ec);
+            file = files.open(lock_path(), open_mode::create, ec);
         if (!ec)
             file.lock(ec);
         return file;
@@ -342,6 +364,22 @@ private:
             files.sync_directory(directory, ec);
     }
 
+    /// `to` may be on another disk. A crash then leaves the source, so the move is repeated.
+    template <class Files>
+    static void move_file(Files& files, std::string const& from, std::string const& to,
+                          directory_entry const& e, error_code& ec)
+    {
+        files.rename(from + '/' + e.name, to + '/' + e.name, rename_mode::replace, ec);
+        if (ec != boost::system::errc::cross_device_link)
+            return;
+        if (auto source = files.open(from + '/' + e.name, open_mode::read, ec); !ec)
+            snapshot_files::copy_file(files, source, e.size, to + '/' + e.name, ec);
+        if (!ec)
+            files.sync_directory(to, ec);
+        if (!ec)
+            files.remove(from + '/' + e.name, ec);
+    }
+
     template <class Files>
     static void move_files(Files& files, std::string const& from, std::string const& to,
                            error_code& ec)
@@ -352,7 +390,7 @@ private:
         for (auto const& e : files.list(from, ec))
             if (!ec && !e.is_directory && e.name != "LOCK" && e.name != wal_format::lock_name &&
                 e.name != "moving")
-                files.rename(from + '/' + e.name, to + '/' + e.name, rename_mode::replace, ec);
+                move_file(files, from, to, e, ec);
         if (!ec)
             files.sync_directory(to, ec);
         if (!ec)

@@ -5,11 +5,11 @@
 #define PERDURE_DURABLE_DETAIL_STATE_OPENING_HPP
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/failure_history.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
+#include <perdure/durable/detail/state_recovery.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
@@ -21,7 +21,6 @@
 
 #include <boost/system/errc.hpp>
 
-#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -159,15 +158,11 @@ private:
             });
     }
 
-    /// A program that reads old commands as other ones would come to another state.
     void check_commands()
     {
         auto& commands = parts_.manifest.commands = stored_.commands;
-        auto const moved = merge_commands(commands, listed_commands(parts_.codec.types));
-        if (!moved.empty()) {
-            report_.detail = text_of_moved(moved, parts_.options.directory);
-            return end(errc::wrong_type);
-        }
+        if (auto const ec = recovery_.check_commands(commands))
+            return end(ec);
         commands_changed_ = !stored_.has_commands_file || commands != stored_.commands;
         load_snapshot();
     }
@@ -209,11 +204,9 @@ private:
         position next = 1;
         std::vector<std::byte> resume;
         if (image) {
-            report_.loaded = info;
-            next = parts_.codec.next_position(info.position);
             history_ = image->history;
             resume = image->resume;
-            parts_.state.load(std::move(*image), next);
+            next = recovery_.load(std::move(*image), info);
             parts_.trials->loaded(info.raw_size);
         }
         parts_.log->arrived(next - 1, parts_.state.digest());
@@ -223,20 +216,11 @@ private:
 
     void replay(decided_command const& c, error_code& ec)
     {
-        auto const& skipped = parts_.options.skip_commands;
-        if (std::find(skipped.begin(), skipped.end(), c.at) != skipped.end()) {
-            ++report_.commands_skipped;
-            return parts_.state.skip(c.at);
-        }
-        std::string reason;
-        parts_.state.replay(parts_.command_for(c.record), c.at, c.record, reason, ec);
-        if (ec) {
-            report_.detail = "record " + std::to_string(c.at) + " of the log " + reason;
-            report_.refused = c.at;
+        if (recovery_.skip(c.at))
             return;
-        }
+        recovery_.replay(parts_.command_for(c.record), c.at, c.record, ec);
         replayed_bytes_ += c.record.size();
-        if (++report_.commands_replayed % 4096 == 0)
+        if (!ec && report_.commands_replayed % 4096 == 0)
             progress(durable_progress::stage::replaying, c.at + 1, until_);
     }
 
@@ -290,7 +274,8 @@ private:
     std::weak_ptr<void> runner_;
     done_function done_;
 
-    durable_report report_;
+    state_recovery<durable_types> recovery_{parts_.options, parts_.codec, parts_.state};
+    durable_report& report_ = recovery_.report;
     state_directory::identity stored_;
     bool commands_changed_ = false;
     bool manifest_is_unsaved_ = false;

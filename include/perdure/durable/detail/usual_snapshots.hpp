@@ -90,8 +90,7 @@ private:
     void start(snapshot_save& op, std::uint64_t position, saved_function f)
     {
         op.waiting.push(std::move(f));
-        // A group counts by the last entry that the state holds, and not by the next one.
-        op.start(codec_.of_group ? position - 1 : position, codec_.id(), codec_.version());
+        op.start(codec_.stored_position(position), codec_.id(), codec_.version());
     }
 
     std::shared_ptr<snapshot_engine> store_;

@@ -115,7 +115,7 @@ private:
         snapshots_ = std::make_unique<usual_snapshots<durable_codec>>(
             make_snapshot_engine(world_, options_.directory + "/snapshots",
                                  options_.storage.snapshots),
-            durable_codec{types_, options_.storage.archive, true});
+            durable_codec{types_, options_.storage.archive, snapshot_layout::of_member()});
         state_->save_to(*snapshots_, encode(point_),
                         [me = this->shared_from_this()](error_code ec, snapshot_info const&) {
                             if (ec)

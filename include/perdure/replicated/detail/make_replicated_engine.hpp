@@ -30,7 +30,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     storage.skip_commands.clear();
     storage.on_progress = nullptr;
     wait_for_space(storage, "the log of this member");
-    durable_codec codec{types, storage.archive, true};
+    durable_codec codec{types, storage.archive, snapshot_layout::of_member()};
     codec.types.beside = std::make_shared<std::map<std::string, durable_types>>();
     auto const trials = try_snapshots(storage, codec);
     auto const log = std::make_shared<group_log<World>>(world, options, codec, trials);

@@ -87,6 +87,8 @@ public:
      *  Closing or destroying it now changes nothing, and releases the lock.
      */
     virtual void defer_writing() = 0;
+    /// See recovery_options::drops_uncertain. Call it before open().
+    virtual void drop_uncertain() = 0;
     virtual void open(open_handler, asio::any_io_executor) = 0;
     /** The second step makes all changes, and completes with the final report. No replay may be
      *  under way. After an error the log is closed, unchanged and unlocked.

@@ -51,7 +51,8 @@ public:
     }
 
     /// What opening in mode salvage fills in; it outlives the opening.
-    void fill_from(found_records& found) { found_ = &found; }
+    void fill_from(found_records& found) { salvage_.found = &found; }
+    void drop_uncertain() { salvage_.drops_uncertain = true; }
 
     /** The first step of opening: locks and reads the log, and changes no file. The owner may
      *  replay the result if it says so with `serves`.
@@ -62,7 +63,7 @@ public:
     opened_log read(Files& fs, wal_options const& o, opening_entropy const& entropy, bool serves,
                     error_code& ec)
     {
-        opening_.emplace(o, entropy, segments_, lock_, found_);
+        opening_.emplace(o, entropy, segments_, lock_, salvage_);
         opening_->take(fs, ec);
         if (!ec)
             opening_->read(fs, ec);
@@ -440,7 +441,7 @@ private:
     segment_maker<Files> segments_;
     group_builder packed_;
     std::string ending_in_;
-    found_records* found_ = nullptr;
+    salvage_settings salvage_;
     log_lock<Files> lock_;
     // Touched by whoever writes: one at a time.
     file active_;

@@ -71,6 +71,12 @@ void write_again(File& f, wal_format::segment_header const& segment, log_mark co
         ec = errc::checksum_mismatch;
 }
 
+/// The fields of recovery_options that wal_options lacks.
+struct salvage_settings {
+    found_records* found = nullptr;
+    bool drops_uncertain = false;
+};
+
 /* One opening of a log, in steps that may run in different file jobs:
  *
  *     take() --> read() --> write()
@@ -83,10 +89,10 @@ class log_opening {
 public:
     using file = typename Files::file;
 
-    /// `maker`, `lock` and `found` outlive this object.
+    /// `maker` and `lock` outlive this object.
     log_opening(wal_options options, opening_entropy const& entropy, segment_maker<Files>& maker,
-                log_lock<Files>& lock, found_records* found)
-        : o_(std::move(options)), entropy_(entropy), maker_(&maker), lock_(&lock), found_(found)
+                log_lock<Files>& lock, salvage_settings salvage)
+        : o_(std::move(options)), entropy_(entropy), maker_(&maker), lock_(&lock), salvage_(salvage)
     {
         out.report.mode = o_.mode;
     }
@@ -140,7 +146,8 @@ public:
         out.sequence_max = log.sequence_max;
         out.lacks = segment_size(o_, log.next_link.used_bytes);
         out.proven = log.proven;
-        if (found_ && out.report.outcome == recovery_outcome::damaged && out.report.lost.empty())
+        if (salvage_.found && out.report.outcome == recovery_outcome::damaged &&
+            out.report.lost.empty())
             out.report.outcome = recovery_outcome::recovered;
         if (log.sequence_max >= sequence_limit) {
             ec = errc::malformed;
@@ -212,7 +219,7 @@ private:
         notes_ = lock_->read(ec);
         if (failed(lock_path(), ec))
             return;
-        second_ = second_directory(*fs_, o_.second_directory, notes_, ec);
+        second_ = second_directory(*fs_, o_.directory, o_.second_directory, notes_, ec);
         if (failed(o_.second_directory, ec))
             return;
         maker_->make_in({o_.directory, second_.to_read()});
@@ -225,10 +232,10 @@ private:
         if (failed(source.failed_in(), ec))
             return;
         source.use(*fs_);
-        reading_ = new_shared<log_reading<Files>>(std::move(source),
-                                                  recovery_options{o_.mode, o_.verify_everything,
-                                                                   notes_.log, o_.packing, o_.type,
-                                                                   found_, notes_.removed_before});
+        reading_ = new_shared<log_reading<Files>>(
+            std::move(source),
+            recovery_options{o_.mode, o_.verify_everything, notes_.log, o_.packing, o_.type,
+                             salvage_.found, notes_.removed_before, salvage_.drops_uncertain});
         auto& log = reading_->log();
         // The loss of the second directory leaves nothing to salvage.
         is_salvaged_ =
@@ -531,7 +538,7 @@ private:
     opening_entropy entropy_;
     segment_maker<Files>* maker_;
     log_lock<Files>* lock_;
-    found_records* found_;
+    salvage_settings salvage_;
     Files* fs_ = nullptr; // Of the step that runs.
     lock_notes notes_;
     second_directory second_;

@@ -54,6 +54,7 @@ public:
     // -- opening and closing
 
     void defer_writing() override { first_steps_ = opening_steps::read; }
+    void drop_uncertain() override { disk->drop_uncertain(); }
     void open(open_handler handler, asio::any_io_executor ex) override
     {
         run_opening(first_steps_, std::move(handler), std::move(ex));

@@ -12,6 +12,7 @@
 
 #include <boost/system/errc.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -30,21 +31,30 @@ public:
 
     /// Lists `path`, which is empty if the options name no second directory.
     template <class Files>
-    second_directory(Files& fs, std::string path, lock_notes const& notes, error_code& ec)
+    second_directory(Files& fs, std::string const& first, std::string path, lock_notes const& notes,
+                     error_code& ec)
         : path_(std::move(path)), token_(notes.second_token), is_needed_(notes.uses_second)
     {
         ec = {};
         if (path_.empty())
             return;
-        bool has_segments = false;
+        bool has_segments = false, has_marker = false;
         for (auto const& entry : fs.list(path_, ec)) {
             is_marked_ = is_marked_ || entry.name == marker_name(token_);
+            has_marker = has_marker || entry.name.starts_with(marker_prefix);
             has_segments = has_segments || wal_format::segment_sequence(entry.name);
         }
         exists_ = !ec;
         if (ec == boost::system::errc::no_such_file_or_directory)
             ec = {};
         is_foreign_ = token_ != 0 && !is_marked_ && has_segments;
+        // The first disk may be the missing one. It has the newest records after each opening.
+        if (ec || notes.log || !has_marker || !has_segments)
+            return;
+        lacks_first_ = std::ranges::none_of(fs.list(first, ec), [](directory_entry const& e) {
+            return e.name.ends_with(wal_format::segment_suffix);
+        });
+        is_needed_ = is_needed_ || lacks_first_;
     }
 
     /// The directory whose segments belong to the log. Empty if there is none.
@@ -108,13 +118,18 @@ public:
     }
 
 private:
+    static constexpr char const* marker_prefix = "wal-second-";
+
     static std::string marker_name(std::uint64_t token)
     {
-        return "wal-second-" + std::to_string(token);
+        return marker_prefix + std::to_string(token);
     }
 
     std::string explanation() const
     {
+        if (lacks_first_)
+            return "the log has continued in " + path_ +
+                   ", but its first directory is empty; mount its disk";
         if (path_.empty())
             return "the log may have continued in a second directory, and "
                    "wal_options::second_directory names none";
@@ -131,6 +146,7 @@ private:
     bool is_marked_ = false;
     bool is_foreign_ = false;
     bool is_lost_ = false;
+    bool lacks_first_ = false;
 };
 
 } // namespace perdure::detail

@@ -1,0 +1,94 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_STATE_RECOVERY_HPP
+#define PERDURE_DURABLE_DETAIL_STATE_RECOVERY_HPP
+
+#include <perdure/durable/detail/applied_state.hpp>
+#include <perdure/durable/detail/command_alternatives.hpp>
+#include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/options.hpp>
+#include <perdure/durable/report.hpp>
+#include <perdure/error.hpp>
+#include <perdure/wal/position.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// The steps of an opening that decide which state results from stored data, or why none does. They
+/// do no I/O. state_opening and rehearse() both take them, so a rehearsal predicts an opening.
+template <class Types>
+class state_recovery {
+public:
+    /// All outlive this object.
+    state_recovery(durable_options const& options, durable_codec const& codec,
+                   applied_state<Types>& state) noexcept
+        : options_(options), codec_(codec), state_(state)
+    {
+    }
+
+    durable_report report;
+    /// Why report.refused was refused. It follows "record 17 of the log".
+    std::string reason;
+
+    /// Adds this program's commands to the stored ones.
+    /// @par Errors  wrong_type: it would read old commands as other ones.
+    error_code check_commands(std::vector<listed_command>& stored)
+    {
+        auto const moved = merge_commands(stored, listed_commands(codec_.types));
+        if (moved.empty())
+            return {};
+        report.detail = text_of_moved(moved, options_.directory);
+        return errc::wrong_type;
+    }
+
+    /// Returns the first position that the snapshot lacks.
+    position load(durable_image&& image, snapshot_info const& info)
+    {
+        report.loaded = info;
+        auto const next = codec_.next_position(info.position);
+        state_.load(std::move(image), next);
+        return next;
+    }
+
+    /// Passes over the record if the options say so, and then returns true.
+    bool skip(position at)
+    {
+        auto const& skipped = options_.skip_commands;
+        if (std::find(skipped.begin(), skipped.end(), at) == skipped.end())
+            return false;
+        ++report.commands_skipped;
+        state_.skip(at);
+        return true;
+    }
+
+    /// Applies a record, and leaves its result in `command`. Returns why it has no result.
+    /// @param refused  why the state cannot be opened
+    error_code replay(any_command& command, position at, std::span<std::byte const> record,
+                      error_code& refused)
+    {
+        auto const ec = state_.replay(command, at, record, reason, refused);
+        if (refused) {
+            report.detail = "record " + std::to_string(at) + " of the log " + reason;
+            report.refused = at;
+        } else {
+            ++report.commands_replayed;
+        }
+        return ec;
+    }
+
+private:
+    durable_options const& options_;
+    durable_codec const& codec_;
+    applied_state<Types>& state_;
+};
+
+} // namespace perdure::detail
+
+#endif
