@@ -3,6 +3,7 @@
 
 // Groups under an operator's calls and mistakes, and with disks that are lost, damaged or set back.
 
+#include "replicated/site.hpp"
 #include "support/catch.hpp"
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
@@ -19,171 +20,7 @@
 #include <utility>
 #include <vector>
 
-using namespace perdure;
-using namespace std::chrono_literals;
-
-namespace {
-
-/// Counts the bytes of its commands.
-struct letters {
-    static constexpr bool exactly_once = true;
-    long count = 0;
-    long apply(std::string const& text) { return count += static_cast<long>(text.size()); }
-    void serialize(auto& archive, unsigned) { archive& count; }
-};
-
-struct ending {
-    std::optional<error_code> ec{};
-    long value = 0;
-};
-using pending = std::shared_ptr<ending>;
-using tuning = std::function<void(replicated_options&)>;
-
-/// Members on simulated machines, whose names are their ids. Member 1 leads at first.
-struct site {
-    using member = basic_replicated<letters, std::string, simulation::world>;
-
-    explicit site(member_id count, tuning t = {}) : tune(std::move(t))
-    {
-        for (member_id id = 1; id <= count; ++id)
-            listed.push_back(address(id));
-        for (member_id id = 1; id <= count; ++id)
-            install(id);
-        pass(2s);
-        REQUIRE(!wait(hand_over(1, 1)).ec->failed());
-    }
-
-    static std::string name(member_id id) { return std::to_string(id); }
-    member_address address(member_id id)
-    {
-        return {id, machines.address(name(id)).to_string() + ":7000"};
-    }
-    /// The machine keeps the list of members that it has now.
-    void install(member_id id)
-    {
-        machines.add(name(id), [this, id, list = listed](simulation::world const& w) {
-            replicated_options o{.directory = "state", .self = id, .members = list, .patience = 3s};
-            if (tune)
-                tune(o);
-            auto m = std::make_shared<member>(w, std::move(o));
-            members[id] = m;
-            m->async_open([this, id](error_code ec, replicated_report const&) { opened[id] = ec; });
-            return m;
-        });
-    }
-    member& operator[](member_id id)
-    {
-        REQUIRE(machines.run_until([&] { return opened.contains(id); }, 10s));
-        return *members.at(id).lock();
-    }
-    void start(member_id id)
-    {
-        opened.erase(id);
-        machines.restart(name(id));
-    }
-    void crash(member_id id) { machines.crash(name(id)); }
-    void wipe(member_id id)
-    {
-        crash(id);
-        machines.wipe(name(id));
-    }
-    void grow(member_id id)
-    {
-        listed.push_back(address(id));
-        install(id);
-        REQUIRE(!wait(add(1, address(id))).ec->failed());
-    }
-    void pass(simulation::duration time) { machines.run_for(time); }
-
-    template <class Start>
-    static pending call(Start start)
-    {
-        auto e = std::make_shared<ending>();
-        start([e](error_code ec, auto... value) { *e = {ec, value...}; });
-        return e;
-    }
-    pending execute(member_id on, std::size_t size)
-    {
-        return call([&](auto done) { (*this)[on].async_execute(std::string(size, 'x'), done); });
-    }
-    template <class Identity>
-    pending once(member_id on, Identity const& identity, std::size_t size)
-    {
-        return call([&](auto done) {
-            (*this)[on].async_execute_once(identity, std::string(size, 'x'), done);
-        });
-    }
-    pending query(member_id on)
-    {
-        return call([&](auto done) {
-            (*this)[on].async_query([](letters const& l) { return l.count; }, done);
-        });
-    }
-    pending add(member_id on, member_address const& who)
-    {
-        return call(
-            [&](auto done) { (*this)[on].async_add_member(who, member_role::voter, done); });
-    }
-    pending remove(member_id on, member_id who)
-    {
-        return call([&](auto done) { (*this)[on].async_remove_member(who, done); });
-    }
-    pending hand_over(member_id on, member_id to)
-    {
-        return call([&](auto done) { (*this)[on].async_hand_over(to, done); });
-    }
-    ending wait(pending const& p)
-    {
-        REQUIRE(machines.run_until([&] { return p->ec.has_value(); }, 30s));
-        return *p;
-    }
-    /// The result of an operation that must succeed.
-    long result(pending const& p)
-    {
-        auto const e = wait(p);
-        REQUIRE(*e.ec == error_code());
-        return e.value;
-    }
-    member_status seen(member_id by, member_id id)
-    {
-        return (*this)[by].status().members.at(id - 1);
-    }
-
-    /// Flips a bit in the last write of a member's log.
-    void damage_tail(member_id id)
-    {
-        auto& disk = machines.disk(name(id));
-        std::pair<std::string, std::size_t> last;
-        for (auto const& path : disk.paths()) {
-            auto const bytes = disk.contents(path);
-            auto const end = std::find_if(bytes.rbegin(), bytes.rend(),
-                                          [](std::byte b) { return b != std::byte{}; });
-            if (auto const used = static_cast<std::size_t>(bytes.rend() - end);
-                path.ends_with(".seg") && used > wal_format::page_bytes + 512)
-                last = std::max(last, std::pair(path, used));
-        }
-        REQUIRE(last.second != 0);
-        disk.flip(last.first, last.second - 200);
-    }
-    /// Keeps a member's disk busy for about so many milliseconds.
-    void occupy_disk(member_id id, int milliseconds, std::function<void()> const& then)
-    {
-        machines.world_of(name(id)).async_file_job(
-            [milliseconds](auto& files, error_code& ec) {
-                for (int i = 0; i != milliseconds; ++i)
-                    files.sync_directory("state", ec);
-            },
-            [then](error_code) { then(); });
-    }
-
-    tuning tune;
-    std::vector<member_address> listed;
-    std::map<member_id, std::weak_ptr<member>> members;
-    std::map<member_id, error_code> opened;
-    simulation::cluster machines{1};
-};
-
-} // namespace
+using namespace test::operation;
 
 TEST_CASE("operation: every member refuses an impossible change, and names the reason")
 {
@@ -213,6 +50,85 @@ TEST_CASE("operation: a wiped member that reaches nobody does not deny that its 
     CHECK_THAT(s[3].status().why_no_leader,
                Catch::Contains("directory is empty, and 1 of 3 members answer") &&
                    Catch::Contains("start the others"));
+}
+
+TEST_CASE("operation: a member can stop only while a majority of the others has caught up")
+{
+    site s(3);
+    auto const stoppable = [&](member_id by) {
+        std::string ids;
+        for (auto const& m : s[by].status().members)
+            ids += m.can_stop ? site::name(m.id) : "";
+        return ids;
+    };
+    s.pass(1s);
+    for (int i = 0; i != 100; ++i, s.pass(7ms)) { // Under load, all lag a little.
+        s.result(s.execute(2, 1));
+        REQUIRE(stoppable(1) + stoppable(2) == "123123");
+    }
+    SECTION("a member is down, and returns with an empty disk")
+    {
+        s.wipe(3);
+        s.pass(400ms);
+        CHECK(stoppable(1) + stoppable(2) == "33");
+        s.start(3);
+        REQUIRE(s.machines.run_until([&] { return stoppable(2) != "3"; }, 10s));
+        CHECK(s.seen(2, 3).role == member_role::voter);
+        CHECK(s[3].state().count == 100);
+    }
+    SECTION("a member answers, but its disk stalls")
+    {
+        s.occupy_disk(3, 3'000, [] {});
+        s.result(s.execute(1, 1));
+        s.pass(1s);
+        CHECK(s.seen(1, 3).reachable);
+        CHECK(stoppable(1) == "3");
+        s.pass(5s);
+        CHECK(stoppable(1) == "123");
+    }
+    SECTION("there is no leader")
+    {
+        s.crash(2);
+        s.crash(3);
+        s.pass(1s);
+        CHECK(stoppable(1).empty());
+    }
+}
+
+TEST_CASE("operation: a quorum that is larger than a majority counts for stopping")
+{
+    site s(5, [](replicated_options& o) { o.consensus.sizes = {.promises = 4, .acceptances = 2}; });
+    s.pass(1s);
+    CHECK(s.seen(1, 2).can_stop);
+    s.crash(5);
+    s.pass(1s);
+    CHECK(!s.seen(1, 2).can_stop);
+    CHECK(s.seen(1, 5).can_stop);
+}
+
+TEST_CASE("operation: a member takes a snapshot on request, unless it has no group")
+{
+    site s(3);
+    auto const snapshot = [&](member_id on) {
+        return *s.wait(site::call([&](auto done) {
+                     s[on].async_snapshot(
+                         [done](error_code ec, snapshot_info const&) { done(ec); });
+                 })).ec;
+    };
+    s.result(s.execute(2, 5));
+    CHECK(snapshot(2) == error_code());
+    CHECK(snapshot(2) == error_code());
+    s.crash(1);
+    s.crash(2);
+    s.wipe(3);
+    s.start(3);
+    CHECK(snapshot(3) == errc::unavailable);
+    s.crash(3);
+    s.start(2);
+    CHECK(s[2].state().count == 5);
+    CHECK(std::ranges::count_if(s.machines.disk("2").paths(), [](std::string const& path) {
+              return path.ends_with(".snap");
+          }) == 2);
 }
 
 TEST_CASE("operation: a member that lags does not judge a change by its old list")

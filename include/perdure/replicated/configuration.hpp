@@ -99,6 +99,14 @@ bool is_majority(configuration const& c, Predicate counts)
     return 2 * count_voters(c, counts) > count_voters(c, [](member_id) { return true; });
 }
 
+/// Whether those voters are enough both to elect a leader and to commit.
+template <class Predicate>
+bool is_quorum(configuration const& c, Predicate counts)
+{
+    auto const [promises, acceptances] = quorum_system(c.voters(), c.sizes).sizes();
+    return count_voters(c, counts) >= (std::max)(promises, acceptances);
+}
+
 } // namespace detail
 
 /** Whether `after` may follow `before`: every promise quorum of either intersects every acceptance

@@ -9,6 +9,7 @@
 #include <perdure/replicated/detail/replicated_engine.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 #include <perdure/replicated/status.hpp>
+#include <perdure/snapshot/report.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/waiter.hpp>
@@ -99,7 +100,30 @@ public:
                     std::forward<Token>(token));
     }
 
-    /// The leader, each member's lag, and the reason if there is no leader.
+    /** Takes a snapshot of all states of this member now, and trims its log. Other members take
+     *  their own.
+     *
+     *  @par Completion signature        void(error_code, snapshot_info)
+     *  @par Errors                      as snapshot_store::async_save. overloaded: one is being
+     *                                   taken or fetched. unavailable: this member takes no part in
+     *                                   a group yet. closed.
+     *  @par Per-operation cancellation  none.
+     */
+    template <asio::completion_token_for<void(error_code, snapshot_info)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_snapshot(Token&& token = {})
+    {
+        return asio::async_initiate<Token, void(error_code, snapshot_info)>(
+            detail::initiation(
+                group_,
+                [](auto handler, std::shared_ptr<detail::replicated_group> const& group) {
+                    group->snapshot(detail::make_arriving<snapshot_info>(std::move(handler),
+                                                                         group->executor()));
+                }),
+            token);
+    }
+
+    /// The leader, each member's lag, whether it is safe to stop it, and the reason if there is no
+    /// leader.
     replicated_status status() const { return group_->status(); }
 
     /// The address at which other members connect, as their options name it. It is useful if the

@@ -29,6 +29,7 @@
 #include <perdure/replicated/detail/replicated_engine.hpp>
 #include <perdure/replicated/detail/result_exchange.hpp>
 #include <perdure/replicated/detail/snapshot_exchange.hpp>
+#include <perdure/replicated/detail/working_voters.hpp>
 #include <perdure/replicated/message_codec.hpp>
 #include <perdure/replicated/replica.hpp>
 #include <perdure/time.hpp>
@@ -98,6 +99,7 @@ public:
     /// Clients get their answers from the state that stands on this log.
     void serve_clients(std::weak_ptr<state_engine> state)
     {
+        state_ = state;
         clients_ =
             std::make_shared<client_service<World>>(world_, std::move(state), replica_, peers_);
     }
@@ -141,6 +143,18 @@ public:
         wake();
     }
 
+    void snapshot(arriving<snapshot_info>& who) override
+    {
+        auto const state = state_.lock();
+        error_code ec = state ? error_code() : errc::closed;
+        if (phase_ == phase::open && (!beginning_.begun() || replica_->point().index == 0))
+            ec = explained(errc::unavailable,
+                           "this member, which takes no part in a group yet; see status()");
+        if (ec)
+            return as_waiting(who, executor_)->complete_all(ec, snapshot_info());
+        state->snapshot(who);
+    }
+
     replicated_status status() const override
     {
         auto s = status_of(*replica_, options_.consensus, world_.now_with_suspend(),
@@ -153,6 +167,8 @@ public:
             if (auto const d = results_.differing().find(m.id); d != results_.differing().end())
                 m.differs = d->second;
             m.older = m.id != options_.self && forms_.is_older(m.id);
+            m.can_stop = s.leader != 0 &&
+                         voters_.are_quorum(replica_->members(), m.id, world_.now_with_suspend());
         }
         s.no_space = is_full();
         return s;
@@ -470,6 +486,7 @@ private:
             return fail(ec, "the records of this member");
         if (auto const ec = requests_.check(todo))
             return fail(ec, "the entries that this member has decided");
+        voters_.look(now, is_full());
         if (!knew_all)
             look_at_forms();
         // First, so that other disks begin to work before this one.
@@ -834,12 +851,14 @@ private:
     std::unique_ptr<durable_log> log_;
     group_snapshots<World> snapshots_;
     std::shared_ptr<peer_engine> peers_;
+    std::weak_ptr<state_engine> state_;
     std::shared_ptr<client_service<World>> clients_;
     group_replay replay_{*replica_};
     group_beginning beginning_{*replica_, options_};
     replica_writer writer_{*replica_};
     own_requests requests_{*replica_};
     result_exchange results_{options_.self, *replica_, *peers_};
+    working_voters voters_{*replica_, options_.consensus};
     member_wishes wishes_;
     peer_identities identities_;
     std::shared_ptr<forms_file<World>> forms_file_;

@@ -91,6 +91,8 @@ public:
         if (!l || l->is_over()) {
             l = std::make_shared<link>(world_, *shared_->options_);
             l->engine().open(ec);
+            ec = explained(ec, "shared connections that listen at " + options_.listen +
+                                   "; choose a free port of this machine");
         }
         if (!ec && l->engine().executor() != executor_)
             ec = explained(asio::error::invalid_argument,

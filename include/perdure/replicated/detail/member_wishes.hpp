@@ -205,13 +205,11 @@ private:
         auto const& all = replica_->members();
         if (all.index == 0 || !replica_->has_stored_members())
             return false;
-        auto const stored = count_voters(all, [&](member_id id) {
+        return is_quorum(all, [&](member_id id) {
             auto const* const r = replica_->others().find(id);
             return r ? pulse::counts(*r, all) && r->stored >= all.index
                      : all.find(id, replica_->log().disk()) != nullptr;
         });
-        auto const [promises, acceptances] = quorum_system(all.voters(), all.sizes).sizes();
-        return stored >= (std::max)(promises, acceptances);
     }
 
     /// Whether all voters that answer know the change. Then the group can lose any one of them.

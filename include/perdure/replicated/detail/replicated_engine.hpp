@@ -37,6 +37,7 @@ public:
     virtual void open(state_engine&, arriving<replicated_report>&) = 0;
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual void change(member_wish, arriving<>&) = 0;
+    virtual void snapshot(arriving<snapshot_info>&) = 0;
     virtual replicated_status status() const = 0;
     /// Where other members connect.
     virtual std::string address() const = 0;

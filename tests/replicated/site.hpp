@@ -1,0 +1,189 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TESTS_REPLICATED_SITE_HPP
+#define PERDURE_TESTS_REPLICATED_SITE_HPP
+
+#include "support/catch.hpp"
+#include <perdure/replicated/replicated.hpp>
+#include <perdure/simulation/cluster.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace test::operation {
+
+using namespace perdure;
+using namespace std::chrono_literals;
+
+/// Counts the bytes of its commands.
+struct letters {
+    static constexpr bool exactly_once = true;
+    long count = 0;
+    long apply(std::string const& text) { return count += static_cast<long>(text.size()); }
+    void serialize(auto& archive, unsigned) { archive& count; }
+};
+
+struct ending {
+    std::optional<error_code> ec{};
+    long value = 0;
+};
+using pending = std::shared_ptr<ending>;
+using tuning = std::function<void(replicated_options&)>;
+
+/// Members on simulated machines, whose names are their ids. Member 1 leads at first.
+struct site {
+    using member = basic_replicated<letters, std::string, simulation::world>;
+
+    explicit site(member_id count, tuning t = {}) : tune(std::move(t))
+    {
+        for (member_id id = 1; id <= count; ++id)
+            listed.push_back(address(id));
+        for (member_id id = 1; id <= count; ++id)
+            install(id);
+        pass(2s);
+        REQUIRE(!wait(hand_over(1, 1)).ec->failed());
+    }
+
+    static std::string name(member_id id) { return std::to_string(id); }
+    member_address address(member_id id)
+    {
+        return {id, machines.address(name(id)).to_string() + ":7000"};
+    }
+    /// The machine keeps the list of members that it has now.
+    void install(member_id id)
+    {
+        machines.add(name(id), [this, id, list = listed](simulation::world const& w) {
+            replicated_options o{.directory = "state", .self = id, .members = list, .patience = 3s};
+            if (tune)
+                tune(o);
+            auto m = std::make_shared<member>(w, std::move(o));
+            members[id] = m;
+            m->async_open([this, id](error_code ec, replicated_report const&) { opened[id] = ec; });
+            return m;
+        });
+    }
+    member& operator[](member_id id)
+    {
+        REQUIRE(machines.run_until([&] { return opened.contains(id); }, 10s));
+        return *members.at(id).lock();
+    }
+    void start(member_id id)
+    {
+        opened.erase(id);
+        machines.restart(name(id));
+    }
+    void crash(member_id id) { machines.crash(name(id)); }
+    void wipe(member_id id)
+    {
+        crash(id);
+        machines.wipe(name(id));
+    }
+    void grow(member_id id)
+    {
+        listed.push_back(address(id));
+        install(id);
+        REQUIRE(!wait(add(1, address(id))).ec->failed());
+    }
+    void pass(simulation::duration time) { machines.run_for(time); }
+
+    template <class Start>
+    static pending call(Start start)
+    {
+        auto e = std::make_shared<ending>();
+        start([e](error_code ec, auto... value) { *e = {ec, value...}; });
+        return e;
+    }
+    pending execute(member_id on, std::size_t size)
+    {
+        return call([&](auto done) { (*this)[on].async_execute(std::string(size, 'x'), done); });
+    }
+    template <class Identity>
+    pending once(member_id on, Identity const& identity, std::size_t size)
+    {
+        return call([&](auto done) {
+            (*this)[on].async_execute_once(identity, std::string(size, 'x'), done);
+        });
+    }
+    pending query(member_id on)
+    {
+        return call([&](auto done) {
+            (*this)[on].async_query([](letters const& l) { return l.count; }, done);
+        });
+    }
+    pending add(member_id on, member_address const& who)
+    {
+        return call(
+            [&](auto done) { (*this)[on].async_add_member(who, member_role::voter, done); });
+    }
+    pending remove(member_id on, member_id who)
+    {
+        return call([&](auto done) { (*this)[on].async_remove_member(who, done); });
+    }
+    pending hand_over(member_id on, member_id to)
+    {
+        return call([&](auto done) { (*this)[on].async_hand_over(to, done); });
+    }
+    ending wait(pending const& p)
+    {
+        REQUIRE(machines.run_until([&] { return p->ec.has_value(); }, 30s));
+        return *p;
+    }
+    /// The result of an operation that must succeed.
+    long result(pending const& p)
+    {
+        auto const e = wait(p);
+        REQUIRE(*e.ec == error_code());
+        return e.value;
+    }
+    member_status seen(member_id by, member_id id)
+    {
+        return (*this)[by].status().members.at(id - 1);
+    }
+
+    /// Flips a bit in the last write of a member's log.
+    void damage_tail(member_id id)
+    {
+        auto& disk = machines.disk(name(id));
+        std::pair<std::string, std::size_t> last;
+        for (auto const& path : disk.paths()) {
+            auto const bytes = disk.contents(path);
+            auto const end = std::find_if(bytes.rbegin(), bytes.rend(),
+                                          [](std::byte b) { return b != std::byte{}; });
+            if (auto const used = static_cast<std::size_t>(bytes.rend() - end);
+                path.ends_with(".seg") && used > wal_format::page_bytes + 512)
+                last = std::max(last, std::pair(path, used));
+        }
+        REQUIRE(last.second != 0);
+        disk.flip(last.first, last.second - 200);
+    }
+    /// Keeps a member's disk busy for about so many milliseconds.
+    void occupy_disk(member_id id, int milliseconds, std::function<void()> const& then)
+    {
+        machines.world_of(name(id)).async_file_job(
+            [milliseconds](auto& files, error_code& ec) {
+                for (int i = 0; i != milliseconds; ++i)
+                    files.sync_directory("state", ec);
+            },
+            [then](error_code) { then(); });
+    }
+
+    tuning tune;
+    std::vector<member_address> listed;
+    std::map<member_id, std::weak_ptr<member>> members;
+    std::map<member_id, error_code> opened;
+    simulation::cluster machines{1};
+};
+
+} // namespace test::operation
+
+#endif
