@@ -9,6 +9,7 @@
 #include "fuzz/fuzz.hpp"
 #include "replicated/group_examples.hpp"
 #include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/replicated/detail/admin_message.hpp>
 #include <perdure/replicated/detail/client_message.hpp>
 #include <perdure/replicated/detail/group_message.hpp>
 #include <perdure/replicated/log_record.hpp>
@@ -67,7 +68,13 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         all.erase(all.begin());
         return all;
     };
-    switch (data[0] % 14) {
+    namespace admin = perdure::detail::admin_message;
+    auto const without_admin_kind = [](auto const& value) {
+        auto all = admin::encode(value);
+        all.erase(all.begin());
+        return all;
+    };
+    switch (data[0] % 16) {
     case 0:
         check(
             in, [](auto b, error_code& ec) { return decode_message(shared_bytes::copy(b), ec); },
@@ -124,13 +131,19 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         break;
     case 11:
     case 12:
-        check(in, or_error([what = static_cast<client::kind>(data[0] % 14)](auto b) {
+        check(in, or_error([what = static_cast<client::kind>(data[0] % 16)](auto b) {
                   return client::decode_request(what, b);
               }),
               without_client_kind);
         break;
     case 13:
         check(in, or_error(client::decode_answer), without_client_kind);
+        break;
+    case 14:
+        check(in, or_error(admin::decode_request), without_admin_kind);
+        break;
+    case 15:
+        check(in, or_error(admin::decode_answer), without_admin_kind);
         break;
     }
     return 0;

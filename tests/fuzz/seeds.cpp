@@ -242,6 +242,9 @@ void group_seeds()
         all.erase(all.begin());
         add(kind, "group-" + std::to_string(kind), all);
     }
+    // Their first byte is also the one that selects them.
+    write("group_message", "admin-request", encode(group_examples::admin_request()));
+    write("group_message", "admin-answer", encode(group_examples::admin_answer()));
 }
 
 } // namespace

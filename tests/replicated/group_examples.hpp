@@ -8,6 +8,7 @@
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
+#include <perdure/replicated/detail/admin_message.hpp>
 #include <perdure/replicated/detail/group_message.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/log_record.hpp>
@@ -101,6 +102,39 @@ inline std::vector<std::byte> snapshot(std::vector<std::byte> resume,
     memory_sink sink;
     of.encode(image, sink);
     return sink.release();
+}
+
+inline perdure::detail::admin_message::request admin_request()
+{
+    return {.number = 7,
+            .what = perdure::detail::admin_message::command::add,
+            .who = 4,
+            .role = perdure::member_role::observer,
+            .address = "d:1"};
+}
+
+inline perdure::detail::admin_message::answer admin_answer()
+{
+    perdure::detail::admin_message::report r{.release = 3001,
+                                             .apply_version = 2,
+                                             .snapshot = 5,
+                                             .certificate_expires = 6,
+                                             .snapshot_error = "e"};
+    r.status = {.self = 1,
+                .leader = 2,
+                .why_no_leader = "w",
+                .chosen = 9,
+                .applied = 8,
+                .no_space = true,
+                .identity = 3};
+    r.status.members = {{.id = 2,
+                         .address = "b:1",
+                         .reachable = true,
+                         .length = 7,
+                         .lag = 2,
+                         .differs = 4,
+                         .can_stop = true}};
+    return {.number = 7, .reason = "r", .state = r};
 }
 
 } // namespace group_examples

@@ -68,6 +68,10 @@ struct replicated_options {
     /// then joins that group, and never founds or joins another. Another group's directory fails
     /// to open with errc::wrong_cluster. 0: `members` may found a group.
     std::uint64_t joins = 0;
+    /// If true, `perdure-ctl` may read the status, change the members and the leader, and take
+    /// snapshots, over this member's port. Anybody who can connect may do so then, except with a
+    /// client's certificate: see tls().
+    bool remote_admin = false;
 };
 
 namespace detail {

@@ -10,6 +10,7 @@
 #include <perdure/durable/detail/durable_log.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/detail/admin_service.hpp>
 #include <perdure/replicated/detail/client_service.hpp>
 #include <perdure/replicated/detail/damaged_tail.hpp>
 #include <perdure/replicated/detail/forms_file.hpp>
@@ -100,6 +101,7 @@ public:
     void serve_clients(std::weak_ptr<state_engine> state)
     {
         state_ = state;
+        admin_ = std::make_shared<admin_service>(*this, *replica_, voters_, state, peers_);
         clients_ =
             std::make_shared<client_service<World>>(world_, std::move(state), replica_, peers_);
     }
@@ -113,6 +115,7 @@ public:
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     std::string address() const override { return peers_->address(); }
     std::uint64_t identity() const override { return replica_->members().group; }
+    log_index newest_snapshot() const override { return snapshots_.newest(); }
     replicated_options const& options() const noexcept override { return options_; }
     any_world const& world() const noexcept override { return world_; }
 
@@ -468,6 +471,7 @@ private:
         if (phase_ != phase::open)
             return; // A question let go of us.
         snapshots_.exchange().give_up(now);
+        admin_->step(now);
         wishes_.fulfil(now, [this](member_id leader, group_message::numbered_wish const& w) {
             peers_->send(leader, 0, group_message::encode(w));
         });
@@ -714,6 +718,9 @@ private:
         case group_message::kind::command:
         case group_message::kind::query:
             return clients_->received(from, kind, bytes);
+        case group_message::kind::admin_request:
+            return admin_->received(from, false, bytes, world_.now_with_suspend());
+        case group_message::kind::admin_answer:
         case group_message::kind::welcome:
         case group_message::kind::answer:
             return;
@@ -852,6 +859,7 @@ private:
     group_snapshots<World> snapshots_;
     std::shared_ptr<peer_engine> peers_;
     std::weak_ptr<state_engine> state_;
+    std::shared_ptr<admin_service> admin_;
     std::shared_ptr<client_service<World>> clients_;
     group_replay replay_{*replica_};
     group_beginning beginning_{*replica_, options_};

@@ -34,6 +34,7 @@
  *   8 forms          the forms of commands that I read, and those that I use: member_forms.hpp
  *                    8 my group, or 0. Releases up to 0.3.0 leave it out
  *   9 to 13          between clients and members: client_message.hpp
+ *   14 and 15        between perdure-ctl and members: admin_message.hpp
  *
  * A reader skips unknown kinds, and bytes that a newer version appends to kinds 2 and 4 to 8.
  */
@@ -52,7 +53,9 @@ enum class kind : std::uint8_t {
     welcome,
     command,
     query,
-    answer
+    answer,
+    admin_request,
+    admin_answer
 };
 
 /// Snapshots and entries have their own channels, so that they do not delay heartbeats.

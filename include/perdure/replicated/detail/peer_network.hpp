@@ -422,7 +422,7 @@ private:
         } else {
             lose(c, ec);
         }
-        if (a != answer::later)
+        if (a != answer::later && (ec || !g.guest || g.to != 0)) // That guest asks who is here.
             tell_refused(g, where, ec ? ec : error_of(a));
         return false;
     }

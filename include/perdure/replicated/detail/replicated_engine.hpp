@@ -39,6 +39,8 @@ public:
     virtual void change(member_wish, arriving<>&) = 0;
     virtual void snapshot(arriving<snapshot_info>&) = 0;
     virtual replicated_status status() const = 0;
+    /// The last entry of this member's newest snapshot; 0: it has none.
+    virtual log_index newest_snapshot() const = 0;
     /// Where other members connect.
     virtual std::string address() const = 0;
     /// As configuration::group. It is final once the group has answered a command or a query.
