@@ -82,6 +82,8 @@ TEST_CASE("operation: a member can stop only while a majority of the others has 
         s.result(s.execute(1, 1));
         s.pass(1s);
         CHECK(s.seen(1, 3).reachable);
+        CHECK(!s.seen(1, 3).caught_up);
+        CHECK(s.seen(1, 2).caught_up);
         CHECK(stoppable(1) == "3");
         s.pass(5s);
         CHECK(stoppable(1) == "123");

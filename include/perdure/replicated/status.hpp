@@ -50,6 +50,9 @@ struct member_status {
     /// Its program cannot read all schema versions of the commands that this member's program
     /// writes. Until it can, commands are written in older versions.
     bool older = false;
+    /// It answers, and has the entries that were chosen one to two election timeouts ago. Unlike
+    /// a `lag` of 0, this also holds under load.
+    bool caught_up = false;
     /// It is safe to stop this member now: the group has a leader, and a quorum of the other voters
     /// answers and has caught up. A member that has just failed may still count for one election
     /// timeout. Only the leader also knows whether the disks of the others keep up.

@@ -170,6 +170,7 @@ public:
             if (auto const d = results_.differing().find(m.id); d != results_.differing().end())
                 m.differs = d->second;
             m.older = m.id != options_.self && forms_.is_older(m.id);
+            m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, world_.now_with_suspend());
             m.can_stop = s.leader != 0 &&
                          voters_.are_quorum(replica_->members(), m.id, world_.now_with_suspend());
         }

@@ -38,7 +38,7 @@ public:
         }
     }
 
-    /// Why the group cannot rely on this voter; null if it can.
+    /// Why the group cannot rely on this member; null if it can.
     /// @param since  only responses to heartbeats from this time on count.
     char const* fault_of(member_id id, time_point now, time_point since = (time_point::min)()) const
     {
@@ -54,7 +54,7 @@ public:
         auto const* const r = replica_.others().find(id);
         if (!r || !r->reachable || r->asked < (std::max)(since, now - options_.election_timeout))
             return "does not answer";
-        if (!pulse::counts(*r, members) || r->chosen < needed)
+        if (!members.find(id, r->disk) || r->chosen < needed)
             return "is catching up";
         if (!replica_.lead().leading())
             return nullptr; // Only the leader hears what the other disks have stored.
