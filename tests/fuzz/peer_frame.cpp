@@ -4,10 +4,11 @@
 // What a peer sends: whatever the bytes, reading them ends, takes no more memory than is allowed, and says the same for every
 // way in which they arrive.
 //
-// Input: one byte of choices, then a greeting and frames.
+// Input: one byte of choices, then a greeting and frames. The same bytes also serve as a certificate's role.
 
 #include "fuzz/fuzz.hpp"
 #include <perdure/replicated/detail/peer_inbox.hpp>
+#include <perdure/replicated/detail/peer_rights.hpp>
 
 #include <algorithm>
 #include <string>
@@ -78,6 +79,20 @@ std::string read(std::span<std::byte const> all, std::size_t piece)
     return log;
 }
 
+/// Whatever follows a client's role, or stands beside it, gives no more rights.
+void read_role(std::string const& text)
+{
+    using detail::peer_rights;
+    auto const guest = detail::first_guest_id;
+    fuzz::require(
+        detail::rights_of({"perdure:client" + text}, guest, true) <= peer_rights::client &&
+            detail::rights_of({text, "perdure:client"}, guest, true) <= peer_rights::client,
+        "a client stays a client");
+    fuzz::require((detail::rights_of({"perdure:member:" + text}, 3, false) != peer_rights::none) ==
+                      (text == "3"),
+                  "a member has one id");
+}
+
 } // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
@@ -86,6 +101,7 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         return 0;
     auto const in = fuzz::bytes(data + 1, size - 1);
     std::vector<std::byte> all(in.begin(), in.end());
+    read_role({data + 1, data + size});
     if (data[0] & 1)
         mend(all);
     auto const whole = read(all, all.size());

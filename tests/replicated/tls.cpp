@@ -3,6 +3,10 @@
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/replicated/client.hpp>
+#include <perdure/replicated/detail/group_message.hpp>
+#include <perdure/replicated/detail/peer_rights.hpp>
+#include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/tls.hpp>
@@ -14,6 +18,7 @@
 
 #include <chrono>
 #include <cstdio>
+#include <filesystem>
 #include <functional>
 #include <memory>
 #include <openssl/evp.h>
@@ -21,7 +26,9 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 #include <optional>
+#include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace asio = boost::asio;
@@ -62,10 +69,21 @@ public:
         write(file(".pem"), [&](FILE* f) { return PEM_write_X509(f, certificate_.get()); });
     }
 
-    perdure::tls_files member(std::string const& name)
+    /// @param names  its alternative names, as "URI:perdure:client"
+    perdure::tls_files member(std::string const& name, std::string const& names = {},
+                              long seconds = 3600)
     {
         key_ptr const key(EVP_EC_gen("P-256"));
         auto const certificate = sign(key.get());
+        X509_gmtime_adj(X509_getm_notAfter(certificate.get()), seconds);
+        if (!names.empty()) {
+            auto* const more =
+                X509V3_EXT_conf_nid(nullptr, nullptr, NID_subject_alt_name, names.c_str());
+            X509_set_version(certificate.get(), 2);
+            X509_add_ext(certificate.get(), more, -1);
+            X509_EXTENSION_free(more);
+        }
+        CHECK(X509_sign(certificate.get(), key_.get(), EVP_sha256()) > 0);
         perdure::tls_files files{file("-" + name + ".pem"), file("-" + name + ".key"),
                                  file(".pem")};
         write(files.certificate, [&](FILE* f) { return PEM_write_X509(f, certificate.get()); });
@@ -272,6 +290,77 @@ TEST_CASE("tls: servers of others may be at TLS 1.2, members not", "[replicated]
     CHECK(connect(streams->make_stream()) != error_code());
 }
 
+TEST_CASE("tls: a role allows only its own id, and one that is not understood allows nothing",
+          "[replicated]")
+{
+    using enum perdure::detail::peer_rights;
+    using perdure::detail::rights_of;
+    auto const guest = perdure::detail::first_guest_id;
+    CHECK(rights_of({}, 3, false) == member);
+    CHECK(rights_of({"spiffe://shop/orders"}, guest, true) == member);
+    CHECK(rights_of({"spiffe://shop/orders", "perdure:member:3"}, 3, false) == member);
+    CHECK(rights_of({"perdure:member:3"}, guest, true) == admin);
+    CHECK(rights_of({"perdure:operator"}, guest, true) == admin);
+    CHECK(rights_of({"Perdure:Client"}, guest, true) == client);
+    for (auto const* const role : {"perdure:member:31", "perdure:client", "perdure:operator"}) {
+        CHECK(rights_of({role}, 3, true) == none);
+        CHECK(rights_of({role}, guest, false) == none);
+    }
+    for (auto const* const role :
+         {"perdure:", "perdure:clients", "perdure:member:", "perdure:member:x"})
+        CHECK(rights_of({role}, guest, true) == none);
+    CHECK(rights_of({"perdure:client", "perdure:operator"}, guest, true) == none);
+}
+
+TEST_CASE("tls: a certificate with a role cannot be another member", "[replicated][asio]")
+{
+    temporary_directory const files;
+    authority members(files.path(), "members");
+    auto const with = [&](std::string const& name, std::string const& role) {
+        return perdure::tls(members.member(name, "DNS:node,URI:perdure:" + role));
+    };
+    pair_of_peers right(with("1", "member:1"), with("2", "member:2"));
+    CHECK(right.run_until([&] { return right.connected(); }));
+
+    std::string const wrong = GENERATE("member:3", "client", "operator");
+    bool const calls = GENERATE(true, false);
+    pair_of_peers both(with("1", calls ? "member:1" : wrong),
+                       with("2", calls ? wrong : "member:2"));
+    CHECK(both.run_until(
+        [&] { return both.two->status().front().cause == perdure::errc::not_authentic; }));
+    CHECK_THAT(both.said,
+               Catch::Contains(calls ? "certificate of peer 2" : "certificate of peer 1"));
+    CHECK_THAT(both.said, !Catch::Contains(": connected"));
+}
+
+TEST_CASE("tls: a renewed certificate needs no restart, and half a renewal changes nothing",
+          "[replicated][asio]")
+{
+    namespace fs = std::filesystem;
+    temporary_directory const files;
+    authority members(files.path(), "members");
+    auto const expired = members.member("old", "", -30), renewed = members.member("new", "", 7200);
+    auto const own = perdure::tls(expired), other = perdure::tls(members.member("other"));
+    auto const old_end = own->expires().value();
+    CHECK(old_end < std::chrono::system_clock::now());
+    bool const calls = GENERATE(true, false);
+    pair_of_peers both(calls ? other : own, calls ? own : other);
+    REQUIRE(both.run_until([&] { return both.said.find("unreachable") != std::string::npos; }));
+
+    auto const replace = [](std::string const& from, std::string const& to) {
+        fs::last_write_time(from, fs::last_write_time(to) + 1s); // They were made in one moment.
+        fs::rename(from, to);
+    };
+    replace(renewed.certificate, expired.certificate);
+    CHECK(own->expires() == old_end);
+    CHECK_FALSE(both.run_until([&] { return both.connected(); }, 200ms));
+    replace(renewed.key, expired.key);
+    CHECK(both.run_until([&] { return both.connected(); }));
+    fs::remove(expired.key);
+    CHECK(own->expires() > std::chrono::system_clock::now() + 1h);
+    CHECK(own->expires() <= std::chrono::system_clock::now() + 2h);
+}
+
 TEST_CASE("tls: a file that cannot be used is named", "[replicated][asio]")
 {
     temporary_directory const files;
@@ -300,6 +389,7 @@ TEST_CASE("tls: a file that cannot be used is named", "[replicated][asio]")
 namespace {
 
 struct sum {
+    static constexpr bool exactly_once = true;
     long value = 0;
     long apply(long by) { return value += by; }
     void serialize(auto& archive, unsigned) { archive& value; }
@@ -346,4 +436,85 @@ TEST_CASE("tls: a replicated state over it", "[replicated][asio]")
     for (int i = 0; i != 2000 && !total; ++i)
         io.run_for(5ms);
     CHECK(total == 5);
+}
+
+TEST_CASE("tls: a client's certificate gives commands, and cannot change the group",
+          "[replicated][asio]")
+{
+    namespace group = perdure::detail::group_message;
+    temporary_directory const files;
+    authority members(files.path(), "members");
+    asio::io_context io(1);
+    auto const run_until = [&](auto reached) {
+        for (int i = 0; i != 4000 && !reached(); ++i)
+            io.run_for(5ms);
+        return reached();
+    };
+    bool const is_shared = GENERATE(false, true);
+    auto const connections = [is_shared] {
+        return is_shared ? std::make_shared<perdure::shared_connections>() : nullptr;
+    };
+    perdure::replicated_options o{.directory = files.path() + "/1",
+                                  .self = 1,
+                                  .members = {{1, "127.0.0.1:0"}},
+                                  .group = "sums",
+                                  .connections = connections()};
+    auto const own = o.network.security = perdure::tls(members.member("1", "URI:perdure:member:1"));
+    perdure::replicated<sum, long> member(io, std::move(o));
+    member.async_open([](error_code ec, auto const&) { CHECK(!ec); });
+    REQUIRE(run_until([&] { return member.status().leader == 1; }));
+    std::vector<perdure::member_address> const listed{{1, member.address()}};
+
+    perdure::metric_set metrics;
+    perdure::collect_metrics(metrics, member, "sums");
+    std::ostringstream text;
+    text << metrics;
+    CHECK_THAT(
+        text.str(),
+        Catch::Contains("perdure_group_certificate_expiry_timestamp_seconds{name=\"sums\"} " +
+                        std::to_string(own->expires().value().time_since_epoch().count())));
+
+    bool const has_role = GENERATE(true, false);
+    auto const security = perdure::tls(members.member("c", has_role ? "URI:perdure:client" : ""));
+    perdure::replicated_client<sum, long> client(io, {.members = listed,
+                                                      .group = "sums",
+                                                      .network = {.security = security},
+                                                      .connections = connections()});
+    client.async_execute(5, [](error_code ec, long) { CHECK(!ec); });
+    REQUIRE(run_until([&] { return member.state().value == 5; }));
+
+    // A request to add a member, as members send it to their leader, and then a hello.
+    peer_link guest(io, {.self = perdure::detail::first_guest_id,
+                         .cluster = is_shared ? "perdure groups" : "sums",
+                         .peers = listed,
+                         .security = security,
+                         .guest = true});
+    guest.open();
+    REQUIRE(run_until([&] { return guest.status().front().connected; }));
+    auto const send = [&](std::uint8_t number, std::vector<std::byte> message) {
+        if (is_shared)
+            message.insert(message.begin(), {std::byte{number}, {}, {}, {}});
+        REQUIRE(!guest.try_send(1, message));
+    };
+    if (is_shared)
+        send(0, group::encode(group::group_list{{"sums", 1}}));
+    send(1, group::encode(group::numbered_wish{
+                1, {.who = 2, .role = perdure::member_role::observer, .address = "127.0.0.1:0"}}));
+    send(1, group::begin(group::kind::hello));
+    bool is_welcome = false;
+    std::function<void()> receive = [&] {
+        guest.async_receive([&](error_code ec, perdure::peer_message const& m) {
+            std::size_t const at = is_shared ? 4 : 0;
+            is_welcome = !ec && m.bytes.size() > at && m.bytes[at] == std::byte{10} &&
+                         (!is_shared || m.bytes[0] == std::byte{1});
+            if (!ec && !is_welcome)
+                receive();
+        });
+    };
+    receive();
+    REQUIRE(run_until([&] { return is_welcome; }));
+    client.async_execute(
+        1, [](error_code ec, long) { CHECK(!ec); }); // It follows the change in the log.
+    REQUIRE(run_until([&] { return member.state().value == 6; }));
+    CHECK(member.status().members.size() == (has_role ? 1 : 2));
 }

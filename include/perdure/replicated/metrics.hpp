@@ -8,6 +8,8 @@
 #include <perdure/fwd.hpp>
 #include <perdure/world/metrics.hpp>
 
+#include <limits>
+#include <optional>
 #include <string>
 
 namespace perdure {
@@ -31,6 +33,13 @@ void collect_group(metric_set& m, auto const& e, std::string const& given)
     m.gauge("perdure_group_applied_index", "The last entry that this member has applied.",
             s.applied, l);
     m.gauge("perdure_group_disk_full", "1 if this member waits for disk space.", s.no_space, l);
+    auto const& security = e.group->options().network.security;
+    auto const expires = security ? security->expires() : std::nullopt;
+    m.gauge("perdure_group_certificate_expiry_timestamp_seconds",
+            "When this member's certificate expires; +Inf without TLS.",
+            expires ? static_cast<double>(expires->time_since_epoch().count())
+                    : std::numeric_limits<double>::infinity(),
+            l);
     for (auto const& member : s.members) {
         metric_set::labels const of{{"name", name}, {"member", std::to_string(member.id)}};
         m.gauge("perdure_group_member_reachable",

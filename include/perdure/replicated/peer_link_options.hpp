@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -41,6 +42,8 @@ public:
     /// Wraps the streams of a World in this security layer.
     virtual std::shared_ptr<detail::streams_inside const>
         over(std::shared_ptr<detail::streams_inside const>) const = 0;
+    /// When the certificate for new connections expires. Empty if there is none.
+    virtual std::optional<std::chrono::sys_seconds> expires() const { return std::nullopt; }
 };
 
 /// The peers and limits of a peer_link.

@@ -66,6 +66,8 @@ struct stream_inside {
     virtual void shutdown(error_code&) = 0;
     virtual void cancel() = 0;
     virtual void close(error_code&) = 0;
+    /// The URIs in the other side's verified certificate, once bytes have arrived.
+    virtual std::vector<std::string> certified_uris() { return {}; }
 };
 
 /// An accept that some World has under way.
@@ -287,6 +289,11 @@ public:
     void shutdown(error_code& ec) { inside_->shutdown(ec); }
     void cancel() { inside_->cancel(); }
     void close(error_code& ec) { inside_->close(ec); }
+    /// Gives a peer link the URIs in the other side's certificate.
+    friend std::vector<std::string> certified_uris_of(any_stream& s)
+    {
+        return s.inside_->certified_uris();
+    }
 
     template <class Token = asio::deferred_t>
     [[nodiscard]] auto async_connect(endpoint const& peer, Token&& token = {})

@@ -16,6 +16,7 @@
 
 #include <boost/asio/error.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -107,6 +108,9 @@ private:
             if (auto const ec = state->snapshot_error())
                 r.snapshot_error = reason_of(ec);
         }
+        if (auto const& security = group_.options().network.security)
+            r.certificate_expires =
+                security->expires().value_or(std::chrono::sys_seconds()).time_since_epoch().count();
         return r;
     }
 

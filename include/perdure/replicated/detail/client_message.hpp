@@ -27,6 +27,12 @@ namespace perdure::detail::client_message {
 
 using group_message::kind;
 
+/// Whether a client may send it.
+constexpr bool is_from_client(kind k) noexcept
+{
+    return k == kind::hello || k == kind::command || k == kind::query;
+}
+
 /// Identifies a configuration. Both fields are 0 while a member belongs to no group.
 struct configuration_id {
     std::uint64_t group = 0;

@@ -727,6 +727,19 @@ private:
             return;
         }
     }
+    bool serves_clients() const override { return true; }
+    void request_received(member_id from, peer_rights rights,
+                          std::span<std::byte const> all) override
+    {
+        if (all.empty() || phase_ != phase::open)
+            return;
+        auto const kind = static_cast<group_message::kind>(all.front());
+        if (kind == group_message::kind::admin_request)
+            admin_->received(from, rights == peer_rights::client, all.subspan(1),
+                             world_.now_with_suspend());
+        else if (client_message::is_from_client(kind))
+            message_received(from, all);
+    }
     void forms_received(member_id from, std::span<std::byte const> bytes)
     {
         bool const is_new_here =

@@ -136,7 +136,7 @@ private:
             o.connections ? link_share<World>::options_of(*o.connections) : peer_link_options();
         link.self = o.id != 0 ? o.id : shared.self;
         while (link.self == 0 || (o.id == 0 && listed(link, link.self)))
-            link.self = static_cast<member_id>(world_.entropy()) | 0x8000'0000U;
+            link.self = static_cast<member_id>(world_.entropy()) | first_guest_id;
         link.network.self = link.self;
         link.network.listen = shared.listen;
         link.network.cluster = o.group;

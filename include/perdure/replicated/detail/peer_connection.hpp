@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/detail/peer_inbox.hpp>
 #include <perdure/replicated/detail/peer_outbox.hpp>
+#include <perdure/replicated/detail/peer_rights.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -65,7 +66,8 @@ struct peer_connection {
 
     Stream stream;
     peer_stage stage = peer_stage::connecting;
-    member_id peer = 0; ///< 0 until it is known.
+    member_id peer = 0;                     ///< 0 until it is known.
+    peer_rights rights = peer_rights::none; ///< Known with its greeting.
     std::string address{};
     std::uint64_t boot = 0;              ///< The peer's; 0 until it has answered.
     std::uint64_t identity = 0;          ///< Of the peer's cluster; 0 until it has named one.

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_PEER_ENGINE_HPP
 #define PERDURE_REPLICATED_DETAIL_PEER_ENGINE_HPP
 
+#include <perdure/replicated/detail/peer_rights.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -33,6 +34,10 @@ public:
     virtual void peer_unreachable(member_id) {}
     /// The bytes stay until this returns.
     virtual void message_received(member_id from, std::span<std::byte const>) = 0;
+    /// Whether peers with a client's or an operator's rights may connect.
+    virtual bool serves_clients() const { return false; }
+    /// Gets the messages of such peers, in place of message_received().
+    virtual void request_received(member_id /*from*/, peer_rights, std::span<std::byte const>) {}
     /// Follows the last message of a batch, so that the listener can act on all of them.
     virtual void messages_end() {}
     /// The network has accepted bytes, so there may be room for more.

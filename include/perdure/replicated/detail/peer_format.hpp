@@ -59,6 +59,7 @@ enum class answer : std::uint8_t {
     other_member = 4,     ///< The speaker is not the member that was spoken to.
     unknown_member = 5,   ///< The speaker does not know the member that spoke.
     duplicate_member = 6, ///< Another process answers as the member that spoke.
+    other_role = 7,       ///< The certificate of the member that spoke does not allow its id.
 };
 
 struct greeting {

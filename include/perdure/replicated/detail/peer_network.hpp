@@ -405,9 +405,12 @@ private:
         c->boot = g.boot;
         c->identity = g.identity;
         c->message_bytes_max = g.message_bytes_max;
+        c->rights = rights_of(certified_uris_of(c->stream), g.from, g.guest && c->peer == 0);
         if (c->peer != 0)
             return answered(c, g, ec);
-        auto const a = ec ? answer::other_version : answer_to(g);
+        auto const a = ec                   ? answer::other_version
+                       : admits(*c, g.from) ? answer_to(g)
+                                            : answer::other_role;
         if (a == answer::welcome) {
             c->peer = g.from;
             c->stage = stage::welcomed;
@@ -430,6 +433,16 @@ private:
     bool is_foreign(std::uint64_t identity) const noexcept
     {
         return identity != 0 && identity_ != 0 && identity != identity_;
+    }
+
+    /// A caller without a member's rights must not get the messages for a member.
+    bool admits(connection const& c, member_id id) const
+    {
+        if (c.rights == peer_rights::member || c.rights == peer_rights::none)
+            return c.rights == peer_rights::member;
+        auto const known = peers_.find(id);
+        return listener_->serves_clients() &&
+               (known == peers_.end() || (known->second.guest && known->second.address.empty()));
     }
 
     answer answer_to(peer_format::greeting const& g)
@@ -471,6 +484,8 @@ private:
             ec = errc::wrong_cluster; // Ours was not known yet when we greeted.
         if (!ec && g.from != c->peer)
             ec = errc::wrong_member; // Systems can connect a port to itself.
+        if (!ec && c->rights != peer_rights::member)
+            ec = errc::not_authentic;
         if (ec) {
             lose(c, ec, g.boot == boot_ ? "it is this process" : whois(g, ec));
             return false;
@@ -558,7 +573,10 @@ private:
             std::span<std::byte const> message;
             if (c->stage == stage::open && c->inbox.take(f, message, ec)) {
                 any = true;
-                listener_->message_received(c->peer, message);
+                if (c->rights == peer_rights::member)
+                    listener_->message_received(c->peer, message);
+                else
+                    listener_->request_received(c->peer, c->rights, message);
                 c->inbox.release();
             }
             if (ec)
@@ -778,6 +796,11 @@ private:
         if (ec == errc::wrong_cluster)
             return g.cluster == options_.cluster ? same_name
                                                  : "it is of '" + std::string(g.cluster) + "'";
+        if (ec == errc::not_authentic)
+            return "the role in the certificate of peer " +
+                   std::to_string(g.answer == answer::other_role ? g.to : g.from) +
+                   " does not allow that id here; a member needs perdure:member:ID, and a client a "
+                   "drawn id";
         if (ec != errc::wrong_member)
             return {};
         return g.to == options_.self ? "it is member " + std::to_string(g.from)
@@ -801,6 +824,8 @@ private:
             return errc::unknown_member;
         case answer::duplicate_member:
             return errc::duplicate_member;
+        case answer::other_role:
+            return errc::not_authentic;
         }
         return asio::error::connection_refused; // For a reason that a later version knows.
     }

@@ -349,7 +349,13 @@ private:
             if (auto const g = listening_.find(number); g != listening_.end())
                 g->second->listener->peer_written(id);
     }
+    bool serves_clients() const override { return true; }
     void message_received(member_id from, std::span<std::byte const> message) override
+    {
+        request_received(from, peer_rights::member, message);
+    }
+    void request_received(member_id from, peer_rights rights,
+                          std::span<std::byte const> message) override
     {
         auto const self = this->shared_from_this();
         byte_reader in(message);
@@ -364,7 +370,10 @@ private:
         auto const g = to->second;
         if (std::ranges::find(heard_, g) == heard_.end())
             heard_.push_back(g);
-        g->listener->message_received(from, message.subspan(header_bytes));
+        if (rights == peer_rights::member)
+            g->listener->message_received(from, message.subspan(header_bytes));
+        else
+            g->listener->request_received(from, rights, message.subspan(header_bytes));
     }
     void read_identities(member_id from, byte_reader& in)
     {

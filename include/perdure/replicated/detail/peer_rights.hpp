@@ -1,0 +1,62 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_PEER_RIGHTS_HPP
+#define PERDURE_REPLICATED_DETAIL_PEER_RIGHTS_HPP
+
+#include <perdure/replicated/ballot.hpp>
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace perdure::detail {
+
+/// What the other side of a connection may do. Each includes those before it.
+enum class peer_rights : std::uint8_t {
+    none,
+    client, ///< Commands and queries.
+    admin,  ///< The requests of perdure-ctl.
+    member, ///< Everything.
+};
+
+/// Clients and perdure-ctl draw their ids from here on.
+inline constexpr member_id first_guest_id = 0x8000'0000U;
+
+/** The rights that a certificate gives to a peer; see tls().
+ *
+ *  A role that is not understood gives none, so that a typing error grants nothing.
+ *
+ *  @param uris      of the certificate; empty without TLS
+ *  @param id        that the peer claims
+ *  @param is_guest  it has called this side as a guest
+ */
+inline peer_rights rights_of(std::vector<std::string> const& uris, member_id id, bool is_guest)
+{
+    std::string role;
+    for (auto uri : uris) {
+        for (char& c : uri)
+            c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+        if (!uri.starts_with("perdure:"))
+            continue;
+        if (!role.empty())
+            return peer_rights::none;
+        role = uri;
+    }
+    if (role.empty() || role == "perdure:member:" + std::to_string(id))
+        return peer_rights::member;
+    if (!is_guest || id < first_guest_id)
+        return peer_rights::none;
+    if (role == "perdure:client")
+        return peer_rights::client;
+    // A member can change its group anyway, so its certificate also serves tools on its machine.
+    constexpr std::string_view member = "perdure:member:";
+    bool const is_member = role.starts_with(member) && role.size() > member.size() &&
+                           role.find_first_not_of("0123456789", member.size()) == role.npos;
+    return is_member || role == "perdure:operator" ? peer_rights::admin : peer_rights::none;
+}
+
+} // namespace perdure::detail
+
+#endif
