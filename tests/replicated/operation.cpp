@@ -5,8 +5,12 @@
 
 #include "replicated/site.hpp"
 #include "support/catch.hpp"
+#include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
+
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -16,6 +20,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
@@ -106,6 +111,70 @@ TEST_CASE("operation: a quorum that is larger than a majority counts for stoppin
     s.pass(1s);
     CHECK(!s.seen(1, 2).can_stop);
     CHECK(s.seen(1, 5).can_stop);
+}
+
+TEST_CASE("operation: a program can wait for another leader, and metrics count the elections")
+{
+    site s(3);
+    auto const changed = [&](member_id on, member_id known) {
+        return site::call([&](auto done) { s[on].async_leader_changed(known, done); });
+    };
+    auto const elections = [&](member_id on) {
+        metric_set metrics;
+        collect_metrics(metrics, s[on], "a");
+        std::ostringstream out;
+        out << metrics;
+        std::string const text = out.str(), name = "perdure_group_elections_total{name=\"a\"} ";
+        REQUIRE_THAT(text, Catch::Contains(name));
+        return std::stoi(text.substr(text.find(name) + name.size()));
+    };
+    auto const at_once = changed(3, 0);
+    CHECK(!at_once->ec); // Never inline.
+    CHECK(s.result(at_once) == 1);
+    auto const waiting = changed(3, 1);
+    s.result(s.execute(2, 1));
+    s.pass(10s); // Longer than `patience`.
+    REQUIRE(!waiting->ec);
+    auto const before = elections(3);
+
+    SECTION("the leader hands over, and gets the lead back")
+    {
+        s.result(s.hand_over(1, 2));
+        s.pass(1s);
+        CHECK(s.result(waiting) == 2);
+        s.result(s.hand_over(1, 1));
+        s.pass(1s);
+        CHECK(elections(3) == before + 2);
+    }
+    SECTION("the member loses touch with the others")
+    {
+        s.machines.freeze("1");
+        s.machines.freeze("2");
+        CHECK(s.result(waiting) == 0);
+        auto const next = changed(3, 0);
+        s.pass(1s);
+        CHECK(!next->ec);
+        CHECK(elections(3) == before);
+        s.machines.thaw("1");
+        s.machines.thaw("2");
+        CHECK(s.result(next) != 0);
+    }
+    SECTION("a wait is cancelled")
+    {
+        boost::asio::cancellation_signal signal;
+        auto const cancelled = site::call([&](auto done) {
+            s[3].async_leader_changed(1, boost::asio::bind_cancellation_slot(signal.slot(), done));
+        });
+        signal.emit(boost::asio::cancellation_type::total);
+        CHECK(*s.wait(cancelled).ec == boost::asio::error::operation_aborted);
+        CHECK(!waiting->ec);
+    }
+    SECTION("the member closes")
+    {
+        s[3].async_close([](error_code) {});
+        CHECK(*s.wait(waiting).ec == errc::closed);
+        CHECK(*s.wait(changed(3, 0)).ec == errc::closed);
+    }
 }
 
 TEST_CASE("operation: a member takes a snapshot on request, unless it has no group")

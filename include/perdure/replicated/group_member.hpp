@@ -122,6 +122,27 @@ public:
             token);
     }
 
+    /** Waits until `status().leader` differs from `known`, and gives it; 0: there is none. Pass the
+     *  last result, or 0 at first. Changes between two calls are not queued.
+     *
+     *  This is one member's view, and another one may lead already. For work that only one member
+     *  may do, take a lock of a `coordination`.
+     *
+     *  @par Completion signature        void(error_code, member_id)
+     *  @par Errors                      closed, or the error that has stopped this member.
+     *  @par Per-operation cancellation  terminal, partial and total.
+     */
+    template <asio::completion_token_for<void(error_code, member_id)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_leader_changed(member_id known, Token&& token = {})
+    {
+        return asio::async_initiate<Token, void(error_code, member_id)>(
+            detail::initiation(
+                group_,
+                [](auto handler, std::shared_ptr<detail::replicated_group> const& group,
+                   member_id leader) { group->leaders().wait(leader, std::move(handler)); }),
+            token, known);
+    }
+
     /// The leader, each member's lag, whether it is safe to stop it, and the reason if there is no
     /// leader.
     replicated_status status() const { return group_->status(); }

@@ -29,6 +29,9 @@ void collect_group(metric_set& m, auto const& e, std::string const& given)
     m.gauge("perdure_group_has_leader", "1 if this member knows a leader.", s.leader != 0, l);
     m.gauge("perdure_group_is_leader", "1 if this member leads.",
             s.leader != 0 && s.leader == s.self, l);
+    m.counter("perdure_group_elections_total",
+              "Elections whose winner this member has followed or been.",
+              e.group->leaders().elections(), l);
     m.gauge("perdure_group_chosen_index", "The last entry that is known to be final.", s.chosen, l);
     m.gauge("perdure_group_applied_index", "The last entry that this member has applied.",
             s.applied, l);

@@ -158,6 +158,13 @@ public:
         state->snapshot(who);
     }
 
+    leader_watch& leaders() override
+    {
+        if (phase_ == phase::open)
+            leaders_.look(replica_->leader(world_.now_with_suspend()), replica_->log().accepted());
+        return leaders_;
+    }
+
     replicated_status status() const override
     {
         auto s = status_of(*replica_, options_.consensus, world_.now_with_suspend(),
@@ -327,6 +334,7 @@ public:
     {
         closing_ = std::move(done);
         if (phase_ == phase::initial) { // The opening has failed.
+            leaders_.end(errc::closed);
             forms_file_->stop();
             peers_->stop();
             return close_log();
@@ -346,6 +354,7 @@ public:
         log_.reset();
         snapshots_.stop();
         wishes_.abandon();
+        leaders_.end(asio::error::operation_aborted);
     }
 
 private:
@@ -492,6 +501,7 @@ private:
         if (auto const ec = requests_.check(todo))
             return fail(ec, "the entries that this member has decided");
         voters_.look(now, is_full());
+        leaders_.look(replica_->leader(now), replica_->log().accepted());
         if (!knew_all)
             look_at_forms();
         // First, so that other disks begin to work before this one.
@@ -560,6 +570,7 @@ private:
                 asio::bind_executor(executor_, [peers = peers_](error_code) { peers->stop(); }));
         snapshots_.exchange().stop_fetching();
         wishes_.end_all(errc::timed_out);
+        leaders_.end(ec);
         owner_->decided(requests_.end_all_commands());
         if (owner_)
             owner_->stopped(ec, std::move(detail));
@@ -847,6 +858,7 @@ private:
         phase_ = phase::stopped;
         forms_file_->stop();
         stopped_by_ = errc::closed;
+        leaders_.end(stopped_by_);
         end_closing();
     }
 
@@ -881,6 +893,7 @@ private:
     own_requests requests_{*replica_};
     result_exchange results_{options_.self, *replica_, *peers_};
     working_voters voters_{*replica_, options_.consensus};
+    leader_watch leaders_{executor_};
     member_wishes wishes_;
     peer_identities identities_;
     std::shared_ptr<forms_file<World>> forms_file_;

@@ -7,6 +7,7 @@
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/replicated/configuration.hpp>
+#include <perdure/replicated/detail/leader_watch.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/report.hpp>
 #include <perdure/replicated/status.hpp>
@@ -39,6 +40,8 @@ public:
     virtual void change(member_wish, arriving<>&) = 0;
     virtual void snapshot(arriving<snapshot_info>&) = 0;
     virtual replicated_status status() const = 0;
+    /// It has the leader that status() names now.
+    virtual leader_watch& leaders() = 0;
     /// The last entry of this member's newest snapshot; 0: it has none.
     virtual log_index newest_snapshot() const = 0;
     /// Where other members connect.
