@@ -14,7 +14,7 @@ else()
 endif()
 
 option(PERDURE_BUILD_TESTS "Build the tests" OFF)
-option(PERDURE_BUILD_TOOLS "Build perdure-inspect, perdure-watch and availability" OFF)
+option(PERDURE_BUILD_TOOLS "Build perdure-ctl, perdure-inspect, perdure-watch and availability" OFF)
 option(PERDURE_BUILD_EXAMPLES "Build the examples and the tools" OFF)
 option(PERDURE_BUILD_BENCHMARKS "Build the benchmarks" OFF)
 option(PERDURE_BUILD_FUZZERS "Build the fuzzers (needs Clang)" OFF)

@@ -60,6 +60,7 @@ need_test_tools() {
     need_build_tools
     need python3 python3
     need pgrep procps
+    need openssl openssl
     need strace strace # It watches that simulated programs leave the real system alone.
     if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
 }

@@ -68,6 +68,7 @@ nav:
       - Worlds: docs/world.md
       - Running a service: docs/operations.md
       - Monitoring: docs/monitoring.md
+      - perdure-ctl: docs/ctl.md
       - perdure-inspect: docs/inspect.md
       - perdure-availability: docs/availability/tool.md
       - External services: docs/engines.md

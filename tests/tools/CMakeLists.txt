@@ -12,6 +12,14 @@ perdure_program(perdure_watch_check SOURCES watch.cpp PARTS detector)
 add_test(NAME tools/watch COMMAND perdure_watch_check $<TARGET_FILE:perdure-watch>)
 set_tests_properties(tools/watch PROPERTIES LABELS tools TIMEOUT 120)
 
+find_package(Python3 3.9 COMPONENTS Interpreter QUIET)
+if(Python3_FOUND AND UNIX)
+  perdure_program(perdure_ctl_member SOURCES ctl_member.cpp PARTS replicated replicated_tls)
+  add_test(NAME tools/ctl
+    COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/ctl.py $<TARGET_FILE:perdure-ctl> $<TARGET_FILE:perdure_ctl_member>)
+  set_tests_properties(tools/ctl PROPERTIES LABELS tools TIMEOUT 600)
+endif()
+
 set(tool_availability_models ${PROJECT_SOURCE_DIR}/tools/availability)
 
 # perdure_tool_run(<name> <what its output must match> <arguments ...>)

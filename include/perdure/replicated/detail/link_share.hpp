@@ -27,6 +27,9 @@
 
 namespace perdure::detail {
 
+/// What the greetings of shared connections name in place of a group.
+inline constexpr char shared_cluster_name[] = "perdure groups";
+
 /* One group's share of a shared_link. The first group that opens creates the link, and the last
  *  one that leaves ends it.
  */
@@ -52,7 +55,7 @@ public:
         auto& first = shared_->options_;
         if (!first) {
             first = options_;
-            first->cluster = "perdure groups";
+            first->cluster = shared_cluster_name;
             first->peers.clear();
             first->on_event = nullptr;
             first->message_bytes_max = (std::min)(first->message_bytes_max + link::header_bytes,

@@ -1,0 +1,202 @@
+#!/usr/bin/env python3
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""ctl.py PERDURE-CTL MEMBER: operates groups of real processes as an operator does, while their members count.
+
+On a busy machine, a member may miss heartbeats at any time. So the test waits for good news, and expects only bad news at once.
+"""
+import contextlib
+import json
+import os
+import pathlib
+import socket
+import subprocess
+import sys
+import tempfile
+import time
+
+TOOL, MEMBER = (os.path.abspath(path) for path in sys.argv[1:3])
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("PERDURE_CTL_")}
+
+
+def ctl(line, **variables):
+    done = subprocess.run([TOOL, *line.split()], capture_output=True, text=True, check=False, env=ENVIRONMENT | variables)
+    print(f"$ perdure-ctl {line}\n{done.stdout}{done.stderr}exit code {done.returncode}", flush=True)
+    assert done.returncode in (0, 1, 2, 3, 4, 64) and "Sanitizer" not in done.stderr
+    return done
+
+
+def matches(done, code, text):
+    return done.returncode == code and text in done.stdout + done.stderr
+
+
+def expect(line, code, text="", **variables):
+    assert matches(ctl(line, **variables), code, text), f"expected exit code {code} and '{text}'"
+
+
+def until(holds):
+    deadline = time.monotonic() + 120
+    while not (result := holds()):
+        assert time.monotonic() < deadline, "it never happened"
+        time.sleep(0.1)
+    return result
+
+
+def eventually(line, code, text="", **variables):
+    return until(lambda: matches(done := ctl(line, **variables), code, text) and done)
+
+
+class Group(contextlib.ExitStack):
+    """Members in a fresh directory. Their ports stay reserved, so that no other test gets one while a member is down."""
+
+    def __init__(self):
+        super().__init__()
+        self.callback(os.chdir, "/")
+        os.chdir(self.enter_context(tempfile.TemporaryDirectory(prefix="perdure-ctl-")))
+        self.running, self.address = {}, {}
+        for member in range(1, 5):
+            holder = self.enter_context(socket.socket())
+            holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            holder.bind(("127.0.0.1", 0))
+            self.address[member] = f"127.0.0.1:{holder.getsockname()[1]}"
+        self.callback(lambda: [self.kill(member) for member in list(self.running)])
+
+    def start(self, member, listed, options="admin"):
+        with open(f"counts-{member}", "a") as counts:
+            self.running[member] = subprocess.Popen(
+                [MEMBER, str(member), *options.split(), *(f"{i}={self.address[i]}" for i in listed)], stdout=counts)
+
+    def kill(self, member):
+        process = self.running.pop(member)
+        has_ended = process.poll() is not None
+        process.kill()
+        process.wait()
+        assert not has_ended, f"member {member} has ended by itself"
+
+    def at(self, *members):
+        return "--at " + ",".join(self.address[member] for member in members)
+
+
+def members(at):
+    return {member["id"]: member for member in json.loads(eventually(f"{at} status --json", 0).stdout)["members"]}
+
+
+def wrong_usage():
+    expect("--help", 0, "Exit codes")
+    expect("", 64, "name a command")
+    expect("status", 64, "--at")
+    expect("stats", 64, "no command 'stats'")
+    expect("status --at nowhere", 64, "host:port")
+    expect("status --wait", 64, "status has no option --wait")
+    expect("member add 4", 64, "takes ID ADDRESS")
+    expect("member remove 0", 64, "from 1 to")
+    expect("member update 2", 64, "needs an ADDRESS")
+    assert json.loads(ctl("can-stop x --json").stdout)["exit_code"] == 64
+
+
+def operate(group):
+    at = group.at(1, 2, 3)
+    expect(f"{at} health", 3, "check the address, and that the member runs")
+    group.start(1, [1, 2, 3])
+    eventually(f"{at} health", 2, "no leader")
+    expect(f"{at} can-stop 2", 1, "no leader")
+    group.start(2, [1, 2, 3])
+    group.start(3, [1, 2, 3])
+    eventually("health", 0, "healthy", PERDURE_CTL_AT=group.address[2])
+    eventually(f"{at} status", 0, f"{group.address[3]}  ")
+    expect(f"{at} --group others status", 3, "belongs to the group 'counters'")
+
+    eventually(f"{at} snapshot", 0, "member 3 has taken a snapshot")
+    until(lambda: all(member.get("snapshot") for member in members(group.at(3)).values()))
+    eventually(f"{at} hand-over 2", 0, "member 2 leads")
+    eventually(f"{at} hand-over", 0, " leads")
+
+    print("A machine is lost, and the others are needed.")
+    with subprocess.Popen([TOOL, *at.split(), "status", "--watch", "--json"], stdout=subprocess.PIPE, text=True, env=ENVIRONMENT) as watch:
+        try:
+            assert "members" in json.loads(watch.stdout.readline())
+            group.kill(3)
+            assert any("member 3 at" in str(json.loads(line).get("problems")) for line in watch.stdout)
+        finally:
+            watch.kill()
+    expect(f"{at} can-stop 2", 1)
+    expect(f"{at} member remove 2", 1, "too few voters")
+    expect(f"{at} member update 2 --observer", 1, "too few voters")
+    eventually(f"{at} hand-over 3", 1, "member 3 does not answer")
+    expect(f"{at} can-stop 9 --wait", 1, "no member 9")
+    eventually(f"{at} can-stop 2 --wait --timeout 1", 1, "member 3 does not answer")
+    eventually(f"{at} health", 1, "problem: member 3 at")
+    eventually(f"{at} snapshot", 3, "member 2 has taken a snapshot\nmember 3: ")
+    expect(f"{at} can-stop 3 --wait", 0, "yes")
+
+    print("Another one replaces it.")
+    expect(f"{at} member add 2 {group.address[4]}", 1, "use member update")
+    eventually(f"{at} member add 4 {group.address[4]} --timeout 1", 4, "member 4 does not answer")
+    assert members(at)[4]["role"] == "joining"
+    group.start(4, [1, 2, 4])
+    expect(f"{at} member add 4 {group.address[4]}", 0, "is a voter")
+    eventually(f"{at} member remove 3", 0)
+    expect(f"{at} can-stop 2 --wait", 0, "yes")
+    eventually(f"{at} member update 4 --observer", 0, "is an observer")
+    assert members(at)[4]["role"] == "observer"
+    eventually(f"{at} hand-over 4", 1, "has no vote")
+    expect(f"{at} member update 4 --voter", 0, "is a voter")
+
+    print("A member moves, and its program no longer allows the tool.")
+    group.kill(4)
+    group.address[4] = group.address[3]
+    group.start(4, [1, 2, 4], options="")
+    eventually(f"{group.at(4)} member remove 1", 3, "set replicated_options::remote_admin")
+    at = group.at(1, 2)
+    expect(f"{at} member update 4 {group.address[4]}", 0)
+    eventually(f"{at} health", 0, "note: member 4 cannot be asked from here")
+    assert {i: member["address"] for i, member in members(at).items()} == {i: group.address[i] for i in (1, 2, 4)}
+
+    counts = [line for file in pathlib.Path().glob("counts-*") for line in file.read_text().split("\n")[:-1]]
+    assert counts and len(counts) == len(set(counts))
+
+
+def sign(name, role, days=365):
+    """As docs/peer_link.md does. @returns the tool's options for this certificate."""
+    pathlib.Path("role.cnf").write_text(f"subjectAltName = URI:perdure:{role}\n")
+    openssl(f"req -new {NEW_KEY} -subj /CN={name} -keyout {name}.key -out {name}.csr")
+    openssl(f"x509 -req -in {name}.csr -CA authority.pem -CAkey authority.key -CAcreateserial -days {days} -extfile role.cnf -out {name}.pem")
+    return f"--certificate {name}.pem --key {name}.key --authorities authority.pem"
+
+
+NEW_KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+
+
+def openssl(line):
+    subprocess.run(["openssl", *line.split()], check=True, capture_output=True)
+
+
+def secure(group):
+    """A group with TLS on shared connections grows from one member, and renews a certificate."""
+    openssl(f"req -x509 {NEW_KEY} -subj /CN=authority -keyout authority.key -out authority.pem")
+    sign("1", "member:1", days=2)
+    own = sign("2", "member:2")
+    operator, client = sign("operator", "operator"), sign("client", "client")
+    group.start(1, [1], "admin shared tls")
+    at = f"{group.at(1)} --group counters"
+    eventually(f"{at} {operator} health", 1, "member 1 has a certificate with less than 7 days left")
+    eventually(f"{at} status", 3, "give --certificate")
+    expect(f"{at} {operator} --key absent.key status", 3, "--key is 'absent.key'")
+    eventually(f"{group.at(1)} {operator} status", 64, "name one with --group")
+    eventually(f"{group.at(1)} {operator} --group others --timeout 1 status", 3, "check --group")
+    eventually(f"{at} {client} member add 2 {group.address[2]}", 3, "perdure:operator")
+    assert list(members(f"{at} {operator}")) == [1]
+
+    sign("1", "member:1")
+    group.start(2, [1, 2], "admin shared tls")
+    eventually(f"{at} {operator} member add 2 {group.address[2]}", 0)
+    eventually(f"{at} {own} health", 0, "healthy")
+    eventually(f"{at} {operator} can-stop 1", 1, "add a voter first")
+
+
+if __name__ == "__main__":
+    wrong_usage()
+    for scenario in (operate, secure):
+        with Group() as fresh:
+            scenario(fresh)
+    print("passed")

@@ -1,0 +1,208 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TOOLS_CTL_ARGUMENTS_HPP
+#define PERDURE_TOOLS_CTL_ARGUMENTS_HPP
+
+#include <perdure/replicated/ballot.hpp>
+#include <perdure/world/detail/host_port.hpp>
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <cstdlib>
+#include <iterator>
+#include <map>
+#include <sstream>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+// The command line of perdure-ctl, and its exit codes.
+namespace ctl {
+
+inline constexpr char usage[] = R"(perdure-ctl --at ADDRESS[,ADDRESS...] COMMAND [OPTION...]
+
+Operates a running group over its members' port. Their program must set replicated_options::remote_admin.
+
+  status [--watch]                leader, roles, lag, versions, disks, snapshots, and what is wrong
+  health                          what is wrong, and an exit code for scripts
+  can-stop ID [--wait]            whether the group keeps working without this member now
+  member add ID ADDRESS           adds a running member, and waits until it votes; --observer: it never votes
+  member update ID [ADDRESS]      gives a member another address, or another role: --observer, --voter
+  member remove ID                removes a member, unless that would cost the majority
+  hand-over [ID]                  lets this voter lead, or any other that has caught up
+  snapshot [ID]                   takes a snapshot on this member, or on each in turn
+
+  --at ADDRESSES                  some members, as host:port; they name the others
+  --group NAME                    the group, if several share the port
+  --certificate FILE --key FILE --authorities FILE     for TLS, in PEM
+  --timeout SECONDS               300 for member add and update, snapshot and --wait, else 30
+  --json                          one JSON object a line
+
+PERDURE_CTL_AT, _GROUP, _CERTIFICATE, _KEY and _AUTHORITIES stand in for the options of these names.
+
+Examples:
+  perdure-ctl --at 10.0.0.1:7001,10.0.0.2:7001 status
+  perdure-ctl --at 10.0.0.1:7001 can-stop 2 --wait && ssh node2 systemctl restart orders
+  perdure-ctl --at 10.0.0.1:7001 member add 4 10.0.0.4:7001
+
+Exit codes: 0 done, healthy, or yes; 1 refused, unwell, or no; 2 the group has no leader (health); 3 no member could be asked, or
+one reported an error; 4 the time ran out, but the change may still complete, and repeating it is safe; 64 wrong usage.
+)";
+
+enum class exit_code : std::uint8_t { yes, no, no_leader, error, timed_out, wrong_usage = 64 };
+
+/// Ends the tool with a message that names the thing, the cause and the remedy.
+struct failure : std::runtime_error {
+    failure(exit_code c, std::string const& text) : std::runtime_error(text), code(c) {}
+    exit_code code;
+};
+
+struct arguments {
+    std::string command; ///< Such as "status" or "member add".
+    perdure::member_id id = 0;
+    std::string address;
+    std::vector<std::string> at;
+    std::string group, certificate, key, authorities;
+    std::chrono::seconds timeout{};
+    bool json = false, watch = false, wait = false, observer = false, voter = false;
+};
+
+struct command_form {
+    std::string_view name, operands;
+    std::size_t least, most;
+    std::string_view flags; ///< Each between blanks.
+};
+inline constexpr command_form commands[] = {
+    {"status", "no argument", 0, 0, " --json --watch "},
+    {"health", "no argument", 0, 0, " --json "},
+    {"can-stop", "ID", 1, 1, " --json --wait "},
+    {"member add", "ID ADDRESS", 2, 2, " --json --observer "},
+    {"member update", "ID [ADDRESS]", 1, 2, " --json --observer --voter "},
+    {"member remove", "ID", 1, 1, " --json "},
+    {"hand-over", "[ID]", 0, 1, " --json "},
+    {"snapshot", "[ID]", 0, 1, " --json "},
+};
+
+inline void require(bool holds, std::string const& otherwise)
+{
+    if (!holds)
+        throw failure(exit_code::wrong_usage, otherwise + "; see perdure-ctl --help");
+}
+
+inline std::uint32_t positive_number(std::string const& name, std::string const& text)
+{
+    std::uint32_t n = 0;
+    auto const* const end = text.data() + text.size();
+    auto const [after, ec] = std::from_chars(text.data(), end, n);
+    require(ec == std::errc() && after == end && n != 0,
+            name + " is '" + text + "', but must be a number from 1 to 4294967295");
+    return n;
+}
+
+inline std::string checked_address(std::string const& name, std::string const& text)
+{
+    require(text.size() <= 255 && perdure::detail::host_port().parse(text),
+            name + " is '" + text + "', but must be host:port, such as 10.0.0.2:7001");
+    return text;
+}
+
+/// The words of a command line, sorted by their kind.
+struct sorted_words {
+    explicit sorted_words(std::vector<std::string> const& words)
+    {
+        for (std::size_t i = 0; i != words.size(); ++i) {
+            auto const& w = words[i];
+            auto const name = w.substr(0, w.find('='));
+            if (!w.starts_with("--")) {
+                operands.push_back(w);
+            } else if (auto const option = values.find(name); option == values.end()) {
+                flags.push_back(w);
+            } else {
+                bool const follows = name == w && ++i != words.size();
+                option->second =
+                    follows ? words[i] : w.substr((std::min)(name.size() + 1, w.size()));
+                require(!option->second.empty(), name + " needs a value");
+            }
+        }
+    }
+    static std::string variable(char const* name)
+    {
+        auto const* const value = std::getenv(name);
+        return value != nullptr ? value : "";
+    }
+    bool has(std::string_view flag) const { return std::ranges::count(flags, flag) != 0; }
+
+    std::vector<std::string> operands, flags;
+    std::map<std::string, std::string> values{
+        {"--at", variable("PERDURE_CTL_AT")},
+        {"--group", variable("PERDURE_CTL_GROUP")},
+        {"--certificate", variable("PERDURE_CTL_CERTIFICATE")},
+        {"--key", variable("PERDURE_CTL_KEY")},
+        {"--authorities", variable("PERDURE_CTL_AUTHORITIES")},
+        {"--timeout", ""}};
+};
+
+/// Reads the command, its operands and its flags.
+inline void parse_command(sorted_words const& given, arguments& a)
+{
+    auto const& words = given.operands;
+    require(!words.empty(), "name a command, such as status");
+    std::size_t const first = words[0] == "member" && words.size() > 1 ? 2 : 1;
+    a.command = first == 2 ? words[0] + ' ' + words[1] : words[0];
+    auto const* const form = std::ranges::find(commands, a.command, &command_form::name);
+    require(form != std::end(commands), "there is no command '" + a.command + "'");
+    for (auto const& flag : given.flags)
+        require(form->flags.find(' ' + flag + ' ') != std::string_view::npos,
+                a.command + " has no option " + flag);
+    auto const count = words.size() - first;
+    require(count >= form->least && count <= form->most,
+            a.command + " takes " + std::string(form->operands));
+    if (count >= 1)
+        a.id = positive_number("ID", words[first]);
+    if (count == 2)
+        a.address = checked_address("ADDRESS", words[first + 1]);
+    a.json = given.has("--json");
+    a.watch = given.has("--watch");
+    a.wait = given.has("--wait");
+    a.observer = given.has("--observer");
+    a.voter = given.has("--voter");
+    require(!a.observer || !a.voter, "give either --observer or --voter");
+    require(a.command != "member update" || count == 2 || a.observer || a.voter,
+            "member update needs an ADDRESS, --observer or --voter");
+}
+
+/// @throws failure
+inline arguments parse(std::vector<std::string> const& words)
+{
+    sorted_words const given(words);
+    arguments a;
+    parse_command(given, a);
+    std::istringstream list(given.values.at("--at"));
+    for (std::string address; std::getline(list, address, ',');)
+        a.at.push_back(checked_address("an address in --at", address));
+    require(!a.at.empty(), "name a member with --at or PERDURE_CTL_AT, such as --at 10.0.0.1:7001");
+    a.group = given.values.at("--group");
+    require(a.group.size() <= 255, "--group has more than 255 bytes");
+    a.certificate = given.values.at("--certificate");
+    a.key = given.values.at("--key");
+    a.authorities = given.values.at("--authorities");
+    require(a.key.empty() == a.certificate.empty() && a.key.empty() == a.authorities.empty(),
+            "TLS needs all of --certificate, --key and --authorities");
+    bool const is_slow = a.wait || a.command == "member add" || a.command == "member update" ||
+                         a.command == "snapshot";
+    a.timeout = std::chrono::seconds(is_slow ? 300 : 30);
+    if (auto const& timeout = given.values.at("--timeout"); !timeout.empty())
+        a.timeout = std::chrono::seconds(positive_number("--timeout", timeout));
+    return a;
+}
+
+} // namespace ctl
+
+#endif

@@ -1,0 +1,327 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// perdure-ctl: shows and changes a running group, with the messages of docs/formats/admin.md.
+
+#include "arguments.hpp"
+#include "overview.hpp"
+#include "session.hpp"
+
+#include <algorithm>
+#include <exception>
+#include <iostream>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace ctl {
+namespace {
+
+using admin::command;
+using admin::outcome;
+using perdure::member_role;
+
+/// The outcome of a command that prints no status.
+std::string result_json(exit_code code, std::string const& text)
+{
+    return R"({"exit_code":)" + std::to_string(static_cast<int>(code)) + R"(,"message":)" +
+           json_text(text) + "}\n";
+}
+
+class tool {
+public:
+    explicit tool(arguments const& a)
+        : arguments_(a), deadline_(clock::now() + a.timeout), session_(a)
+    {
+    }
+
+    /// @throws failure
+    exit_code run()
+    {
+        auto const& name = arguments_.command;
+        if (arguments_.watch)
+            return watch();
+        if (name == "status" || name == "health") {
+            session_.look();
+            std::cout << view(name == "status");
+            return name == "status" ? exit_code::yes : overview(session_).health();
+        }
+        auto const text = name == "can-stop"        ? can_stop()
+                          : name == "member add"    ? add()
+                          : name == "member update" ? update()
+                          : name == "member remove" ? remove()
+                          : name == "hand-over"     ? hand_over()
+                                                    : snapshot();
+        std::cout << (arguments_.json ? result_json(exit_code::yes, text) : printable(text) + '\n');
+        return exit_code::yes;
+    }
+
+private:
+    std::string view(bool with_members) const
+    {
+        overview const o(session_);
+        return arguments_.json ? o.json(with_members) : o.text(with_members);
+    }
+
+    /// Prints the status whenever it has changed, until the output fails.
+    exit_code watch()
+    {
+        for (std::string shown; std::cout; session_.pause(1s)) {
+            std::string now;
+            if (auto const trouble = try_look(); trouble.empty())
+                now = view(true);
+            else
+                now = arguments_.json ? result_json(exit_code::error, trouble)
+                                      : printable(trouble) + '\n';
+            if (std::exchange(shown, now) != now)
+                std::cout << now << (arguments_.json ? "" : "\n") << std::flush;
+        }
+        return exit_code::error;
+    }
+
+    std::string can_stop()
+    {
+        for (;; session_.pause(250ms)) {
+            try {
+                session_.look();
+                if (session_.group().identity != 0)
+                    member(arguments_.id);
+            } catch (failure const& f) {
+                if (f.code != exit_code::error || !keeps_waiting(f.what()))
+                    throw;
+                continue;
+            }
+            // The leader also knows whether the disks of the others keep up.
+            auto const asked = session_.group().self;
+            auto const a = session_.ask(asked, {.what = command::can_stop, .who = arguments_.id},
+                                        (std::max)(deadline_, clock::now() + 5s), [] {});
+            if (a.result == outcome::done)
+                return "yes: the group keeps working without " + member_name(arguments_.id);
+            if ((a.result != outcome::refused && a.result != outcome::unfinished) ||
+                !keeps_waiting(a.reason))
+                throw failure(code_of(a.result),
+                              (a.result == outcome::refused ? "no" : member_name(asked)) + ": " +
+                                  a.reason);
+        }
+    }
+    bool keeps_waiting(std::string const& reason)
+    {
+        if (!arguments_.wait || clock::now() >= deadline_)
+            return false;
+        progress("waiting: " + reason);
+        return true;
+    }
+
+    std::string add()
+    {
+        session_.look();
+        auto const role = arguments_.observer ? member_role::observer : member_role::voter;
+        if (auto const* const m = find(arguments_.id);
+            m != nullptr && (m->address != arguments_.address || wanted_role(*m) != role))
+            throw failure(exit_code::no, "the group already has " + member_name(m->id) + " at " +
+                                             m->address + " as " + std::string(to_string(m->role)) +
+                                             "; choose another id, or use member update");
+        return put(arguments_.address, role);
+    }
+    std::string update()
+    {
+        session_.look();
+        auto const m = member(arguments_.id);
+        auto const role = arguments_.observer ? member_role::observer
+                          : arguments_.voter  ? member_role::voter
+                                              : wanted_role(m);
+        return put(arguments_.address.empty() ? m.address : arguments_.address, role);
+    }
+    std::string put(std::string const& address, member_role role)
+    {
+        change({.what = command::add, .who = arguments_.id, .role = role, .address = address});
+        return member_name(arguments_.id) + " at " + address +
+               (role == member_role::voter ? " is a voter" : " is an observer");
+    }
+    static member_role wanted_role(perdure::member_status const& m)
+    {
+        return m.role == member_role::joining ? member_role::voter : m.role;
+    }
+
+    std::string remove()
+    {
+        session_.look();
+        bool const was_member = find(arguments_.id) != nullptr;
+        change({.what = command::remove, .who = arguments_.id});
+        return was_member
+                   ? member_name(arguments_.id) + " is removed, so you can stop it"
+                   : "the group has no " + member_name(arguments_.id) + ", so nothing has changed";
+    }
+
+    std::string hand_over()
+    {
+        session_.look();
+        auto const& group = session_.group();
+        if (group.leader == 0)
+            throw failure(exit_code::no, no_leader(group));
+        auto to = arguments_.id;
+        if (to == 0) {
+            auto const fit = std::ranges::find_if(group.members, [&](auto const& m) {
+                return m.id != group.leader && m.role == member_role::voter && m.caught_up;
+            });
+            if (fit == group.members.end())
+                throw failure(exit_code::no,
+                              "no other voter answers and has caught up; see perdure-ctl status");
+            to = fit->id;
+        } else if (!member(to).caught_up && to != group.leader) {
+            throw failure(
+                exit_code::no,
+                member_name(to) +
+                    " does not answer, or has not caught up; wait, or choose another voter");
+        }
+        change({.what = command::hand_over, .who = to});
+        return member_name(to) + " leads";
+    }
+
+    /// One member after the other, so that they are not all busy at once.
+    std::string snapshot()
+    {
+        session_.look();
+        auto const all =
+            arguments_.id != 0 ? std::vector{member(arguments_.id)} : session_.group().members;
+        std::string text;
+        auto worst = exit_code::yes;
+        for (auto const& m : all) {
+            admin::answer a{.result = outcome::failed, .reason = session_.at(m.id).trouble};
+            while (session_.at(m.id).report) {
+                a = session_.ask(m.id, {.what = command::snapshot}, deadline_, [] {});
+                if (a.result != outcome::unfinished || clock::now() >= deadline_)
+                    break;
+                progress(member_name(m.id) + ": " + a.reason);
+                session_.pause(250ms);
+                try_look();
+                a = {.result = outcome::failed, .reason = session_.at(m.id).trouble};
+            }
+            worst = (std::max)(worst, code_of(a.result));
+            text += (text.empty() ? "" : "\n") + member_name(m.id) +
+                    (a.result == outcome::done ? " has taken a snapshot" : ": " + a.reason);
+        }
+        if (worst != exit_code::yes)
+            throw failure(worst, text);
+        return text;
+    }
+
+    /// Repeats a request until it has an outcome. The member in question is asked last, because it
+    /// may not hear of its own removal.
+    void change(admin::request const& r)
+    {
+        for (std::string state;; session_.pause(250ms)) {
+            auto const look = [&] {
+                state = try_look();
+                if (state.empty())
+                    state = state_of(r.who);
+                progress(state);
+            };
+            if (auto const* const best = session_.best(r.who)) {
+                auto const asked = best->status.self;
+                auto const a = session_.ask(asked, r, deadline_, look);
+                if (a.result == outcome::done)
+                    return;
+                if (a.result != outcome::unfinished)
+                    throw failure(code_of(a.result),
+                                  member_name(asked) +
+                                      (a.result == outcome::refused ? " refuses: " : ": ") +
+                                      a.reason);
+            }
+            look();
+            if (clock::now() >= deadline_)
+                throw failure(exit_code::timed_out,
+                              "the change is not complete after " +
+                                  std::to_string(arguments_.timeout.count()) + " s: " + state +
+                                  ". It may still complete, and repeating it is safe");
+        }
+    }
+    std::string state_of(member_id id) const
+    {
+        if (session_.group().leader == 0)
+            return no_leader(session_.group());
+        auto const* const m = find(id);
+        if (m != nullptr && !m->reachable)
+            return member_name(id) + " does not answer at " + m->address;
+        if (m != nullptr && m->lag != 0)
+            return member_name(id) + " lacks " + std::to_string(m->lag) + " entries";
+        return "the voters have not confirmed the change yet";
+    }
+    static exit_code code_of(outcome o)
+    {
+        return o == outcome::done         ? exit_code::yes
+               : o == outcome::refused    ? exit_code::no
+               : o == outcome::unfinished ? exit_code::timed_out
+                                          : exit_code::error;
+    }
+
+    /// @returns why no member can be asked now; empty if one can.
+    std::string try_look()
+    {
+        try {
+            session_.look();
+            return {};
+        } catch (failure const& f) {
+            if (f.code != exit_code::error)
+                throw;
+            return f.what();
+        }
+    }
+    perdure::member_status const* find(member_id id) const
+    {
+        auto const& all = session_.group().members;
+        auto const m = std::ranges::find(all, id, &perdure::member_status::id);
+        return m == all.end() ? nullptr : &*m;
+    }
+    /// @throws failure if the group lacks it.
+    perdure::member_status member(member_id id) const
+    {
+        auto const* const m = find(id);
+        if (m == nullptr)
+            throw failure(exit_code::no, "the group has no " + member_name(id) +
+                                             "; perdure-ctl status lists the members");
+        return *m;
+    }
+    void progress(std::string const& text)
+    {
+        if (std::exchange(last_progress_, text) != text)
+            std::cerr << printable(text) << '\n';
+    }
+
+    arguments const& arguments_;
+    clock::time_point deadline_;
+    session session_;
+    std::string last_progress_;
+};
+
+exit_code run(std::vector<std::string> const& words)
+{
+    auto const has = [&](char const* word) { return std::ranges::count(words, word) != 0; };
+    auto const fail = [&](exit_code code, std::string const& text) {
+        if (has("--json"))
+            std::cout << result_json(code, text);
+        else
+            std::cerr << "perdure-ctl: " << printable(text) << '\n';
+        return code;
+    };
+    if (has("--help") || has("-h")) {
+        std::cout << usage;
+        return exit_code::yes;
+    }
+    try {
+        auto const a = parse(words);
+        return tool(a).run();
+    } catch (failure const& f) {
+        return fail(f.code, f.what());
+    } catch (std::exception const& e) {
+        return fail(exit_code::error, e.what());
+    }
+}
+
+} // namespace
+} // namespace ctl
+
+int main(int argc, char** argv)
+{
+    return static_cast<int>(ctl::run({argv + 1, argv + argc}));
+}

@@ -1,0 +1,376 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TOOLS_CTL_SESSION_HPP
+#define PERDURE_TOOLS_CTL_SESSION_HPP
+
+#include "arguments.hpp"
+#include "probe.hpp"
+#include <perdure/replicated/detail/admin_message.hpp>
+#include <perdure/replicated/detail/link_share.hpp>
+#include <perdure/replicated/detail/peer_rights.hpp>
+#include <perdure/replicated/peer_link.hpp>
+#include <perdure/replicated/tls.hpp>
+
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/system/system_error.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#if defined(PERDURE_SEPARATE_COMPILATION)
+extern template std::shared_ptr<perdure::detail::peer_engine>
+perdure::detail::make_peer_engine(perdure::any_world, perdure::peer_link_options, peer_listener&);
+#endif
+
+namespace ctl {
+
+namespace admin = perdure::detail::admin_message;
+using namespace std::chrono_literals;
+using clock = std::chrono::steady_clock;
+using perdure::member_id;
+
+inline std::string member_name(member_id id)
+{
+    return "member " + std::to_string(id);
+}
+
+/// What a member itself has said at the last look.
+struct contact {
+    std::string address{};
+    std::optional<admin::report> report{};
+    std::string trouble{}; ///< Why there is no report, with the remedy.
+    bool is_connected = false;
+
+    std::uint64_t asked = 0;  ///< The number of this look's request; 0: it is not sent yet.
+    bool is_settled = false;  ///< This look need not wait for it.
+    bool is_missing = false;  ///< Nothing listens there, or its process lacks the group.
+    bool is_mute = false;     ///< It has ignored a request on this connection.
+    bool understands = false; ///< It has answered a request on this connection.
+};
+
+/// The tool's connections to all members of a group. Its functions run the loop until they are done.
+class session final : perdure::detail::peer_listener {
+public:
+    explicit session(arguments const& a)
+        : arguments_(a),
+          world_(perdure::detail::erase_source<perdure::system_world>(io_).with(
+              perdure::detail::streams_of<perdure::system_world>(io_))),
+          self_(static_cast<member_id>(world_.entropy()) | perdure::detail::first_guest_id),
+          security_(security_of(a))
+    {
+    }
+    session(session const&) = delete;
+    session& operator=(session const&) = delete;
+    ~session()
+    {
+        if (peers_)
+            peers_->stop();
+    }
+
+    /// Asks all members for their status. @throws failure if none reports it.
+    void look()
+    {
+        if (!peers_)
+            connect();
+        for (auto& [id, c] : contacts_) {
+            c.report.reset();
+            c.asked = 0;
+            c.is_settled = false;
+        }
+        do
+            gather();
+        while (learn_members());
+        if (best() != nullptr)
+            return;
+        std::string text = "no member reports its status";
+        for (auto const& [id, c] : contacts_)
+            text += "\n  " + member_name(id) + " at " + c.address + ": " + c.trouble;
+        throw failure(exit_code::error, text);
+    }
+
+    /// The report that knows most, which is the leader's if it has answered.
+    /// @param other_than  a member that is chosen only if no other one knows a leader
+    admin::report const* best(member_id other_than = 0) const
+    {
+        auto const rank = [other_than](perdure::replicated_status const& s) {
+            return std::tuple(s.identity != 0, s.leader != 0, s.self != other_than,
+                              s.leader == s.self, s.applied);
+        };
+        admin::report const* found = nullptr;
+        for (auto const& [id, c] : contacts_)
+            if (c.report && (found == nullptr || rank(c.report->status) > rank(found->status)))
+                found = &*c.report;
+        return found;
+    }
+    /// Valid from a look that has succeeded until the next one.
+    perdure::replicated_status const& group() const { return best()->status; }
+    /// Precondition: group() lists this member.
+    contact const& at(member_id id) const { return contacts_.at(id); }
+
+    /// Sends a request, and calls `meanwhile` every second until its answer has come.
+    admin::answer ask(member_id to, admin::request r, clock::time_point deadline,
+                      std::function<void()> const& meanwhile)
+    {
+        awaited_ = r.number = ++last_number_;
+        awaited_from_ = to;
+        answer_.reset();
+        if (peers_->send(to, 0, admin::encode(r)))
+            peer_disconnected(to);
+        while (!run_until([this] { return answer_.has_value(); },
+                          (std::min)(deadline, clock::now() + 1s)) &&
+               clock::now() < deadline)
+            meanwhile();
+        return answer_.value_or(admin::answer{.result = admin::outcome::unfinished,
+                                              .reason = "it is not complete yet"});
+    }
+
+    void pause(clock::duration time) { io_.run_for(time); }
+
+private:
+    static std::shared_ptr<perdure::stream_security const> security_of(arguments const& a)
+    {
+        try {
+            return a.key.empty() ? nullptr
+                                 : perdure::tls({.certificate = a.certificate,
+                                                 .key = a.key,
+                                                 .authorities = a.authorities});
+        } catch (boost::system::system_error const& e) {
+            std::string const text = e.what(); // The fields have the names of the options.
+            std::string const type = "tls_files::";
+            throw failure(exit_code::error,
+                          (text.starts_with(type) ? "--" + text.substr(type.size()) : text) +
+                              "; name a readable PEM file");
+        }
+    }
+
+    /// For an address to greet, and for a member to report.
+    clock::time_point answer_deadline() const
+    {
+        return clock::now() + std::min<clock::duration>(5s, arguments_.timeout);
+    }
+
+    bool run_until(std::function<bool()> const& is_done, clock::time_point deadline)
+    {
+        while (!is_done()) {
+            if (clock::now() >= deadline)
+                return false;
+            io_.run_one_until(deadline);
+        }
+        return true;
+    }
+
+    /// @returns the probes of --at that have an answer; at least one.
+    std::vector<std::shared_ptr<probe>> probe_addresses()
+    {
+        auto const secured = security_ ? world_.with(security_->over(world_.streams())) : world_;
+        std::vector<std::shared_ptr<probe>> all;
+        for (auto const& address : arguments_.at)
+            all.emplace_back(std::make_shared<probe>(secured, address))->start(self_);
+        auto const all_ended = [&] { return std::ranges::all_of(all, &probe::has_ended); };
+        if (run_until([&] { return all_ended() || std::ranges::any_of(all, &probe::id); },
+                      answer_deadline()))
+            run_until(all_ended, clock::now() + 1s);
+        std::string text = "no member answers";
+        for (auto const& p : all) {
+            p->end(perdure::errc::timed_out);
+            text += "\n  " + p->address + ": " + p->cause.message() + "; ";
+            if (security_)
+                text += "check the address, that the member uses TLS, and that both sides trust "
+                        "each other's certificate";
+            else if (p->was_connected)
+                text += "check that this is a member's port, and if it uses TLS, give "
+                        "--certificate, --key and --authorities";
+            else
+                text += "check the address, and that the member runs";
+        }
+        std::erase_if(all, [](auto const& p) { return p->id == 0; });
+        if (all.empty())
+            throw failure(exit_code::error, text);
+        return all;
+    }
+
+    void connect()
+    {
+        auto const found = probe_addresses();
+        auto const& cluster = found.front()->cluster;
+        bool const is_shared = cluster == perdure::detail::shared_cluster_name;
+        require(!is_shared || !arguments_.group.empty(),
+                "several groups share " + found.front()->address + ", so name one with --group");
+        perdure::replicated_options o{
+            .self = self_, .group = arguments_.group.empty() ? cluster : arguments_.group};
+        for (auto const& p : found) {
+            if (p->cluster != (is_shared ? cluster : o.group))
+                throw failure(exit_code::error, p->address + " belongs to the group '" +
+                                                    p->cluster + "', not to '" + o.group +
+                                                    "'; correct --at or --group");
+            given_.emplace(p->id, p->address);
+            if (given_[p->id] != p->address)
+                throw failure(exit_code::error, given_[p->id] + " and " + p->address +
+                                                    " are both " + member_name(p->id) +
+                                                    "; name each member of one group once in --at");
+            contacts_[p->id].address = p->address;
+            o.network.peers.push_back({p->id, p->address});
+        }
+        o.network.self = self_;
+        o.network.cluster = o.group;
+        o.network.security = security_;
+        o.network.retry_max = 250ms;
+        o.network.guest = true;
+        if (is_shared)
+            o.connections = std::make_shared<perdure::shared_connections>();
+        peers_ = perdure::detail::make_group_peers(world_, o, *this);
+        perdure::error_code ec;
+        peers_->open(ec);
+        if (ec)
+            throw failure(exit_code::error, ec.what());
+    }
+
+    /// Waits until each contact has a report, or a reason why not.
+    void gather()
+    {
+        run_until(
+            [this] {
+                for (auto const& link : peers_->status())
+                    if (auto const c = contacts_.find(link.peer);
+                        c != contacts_.end() && !c->second.is_settled)
+                        advance(c->second, link);
+                return std::ranges::all_of(contacts_,
+                                           [](auto const& c) { return c.second.is_settled; });
+            },
+            answer_deadline());
+        for (auto& [id, c] : contacts_)
+            if (!c.is_settled)
+                settle(c, "no answer came in time; check its machine");
+    }
+    void advance(contact& c, perdure::peer_link_status const& link)
+    {
+        if (c.is_connected && c.asked == 0) {
+            c.asked = ++last_number_;
+            peers_->send(link.peer, 0, admin::encode(admin::request{.number = c.asked}));
+            if (c.is_mute)
+                settle(c, too_old);
+        } else if (!c.is_connected && link.cause == perdure::errc::not_authentic) {
+            settle(c, "the role in a certificate is wrong; yours needs perdure:operator, and its "
+                      "own perdure:member:" +
+                          std::to_string(link.peer));
+        } else if (!c.is_connected && link.cause) {
+            settle(c, link.cause.message() + "; check that it runs, and its address");
+        } else if (!c.is_connected && c.is_missing) {
+            settle(c, "it has no open group '" + arguments_.group + "'; check --group");
+        }
+    }
+    static void settle(contact& c, std::string trouble)
+    {
+        c.trouble = std::move(trouble);
+        c.is_settled = true;
+    }
+
+    /// Dials the members that the best report names. @returns whether any is new.
+    bool learn_members()
+    {
+        auto const* const known = best();
+        if (known == nullptr)
+            return false;
+        auto const& s = known->status;
+        for (auto const& [id, c] : contacts_)
+            if (c.report && c.report->status.identity != 0 &&
+                c.report->status.identity != s.identity && given_.contains(id) &&
+                given_.contains(s.self))
+                throw failure(exit_code::error, c.address + " and " + at(s.self).address +
+                                                    " belong to different groups; correct --at");
+        if (s.identity != 0)
+            peers_->set_identity(s.identity);
+        bool any = false;
+        for (auto const& m : s.members) {
+            auto const [c, is_new] = contacts_.try_emplace(m.id);
+            any = any || is_new;
+            if (given_.contains(m.id))
+                continue; // This machine may reach it in another way than its peers do.
+            bool const is_valid = m.id != 0 && perdure::detail::host_port().parse(m.address);
+            c->second.address = m.address;
+            if (is_valid)
+                peers_->put_peer({m.id, m.address});
+            else
+                settle(c->second, "the group has no address for it; add its address to --at");
+        }
+        return any;
+    }
+
+    void peer_connected(member_id id, std::uint64_t /*boot*/) override
+    {
+        auto& c = contacts_[id];
+        c.is_connected = true;
+        c.is_missing = c.is_mute = c.understands = false;
+        // Only a member that skips the request answers the hello first.
+        peers_->send(id, 0, admin::encode(admin::request{}));
+        peers_->send(id, 0, perdure::detail::group_message::begin(kind::hello));
+    }
+    void peer_disconnected(member_id id) override
+    {
+        contacts_[id].is_connected = false;
+        contacts_[id].asked = 0;
+        if (id == awaited_from_ && !answer_)
+            answer_ = {.result = admin::outcome::unfinished, .reason = "its connection has ended"};
+    }
+    void peer_unreachable(member_id id) override { contacts_[id].is_missing = true; }
+    void message_received(member_id from, std::span<std::byte const> all) override
+    {
+        auto const what = all.empty() ? kind::consensus : static_cast<kind>(all.front());
+        auto& c = contacts_[from];
+        if (what == kind::welcome && !c.understands) {
+            c.is_mute = true;
+            settle(c, too_old);
+        }
+        auto a = what == kind::admin_answer ? admin::decode_answer(all.subspan(1)) : std::nullopt;
+        if (!a)
+            return;
+        c.understands = true;
+        c.is_mute = false;
+        if (a->reason.empty() && a->result == admin::outcome::unsupported)
+            a->reason =
+                "it speaks another version of the protocol; use the perdure-ctl of its release";
+        if (a->number == awaited_ && from == awaited_from_) {
+            answer_ = std::move(a);
+        } else if (a->number == c.asked && c.asked != 0 && !c.is_settled) {
+            if (a->state && a->state->status.self == from)
+                c.report = std::move(a->state);
+            settle(c, a->reason);
+        }
+    }
+
+    using kind = perdure::detail::group_message::kind;
+    static constexpr char too_old[] =
+        "it ignores perdure-ctl, as perdure 0.3 and older do; upgrade it";
+
+    arguments const& arguments_;
+    boost::asio::io_context io_{1};
+    boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_{
+        io_.get_executor()};
+    perdure::any_world world_;
+    member_id self_;
+    std::shared_ptr<perdure::stream_security const> security_;
+    std::shared_ptr<perdure::detail::peer_engine> peers_;
+    std::map<member_id, std::string> given_; ///< The addresses of --at.
+    std::map<member_id, contact> contacts_;
+    std::uint64_t last_number_ = 0;
+    std::uint64_t awaited_ = 0; ///< The number of the request of ask().
+    member_id awaited_from_ = 0;
+    std::optional<admin::answer> answer_;
+};
+
+} // namespace ctl
+
+#endif
