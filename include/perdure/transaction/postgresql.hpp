@@ -10,6 +10,7 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/transaction/detail/postgresql_connections.hpp>
 #include <perdure/transaction/participant.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
 #include <boost/system/errc.hpp>
@@ -235,8 +236,13 @@ private:
     {
         if (a.error.empty())
             return {};
-        return a.state == "42501" ? make_error_code(boost::system::errc::permission_denied)
-                                  : errc::unavailable;
+        // Without the message, which may contain a transaction's key: see explained().
+        if (a.state == "42501")
+            return detail::explained(make_error_code(boost::system::errc::permission_denied),
+                                     "PostgreSQL lets only the user who prepared a transaction, or "
+                                     "a superuser, end it; connect as that user");
+        return detail::explained(errc::unavailable, "PostgreSQL failed a statement with SQLSTATE " +
+                                                        a.state + "; see the server's log");
     }
 
     /// In milliseconds; 0: none.

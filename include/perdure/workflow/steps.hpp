@@ -17,6 +17,7 @@
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/co_spawn.hpp>
+#include <boost/core/demangle.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -102,8 +103,8 @@ struct step_info {
     {
         auto const at = home->services.find(typeid(T));
         if (at == home->services.end()) {
-            auto const why = "no service of type " + std::string(typeid(T).name()) +
-                             " was provided to the workflows";
+            auto const why = "no service of type " + boost::core::demangle(typeid(T).name()) +
+                             " was provided to the workflows; call provide() before opening";
             detail::park(running, why);
             throw std::logic_error(why);
         }

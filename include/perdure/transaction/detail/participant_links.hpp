@@ -43,7 +43,9 @@ public:
     void add(std::string const& name, transaction_participant& p)
     {
         if (!all_.emplace(name, link{&p, decision_notes::disk_prefix(name)}).second)
-            throw std::invalid_argument("transactions::add: there is a participant of this name");
+            throw std::invalid_argument(
+                "transactions::add: there is a participant of this name: '" + name +
+                "'; give each its own");
         names_.emplace(&p, name);
     }
     void start(decision_store& log, std::uint64_t life) noexcept

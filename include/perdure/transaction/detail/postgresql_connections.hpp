@@ -5,6 +5,7 @@
 #define PERDURE_TRANSACTION_DETAIL_POSTGRESQL_CONNECTIONS_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
@@ -118,7 +119,9 @@ public:
         }
         limit_until(end);
         if (ec)
-            co_return ec;
+            co_return explained(ec, "cannot connect to PostgreSQL; check the server and "
+                                    "postgresql_options::connection. " +
+                                        why);
         why.clear();
         // Otherwise libpq prints notices.
         PQsetNoticeReceiver(

@@ -109,7 +109,8 @@ public:
             if (!name)
                 return who->complete_all(
                     explained(asio::error::invalid_argument,
-                              "async_commit: a participant was not added to these transactions"),
+                              "async_commit: a participant was not added to these transactions; "
+                              "call add() for it before async_open"),
                     {});
             names.push_back(*name);
         }
@@ -236,7 +237,8 @@ private:
             result.reason == errc::wrong_log
                 ? result.reason
                 : explained(errc::timed_out, "the participant '" + name +
-                                                 "' does not answer, and may have made the change"),
+                                                 "' does not answer, and may have made the change; "
+                                                 "repeat the call with the same id"),
             result);
     }
 

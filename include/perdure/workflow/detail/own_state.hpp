@@ -100,7 +100,9 @@ private:
     [[noreturn]] static void refuse(workflow_change const& c)
     {
         throw boost::system::system_error(make_error_code(errc::cannot_decode),
-                                          "a change of '" + c.state + "'");
+                                          "a change of '" + c.state +
+                                              "' has a type or version that this program does not "
+                                              "read; start the program that wrote it");
     }
 
     template <class Command>

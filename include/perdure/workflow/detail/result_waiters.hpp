@@ -8,6 +8,7 @@
 #include <perdure/workflow/journal.hpp>
 #include <perdure/workflow/result.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <map>
 #include <string>
@@ -32,7 +33,12 @@ public:
         auto const end = journals.ended().find(id);
         while (auto const who = waiters_.extract(id))
             if (end == journals.ended().end())
-                who.mapped()->complete_all(errc::result_forgotten, {});
+                who.mapped()->complete_all(
+                    explained(
+                        errc::result_forgotten,
+                        "async_result: no workflow has this id, or its result is forgotten; "
+                        "wait for async_start first, or raise workflow_options::results_kept"),
+                    {});
             else
                 who.mapped()->complete_all({}, workflow_result(end->second));
     }

@@ -13,6 +13,7 @@
 #include <perdure/workflow/detail/workflow_core.hpp>
 #include <perdure/workflow/detail/workflow_engine.hpp>
 #include <perdure/workflow/detail/workflow_listing.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/runner.hpp>
 
@@ -72,13 +73,15 @@ public:
     {
         if (!journals_)
             throw std::invalid_argument(
-                "the workflows are closed, so no state can join their group");
+                "the workflows are closed, so no state can join their group; construct all states "
+                "of a group before you open it");
         return journals_->group();
     }
     void const* own_state(std::type_index type) const override
     {
         if (!journals_)
-            throw std::logic_error("the workflows are closed, so they keep no state");
+            throw std::logic_error(
+                "the workflows are closed, so they keep no state; read it before async_close");
         return journals_->state().own(program_->name_of(type)).value();
     }
     std::vector<workflow_status> list() const override
@@ -147,7 +150,10 @@ public:
     {
         auto journal = program_->new_journal(first, world_.entropy(), wall_clock());
         if (!journal)
-            return who->complete_all(asio::error::invalid_argument, false);
+            return who->complete_all(explained(asio::error::invalid_argument,
+                                               "async_start: the workflow's function was not "
+                                               "added; call add() for it before async_open"),
+                                     false);
         if (!refusal() && state().format() == 1 && old_ids_.updated(state()).contains(id))
             return who->complete_all({}, false);
         request({.what = kind::begin, .id = std::move(id), .journal = std::move(*journal)},

@@ -9,7 +9,9 @@
 #include <perdure/workflow/detail/workflow_engine.hpp>
 #include <perdure/workflow/detail/workflow_run.hpp>
 #include <perdure/workflow/journal.hpp>
+#include <perdure/world/detail/explained.hpp>
 
+#include <boost/core/demangle.hpp>
 #include <boost/system/system_error.hpp>
 
 #include <coroutine>
@@ -39,7 +41,8 @@ struct workflow_program {
         for (auto const& own : home->own_states)
             if (own.name == t.name || own.type == t.type)
                 throw std::invalid_argument("workflows::keep: '" + t.name +
-                                            "' or a state of its type is kept already");
+                                            "' or a state of its type is kept already; each state "
+                                            "needs its own name and type");
         home->own_states.push_back(std::move(t));
     }
 
@@ -49,7 +52,9 @@ struct workflow_program {
         for (auto const& own : home->own_states)
             if (own.type == type)
                 return own.name;
-        throw std::logic_error("the workflows keep no state of type " + std::string(type.name()));
+        throw std::logic_error("the workflows keep no state of type " +
+                               boost::core::demangle(type.name()) +
+                               "; call keep() for it before async_open");
     }
 
     workflow_maker maker_for(workflow_journal const& journal) const
@@ -97,7 +102,8 @@ struct workflow_program {
                 return type;
         throw boost::system::system_error(make_error_code(errc::unsupported_version),
                                           "the workflows have a state '" + name +
-                                              "' beside them that this program does not keep");
+                                              "' beside them that this program does not keep; call "
+                                              "keep() for it before async_open");
     }
 
     /// The schema versions of the changes that it reads.
@@ -118,8 +124,9 @@ struct workflow_program {
     {
         auto const forms = forms_named(readers, readers.inside, name_of_forms(c.state, c.command));
         if (!forms)
-            throw boost::system::system_error(make_error_code(errc::unsupported_version),
-                                              "a member of the group does not know this change");
+            throw boost::system::system_error(explained(
+                errc::unsupported_version, "a member of the group does not know this change of '" +
+                                               c.state + "'; upgrade all members first"));
         own_state(c.state).commands.at(c.command).write_for(c, *forms);
     }
 
