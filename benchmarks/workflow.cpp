@@ -7,7 +7,8 @@
  *   1 024 workflows:     steps a second; beside DBOS, if PERDURE_DBOS names benchmarks/dbos.sh
  *   memory:              of each of 100 000 workflows that sleep
  *   a restart:           until 100 000 workflows of 10 steps each go on
- *   a new leader:        with 1 000 000 workflows that wait, or PERDURE_WAITING: further elections, and the time until a new one ends
+ *   a new leader:        with 1 000 000 workflows that wait, or PERDURE_WAITING: further elections, and the slowest new
+ *                        workflow, after a hand-over, after the leader is lost, and during snapshots
  *
  *     benchmark_workflow [--smoke]
  */
@@ -26,10 +27,11 @@
 #include <cstdlib>
 #include <filesystem>
 #include <malloc.h>
-#include <memory>
-#include <optional>
+#include <map>
+#include <set>
 #include <string>
-#include <vector>
+#include <thread>
+#include <utility>
 
 namespace asio = boost::asio;
 using perdure::error_code;
@@ -61,6 +63,16 @@ perdure::workflow<void> sleep_long(perdure::steps& run)
 {
     co_await run("count", one, 1);
     co_await run.sleep(std::chrono::hours(24));
+}
+
+perdure::workflow<void> only_sleep(perdure::steps& run)
+{
+    co_await run.sleep(std::chrono::hours(24));
+}
+
+perdure::workflow<void> carry(perdure::steps& run, std::string)
+{
+    co_await run("count", one, 1);
 }
 
 struct bytes {
@@ -176,63 +188,158 @@ double one_command(std::string const& directory, int count_of)
     return 1e6 * seconds_since(from) / count_of;
 }
 
-/// Three members on one loop, so a long turn of any member delays the heartbeats of all.
-void change_leader(std::string const& directory, std::size_t waiting,
-                   std::chrono::milliseconds watched)
-{
-    asio::io_context io(1);
-    auto const work = asio::make_work_guard(io);
-    std::vector<std::unique_ptr<perdure::replicated_workflows>> members;
-    std::size_t open = 0;
-    for (perdure::member_id id = 1; id <= 3; ++id) {
-        perdure::replicated_options o{.directory = directory + std::to_string(id), .self = id};
-        for (perdure::member_id i = 1; i <= 3; ++i)
-            o.members.push_back({i, "127.0.0.1:" + std::to_string(27'310 + i)});
-        o.storage.snapshot_every_bytes = 1ULL << 40; // A snapshot saves all journals in one turn.
-        auto& m = *members.emplace_back(std::make_unique<perdure::replicated_workflows>(io, o));
-        m.add("count", 1, count);
-        m.add("wait", 1, count_and_wait);
-        m.async_open([&](error_code ec, perdure::workflow_report const&) {
-            check(ec, "opening");
-            ++open;
-        });
-    }
-    benchmark::run_until(io, [&] { return open == 3 && members[0]->status().leader != 0; });
-    for (std::size_t asked = 0, begun = 0; asked != waiting;) {
-        auto& leader = *members[std::max(members[0]->status().leader, 1U) - 1];
-        for (auto const end = std::min(waiting, asked + 1000); asked != end; ++asked)
-            leader.async_start(std::to_string(asked), count_and_wait, 0)([&](error_code ec, bool) {
-                check(ec, "starting");
-                ++begun;
+/// Three members with default options. Their loops share one thread, so a long turn of any member
+/// delays the heartbeats of all.
+class group {
+public:
+    explicit group(std::string directory) : directory_(std::move(directory))
+    {
+        std::size_t open = 0;
+        for (perdure::member_id id = 1; id <= 3; ++id) {
+            perdure::replicated_options o{.directory = directory_ + std::to_string(id), .self = id};
+            for (perdure::member_id i = 1; i <= 3; ++i)
+                o.members.push_back({i, "127.0.0.1:" + std::to_string(27'310 + i)});
+            auto& m = members_.try_emplace(id, o).first->second.workflows;
+            living_.insert(id);
+            m.add("carry", 1, carry);
+            m.add("wait", 1, count_and_wait);
+            m.add("sleep", 1, only_sleep);
+            m.async_open([&](error_code ec, perdure::workflow_report const&) {
+                check(ec, "opening");
+                ++open;
             });
-        benchmark::run_until(io, [&] { return begun == asked; });
+        }
+        run_until([&] { return open == 3 && leader_ != 0; });
     }
 
-    auto leader = members[0]->status().leader % 3 + 1;
-    auto& next = *members[leader - 1];
-    auto const from = steady::now();
-    bool ended = false;
-    next.async_hand_over(leader, [&](error_code ec) {
-        check(ec, "handing over");
-        next.async_start("new", count, 1)([&](error_code started, bool) {
-            check(started, "starting");
-            next.async_result("new", [&](error_code e, perdure::workflow_result const&) {
-                check(e, "a workflow");
-                ended = true;
-            });
-        });
-    });
-    benchmark::run_until(io, [&] { return ended; });
-    benchmark::print_row("a new workflow after a change of leader", seconds_since(from), "s");
-    int elections = 0;
-    while (steady::now() - from < watched) {
-        io.run_for(std::chrono::milliseconds(1));
-        auto const now = next.status().leader;
-        elections += now != leader && leader != 0;
-        leader = now;
+    /// Half of the workflows wait for a signal, and the others sleep.
+    void fill(std::size_t waiting)
+    {
+        elections_ = 0;
+        std::size_t begun = 0;
+        auto const count_it = [&](error_code ec, bool) {
+            check(ec, "starting");
+            ++begun;
+        };
+        for (std::size_t asked = 0; asked != waiting;) {
+            for (auto const end = std::min(waiting, asked + 1000); asked != end; ++asked)
+                if (asked % 2 == 0)
+                    leader().async_start(std::to_string(asked), count_and_wait, 0)(count_it);
+                else
+                    leader().async_start(std::to_string(asked), only_sleep)(count_it);
+            run_until([&] { return begun == asked; });
+        }
+        benchmark::print_row("elections while " + std::to_string(waiting) +
+                                 " workflows begin to wait",
+                             elections_, "");
     }
-    benchmark::print_row("further elections", elections, "");
-}
+
+    void hand_over(steady::duration watched)
+    {
+        auto const from = steady::now();
+        auto const next = leader_ % 3 + 1;
+        leader().async_hand_over(next, [](error_code ec) { check(ec, "handing over"); });
+        run_until([&] { return leader_ == next; });
+        watch("a hand-over", from, "", [&] { return steady::now() > from + watched; });
+    }
+
+    /// The leader falls silent, as at a power cut. The time includes the election.
+    void lose_leader(steady::duration watched)
+    {
+        living_.erase(std::exchange(leader_, 0));
+        auto const from = steady::now();
+        run_until([&] { return leader_ != 0; });
+        watch("a lost leader", from, "", [&] { return steady::now() > from + watched; });
+    }
+
+    /// Large arguments fill the log, until each member has published another snapshot.
+    void take_snapshots()
+    {
+        std::map<perdure::member_id, std::string> before;
+        for (auto const id : living_)
+            before[id] = last_snapshot(id);
+        watch("snapshots", steady::now(), std::string(256 << 10, 'x'), [&] {
+            return std::ranges::none_of(
+                before, [&](auto const& b) { return last_snapshot(b.first) == b.second; });
+        });
+    }
+
+private:
+    struct member {
+        explicit member(perdure::replicated_options const& o) : workflows(io, o) {}
+
+        asio::io_context io{1};
+        asio::executor_work_guard<asio::io_context::executor_type> work{io.get_executor()};
+        perdure::replicated_workflows workflows;
+    };
+
+    perdure::replicated_workflows& leader() { return members_.at(leader_).workflows; }
+
+    /// Counts each time that a member begins to lead, even if it has led before.
+    template <class Done>
+    void run_until(Done done)
+    {
+        while (!done()) {
+            std::size_t handlers = 0;
+            for (auto const id : living_) {
+                auto& m = members_.at(id);
+                if (m.io.poll_one() == 0)
+                    continue;
+                ++handlers;
+                if (m.workflows.status().leader != id) {
+                    leading_.erase(id);
+                } else if (leading_.insert(id).second) {
+                    leader_ = id;
+                    ++elections_;
+                }
+            }
+            if (handlers == 0)
+                std::this_thread::sleep_for(std::chrono::microseconds(50));
+        }
+    }
+
+    /// Runs one new workflow after another, each from its start to its result. The first one's time
+    /// runs from `from`.
+    template <class Done>
+    void watch(std::string const& what, steady::time_point from, std::string const& load, Done done)
+    {
+        elections_ = 0;
+        double slowest = 0;
+        do {
+            auto const id = "new " + std::to_string(++last_);
+            auto& m = leader();
+            bool ended = false;
+            m.async_start(id, carry, load)([&](error_code started, bool) {
+                check(started, "starting");
+                m.async_result(id, [&](error_code ec, perdure::workflow_result const&) {
+                    check(ec, "a workflow");
+                    ended = true;
+                });
+            });
+            run_until([&] { return ended; });
+            slowest = std::max(slowest, seconds_since(std::exchange(from, steady::now())));
+        } while (!done());
+        benchmark::print_row(what + ": the slowest new workflow", slowest, "s");
+        benchmark::print_row(what + ": further elections", elections_, "");
+    }
+
+    std::string last_snapshot(perdure::member_id id) const
+    {
+        std::string last;
+        for (auto const& file :
+             std::filesystem::directory_iterator(directory_ + std::to_string(id) + "/snapshots"))
+            if (file.path().extension() == ".snap")
+                last = std::max(last, file.path().string());
+        return last;
+    }
+
+    std::string directory_;
+    std::map<perdure::member_id, member> members_;
+    std::set<perdure::member_id> living_, leading_;
+    perdure::member_id leader_ = 0; ///< The last one that began to lead.
+    int elections_ = 0;
+    std::size_t last_ = 0;
+};
 
 } // namespace
 
@@ -245,7 +352,16 @@ int main(int argc, char** argv)
     benchmark::print_header();
     auto const* const only = std::getenv("PERDURE_WAITING"); // Then it measures nothing else.
     std::size_t const waiting = only ? std::stoul(only) : s.smoke ? 100 : 1'000'000;
-    change_leader(directory + "/member-", waiting, std::chrono::milliseconds(100 + waiting / 100));
+    {
+        // A new leader needs less than this to replay all workflows.
+        std::chrono::milliseconds const watched(100 + waiting / 100);
+        group g(directory + "/member-");
+        g.fill(waiting);
+        g.hand_over(watched);
+        g.lose_leader(watched);
+        if (!s.smoke)
+            g.take_snapshots();
+    }
     std::filesystem::remove_all(directory);
     if (only)
         return 0;

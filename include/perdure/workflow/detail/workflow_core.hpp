@@ -34,7 +34,8 @@ inline bool is_too_large(error_code const& ec) noexcept
  * which are deterministic. Writes and calls of steps are its effects.
  *
  * A coroutine receives an event only after the journal has it. A new epoch visits the journals in
- * slices, and earlier those that change. A workflow that only waits has no coroutine meanwhile.
+ * slices, and earlier those that change. After another process, it begins with those that changed
+ * last, because their callers probably wait. A workflow that only waits has no coroutine meanwhile.
  *
  * Invariants:
  *   1. epochs grow, and workflows are loaded only while this process has the newest one;
@@ -74,6 +75,7 @@ public:
         former_epochs_end_ = is_alone ? now_.steady : after(now_.steady, stop_timeout_);
         awaits_former_epochs_ = true;
         unvisited_ = "";
+        recent_ = is_alone ? 0 : journals_.revision();
         shadows_.clear();
     }
 
@@ -229,6 +231,8 @@ private:
         timers_.clear();
         revisits_.clear();
         unvisited_.reset();
+        recent_ = 0;
+        visited_early_.clear();
         suspects_ = {};
         turn_ends_ = never;
         awaits_former_epochs_ = is_answering_probe_ = false;
@@ -264,6 +268,7 @@ private:
         seen_ = journals_.revision();
         out_.any_may_have_ended = true;
         shadows_.clear();
+        visited_early_.clear();
         for (auto at = loaded_.begin(); at != loaded_.end();)
             read_change(std::string((at++)->first));
         if (epoch_ != 0)
@@ -319,11 +324,20 @@ private:
             auto const timer = timers_.take();
             budget_ -= visit(timer.id, &timer);
         }
+        while (budget_ > 0 && recent_ != 0 && !is_halted_) {
+            auto const* const id = journals_.change(recent_);
+            recent_ = id ? recent_ - 1 : 0;
+            bool const is_new =
+                id && journal_of(journals_, *id) && visited_early_.insert(*id).second;
+            budget_ -= is_new ? visit(*id) : 1;
+        }
         while (budget_ > 0 && unvisited_ && !is_halted_) {
             auto const at = journals_.living().lower_bound(*unvisited_);
-            if (at == journals_.living().end())
+            if (at == journals_.living().end()) {
+                visited_early_.clear();
                 return unvisited_.reset();
-            budget_ -= visit(at->first);
+            }
+            budget_ -= visited_early_.erase(at->first) != 0 ? 1 : visit(at->first);
             unvisited_ = at->first + '\0';
         }
     }
@@ -566,6 +580,8 @@ private:
     std::set<std::string> changed_; ///< The next step visits them.
     std::set<std::pair<time_point, std::string>> revisits_;
     std::optional<std::string> unvisited_; ///< This epoch has visited the journals before this id.
+    std::uint64_t recent_ = 0; ///< Before those, it visits the changes from this revision back.
+    std::set<std::string> visited_early_; ///< The ids of these changes.
     std::ptrdiff_t budget_ = slice;
     suspects suspects_;
     time_point turn_ends_ = never; ///< The turn of a suspect.
