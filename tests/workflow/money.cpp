@@ -156,6 +156,23 @@ workflow<std::string> order(steps& run, plan what, int n)
     co_return heard;
 }
 
+workflow<void> twice(steps& run, bool is_first)
+{
+    co_await run("note", did);
+    if (is_first)
+        co_await run.again(twice, false);
+}
+
+asio::awaitable<void> sign_and_wait(step_info info, std::string name)
+{
+    books.last_info += name;
+    co_await takes(info, 1h);
+}
+workflow<void> signing(steps& run, std::string name)
+{
+    co_await run("sign", sign_and_wait, name);
+}
+
 /// One machine, or a group of three. Each has a pool. The group belongs to other workflows.
 struct site {
     using member = basic_replicated_workflows<world>;
@@ -203,6 +220,7 @@ struct site {
             flows->provide(p->here);
             flows->provide(p->pool);
             flows->add("order", 1, order);
+            flows->add("signing", 1, signing);
             flows->async_open([this](error_code ec, workflow_report const&) { opened = ec; });
         }
         processes[id] = p;
@@ -356,6 +374,18 @@ TEST_CASE("workflow: hand-overs make no suspects, but deaths do", "[workflow][si
     CHECK(change_leader(true) == 20);
     CHECK(change_leader(true) == 20);
     CHECK(change_leader(true) == 1);
+}
+
+TEST_CASE("workflow: a new leader first resumes the workflows that changed last", "[workflow][sim]")
+{
+    site s(3);
+    for (std::string const id : {"b", "a", "c"})
+        REQUIRE(s.done(s.at().async_start(id, signing, id)));
+    REQUIRE(s.done(s.at().async_signal("b", "unused", 0)));
+    s.pass(1s);
+    s.hand_over();
+    s.pass(3s);
+    CHECK(books.last_info == "bac" + std::string("bca"));
 }
 
 TEST_CASE("workflow: an epoch that rests late has killed nobody", "[workflow]")
@@ -517,6 +547,44 @@ TEST_CASE("workflow: objects in one group have their own keys, and run without t
     CHECK(s.leader() == leader);
 }
 
+TEST_CASE("workflow: a key gets a random part only if its id may have been used", "[workflow][sim]")
+{
+    SECTION("by other workflows of the group")
+    {
+        site s(3);
+        auto const starts = [&](bool is_owner, std::string const& id) {
+            sim_workflows& flows = is_owner ? s.owner(1) : s.at(1);
+            books.keys.clear();
+            REQUIRE(s.done(flows.async_start(id, order, plan::once, 0)));
+            s.pass(1s);
+            REQUIRE(books.keys.size() == 1);
+            return *books.keys.begin();
+        };
+        bool const owner_first = GENERATE(false, true);
+        for (int i = 0; i != 8; ++i) // The first results are forgotten, and their ids are not.
+            CHECK(starts(owner_first, std::to_string(i)) == std::to_string(i) + "/pay/0");
+        for (member_id id = 1; id <= 3; ++id)
+            s.restart(id);
+        CHECK(starts(!owner_first, "0").starts_with("0@"));
+        CHECK(starts(!owner_first, "7").starts_with("7@"));
+        CHECK(starts(!owner_first, "8") == "8/pay/0");
+    }
+    SECTION("by a workflow that is forgotten")
+    {
+        shop s([](sim_workflows& f) { f.add("twice", 1, twice); }, true, 1, GENERATE(0U, 2U));
+        std::size_t started = 0;
+        for (int i = 0; i != 24; ++i) {
+            auto const id = std::to_string(i % 8);
+            s.now()->async_start(id, twice, true)([&](error_code, bool is) { started += is; });
+            s.machines.run_for(1s);
+            s.crash();
+        }
+        CHECK(started == 24);
+        CHECK(out->effects.size() == 2 * started);
+        CHECK(out->effects.contains("1/note/0/1"));
+    }
+}
+
 TEST_CASE("workflow: journals get format 2 when all members have it, and keep their keys",
           "[workflow][sim]")
 {
@@ -525,6 +593,7 @@ TEST_CASE("workflow: journals get format 2 when all members have it, and keep th
     for (member_id id = 1; id <= s.size; ++id) {
         s.done(s.at(1).async_terminate("none", ""));
         CHECK(s.error == errc::unsupported_version);
+        CHECK(s.error.what().find("workflow_options::format = 2") != std::string::npos);
         s.formats[id] = 2;
         s.restart(id);
     }
@@ -542,6 +611,18 @@ TEST_CASE("workflow: journals get format 2 when all members have it, and keep th
         s.restart();
         CHECK(s.opened == errc::unsupported_version);
     }
+}
+
+TEST_CASE("workflow: errors of its calls name their remedies", "[workflow][sim]")
+{
+    site s(GENERATE(1U, 3U));
+    s.done(s.at().async_start("1", twice, true));
+    CHECK(s.error == asio::error::invalid_argument);
+    CHECK(s.error.what().find("call add()") != std::string::npos);
+    s.at().async_result("1", [&](error_code ec, workflow_result const&) { s.error = ec; });
+    s.pass(1s);
+    CHECK(s.error == errc::result_forgotten);
+    CHECK(s.error.what().find("results_kept") != std::string::npos);
 }
 
 TEST_CASE("workflow: a task is an attempt like any other", "[workflow][sim]")

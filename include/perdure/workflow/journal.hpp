@@ -244,7 +244,8 @@ struct workflow_command {
 class workflow_journals {
 public:
     /// A workflow begins once, and nothing happens to one that has ended.
-    workflow_applied apply(workflow_command const& c)
+    /// @param is_id_shared  for `begin`: other journals of the group may have had this id
+    workflow_applied apply(workflow_command const& c, bool is_id_shared = false)
     {
         using kind = workflow_command::kind;
         if (c.format > format_)
@@ -279,7 +280,8 @@ public:
             }
             return done;
         case kind::begin:
-            living_.emplace(c.id, new_round(c, c.journal.seed, epoch_));
+            living_.emplace(c.id, new_round(c, c.journal.seed, epoch_,
+                                            is_id_shared || ended_ids_.may_have_forgotten()));
             break;
         default:
             happen(at, c, done);
@@ -292,6 +294,14 @@ public:
     /// Whether a command would have an effect. Only the process that runs the workflows may add the
     /// results of their steps.
     bool takes(workflow_command const& c) const { return takes(c, living_.find(c.id)); }
+
+    /// False only if it is certain that no workflow has had this id.
+    bool may_have_had(std::string const& id) const
+    {
+        return living_.contains(id) || ended_.contains(id) || ended_ids_.may_have_forgotten() ||
+               ended_ids_.contains(hash(id)) ||
+               living_.contains(std::string(detail::ended_ids_journal));
+    }
 
     /// The journals of live workflows, by id.
     std::map<std::string, workflow_journal> const& living() const noexcept { return living_; }
@@ -372,6 +382,8 @@ private:
         auto const ids = living_.extract(std::string(detail::ended_ids_journal));
         if (!ids)
             return;
+        if (ids.mapped().round != 0)
+            ended_ids_.forget_old();
         for (auto const& e : ids.mapped().entries)
             if (auto const some =
                     archive_command_codec<std::vector<std::uint64_t>>::decode(e.result))
@@ -381,7 +393,7 @@ private:
 
     /// The journal that a command of kind begin or again starts.
     workflow_journal new_round(workflow_command const& c, std::uint64_t identity,
-                               std::uint64_t epoch) const
+                               std::uint64_t epoch, bool needs_unique_keys) const
     {
         auto j = c.journal;
         j.format = format_;
@@ -394,6 +406,7 @@ private:
             for (auto& e : j.entries)
                 e.type = 0;
         }
+        j.unique_keys |= needs_unique_keys && format_ != 1;
         return j;
     }
 
@@ -517,7 +530,8 @@ private:
     void again(workflow_journal& journal, workflow_command const& c)
     {
         auto const identity = journal.identity != 0 ? journal.identity : journal.seed;
-        auto const old = std::exchange(journal, new_round(c, identity, journal.epoch));
+        auto const old =
+            std::exchange(journal, new_round(c, identity, journal.epoch, journal.unique_keys));
         journal.round = old.round + 1;
         for (auto const& e : old.entries) {
             if (e.what != workflow_entry::kind::step && !has_heard(c, e))

@@ -79,7 +79,9 @@ public:
     any_state& add(named_types const& type)
     {
         BOOST_ASSERT(reached_ == 0 && !coming_);
-        return *value_->beside.emplace(type.first, type.second.new_state()).first->second;
+        auto& added = *value_->beside.emplace(type.first, type.second.new_state()).first->second;
+        added.host = value_.get();
+        return added;
     }
 
     /// The state before the first command.

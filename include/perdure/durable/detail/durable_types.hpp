@@ -46,6 +46,7 @@ public:
 
     /// The named states that share its log, by name.
     std::map<std::string, std::unique_ptr<any_state>> beside;
+    any_state const* host = nullptr; ///< For a named state: the one that has it in `beside`.
     /// For a named state: it has received a command. Until then it is not saved, so a program
     /// without it can still load the snapshot.
     bool used = false;
@@ -145,8 +146,10 @@ inline std::unique_ptr<any_state> new_states(durable_types const& types)
 {
     std::unique_ptr<any_state> all(types.new_state());
     if (types.beside)
-        for (auto const& [name, t] : *types.beside)
+        for (auto const& [name, t] : *types.beside) {
             all->beside[name].reset(t.new_state());
+            all->beside[name]->host = all.get();
+        }
     return all;
 }
 

@@ -23,7 +23,6 @@ std::shared_ptr<workflow_engine> make_group_workflow_engine(World world, workflo
     options.directory = group.directory;
     if (group.storage.type.empty())
         group.storage.type = journal_type;
-    options.unique_keys = true;
     validate(options);
     return std::make_shared<workflow_driver<World>>(
         world, std::move(options), [&](durable_types const& types) {
@@ -39,7 +38,6 @@ make_group_workflow_engine(World const& world, workflow_options options,
                            replicated_engine const& group, std::string const& name)
 {
     options.directory = group.state->directory();
-    options.unique_keys = true;
     validate(options);
     return std::make_shared<workflow_driver<World>>(
         world, std::move(options), [&](durable_types const& types) {

@@ -21,6 +21,11 @@ public:
                std::ranges::binary_search(young_, hash) || std::ranges::binary_search(old_, hash);
     }
 
+    /// Whether more hashes were added than it promises to remember.
+    bool may_have_forgotten() const noexcept { return !old_.empty(); }
+    /// Drops the older hashes. A 0 stays in their place, for may_have_forgotten().
+    void forget_old() { old_.assign(1, 0); }
+
     void add(std::uint64_t hash, std::uint64_t limit)
     {
         newest_.insert(std::ranges::lower_bound(newest_, hash), hash);
@@ -32,7 +37,7 @@ public:
         if (young_.size() >= limit)
             old_ = std::exchange(young_, {});
         if (limit == 0)
-            old_.clear();
+            forget_old();
     }
 
     void serialize(auto& archive, unsigned) { archive& newest_& young_& old_; }

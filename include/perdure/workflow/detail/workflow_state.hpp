@@ -10,6 +10,7 @@
 #include <perdure/workflow/detail/own_state.hpp>
 #include <perdure/workflow/detail/workflow_program.hpp>
 #include <perdure/workflow/journal.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -51,7 +52,7 @@ public:
     workflow_applied apply(workflow_command const& c, std::uint64_t& digest)
     {
         if (c.what != workflow_command::kind::change)
-            return journals.apply(c);
+            return journals.apply(c, c.what == workflow_command::kind::begin && is_shared(c.id));
         bool const by_step = !c.id.empty();
         if (by_step && !journals.takes(c))
             return {};
@@ -135,6 +136,20 @@ private:
     /// older releases refuse it as too new, and do not take it for damaged.
     static constexpr char const* format_2 = "perdure workflows/2";
 
+    /// Whether other workflows of the group may have had this id. All states of a group apply one
+    /// log, so all members give the same answer.
+    bool is_shared(std::string const& id) const
+    {
+        auto const may_have_had = [&](any_state const& state) {
+            auto const* const other = dynamic_cast<workflow_state const*>(&state);
+            return other && other != this && other->journals.may_have_had(id);
+        };
+        any_state const& first = host ? *host : *this;
+        return may_have_had(first) || std::ranges::any_of(first.beside, [&](auto const& named) {
+                   return may_have_had(*named.second);
+               });
+    }
+
     own_state& to_change(std::string const& name)
     {
         if (!own_.contains(name)) {
@@ -176,8 +191,10 @@ public:
         using kind = workflow_command::kind;
         format_ = (std::max)(this->command->format, readers ? readers->apply : program->format);
         if (format_ == 1 && this->command->what >= kind::terminate)
-            throw boost::system::system_error(make_error_code(errc::unsupported_version),
-                                              "the journals have format 1");
+            throw boost::system::system_error(
+                explained(errc::unsupported_version,
+                          "the workflows' journals have format 1, which lacks this operation; run "
+                          "this release with workflow_options::format = 2 on all members"));
         bool const converts = readers && this->command->what == kind::change;
         if (format_ == this->command->format && !converts)
             return Command::append_to(record, readers, version);
