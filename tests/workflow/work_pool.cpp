@@ -14,6 +14,7 @@
 #include <boost/asio/this_coro.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <exception>
@@ -447,7 +448,7 @@ TEST_CASE("work pool: a worker drains although its pool does not hang up", "[wor
     std::optional<world> here;
     f.machines.add("older", [&](world const& w) { here = w; });
     peer_link_options o{.self = detail::pool_member, .listen = "0.0.0.0:7300"};
-    o.cluster = detail::pool_cluster;
+    o.cluster = detail::pool_cluster("");
     o.welcomes_strangers = true;
     o.silence_max = 400ms;
     basic_peer_link<world> older(*here, o);
@@ -486,4 +487,82 @@ TEST_CASE("work pool: status and list() name the tasks that no worker knows", "[
     CHECK(chief->flows.list().at(0).obstacles.empty());
     chief->pool->async_run("key", "cube", {}, [](error_code, workflow_outcome const&) {});
     CHECK(chief->pool->status().unknown == std::map<std::string, std::size_t>{{"cube", 1}});
+}
+
+TEST_CASE("work pool: a worker does not serve another service at its pool's address",
+          "[workflow][sim]")
+{
+    auto const [own, other] =
+        GENERATE(std::pair("squares", "bills"), std::pair("squares", ""), std::pair("", "bills"));
+    simulation::cluster machines(1);
+    std::string name = own;
+    std::weak_ptr<work_pool> pool;
+    int results = 0;
+    auto const address = [&] { return machines.address("boss").to_string() + ":7300"; };
+    machines.add("boss", [&](world const& w) {
+        auto p =
+            std::make_shared<work_pool>(w, work_pool_options{.listen = address(), .name = name});
+        p->open();
+        p->async_run(
+            "key", "twice", archive_command_codec<long>::encode(1),
+            [&](error_code ec, workflow_outcome const& o) { results += !ec && !o.failed; });
+        pool = p;
+        return p;
+    });
+    machines.add("hand", [&, wanted = name](world const& w) {
+        auto h = std::make_shared<worker>(w, worker_options{.pool = address(), .name = wanted});
+        h->add("twice", twice);
+        h->open();
+        return h;
+    });
+    auto const pool_is = [&](char const* next) {
+        name = next;
+        machines.restart("boss");
+        machines.run_for(10s);
+        return pool.lock()->status();
+    };
+    machines.run_for(10s);
+    CHECK(results == 1);
+    auto const status = pool_is(other);
+    CHECK(results == 1);
+    CHECK(status.workers == 0);
+    CHECK(status.refusal.ends_with("give the pool and its workers the same `name`"));
+    CHECK(pool_is(own).refusal.empty());
+    CHECK(results == 2);
+}
+
+TEST_CASE("work pool: a worker connects again if two addresses have led to one pool",
+          "[workflow][sim]")
+{
+    bool const is_one_pool = GENERATE(false, true);
+    simulation::cluster machines(1);
+    std::optional<world> here;
+    machines.add("all", [&](world const& w) { here = w; });
+    work_pool pool(*here, {.listen = "0.0.0.0:7300"}), other(*here, {.listen = "0.0.0.0:7301"});
+    pool.open();
+    other.open();
+    worker hand(*here, {.pool = machines.address("all").to_string() + ":7300",
+                        .other_pools = {is_one_pool ? "127.0.0.1:7300" : "127.0.0.1:7301"}});
+    hand.add("square", square);
+    hand.provide(*here);
+    hand.open();
+    machines.run_for(1s);
+    begun = 0;
+    int results = 0;
+    for (int i = 0; i != 300; ++i)
+        pool.async_run(
+            std::to_string(i), "square", archive_command_codec<long>::encode(5),
+            [&](error_code ec, workflow_outcome const& o) { results += !ec && !o.failed; });
+    std::size_t fewest = 2;
+    for (auto const end = machines.now() + 70s; machines.now() < end; machines.run_for(200us))
+        fewest = std::min(fewest, pool.workers() + other.workers());
+    CHECK(fewest == (is_one_pool ? 1 : 2));
+    CHECK(results == 300);
+    CHECK(begun == 300);
+
+    bool has_drained = false;
+    hand.async_drain([&](error_code ec) { has_drained = !ec; });
+    machines.run_for(20s);
+    CHECK(has_drained);
+    CHECK(pool.workers() + other.workers() == 0);
 }

@@ -34,7 +34,12 @@ namespace perdure {
 namespace detail {
 
 inline constexpr member_id pool_member = 1; ///< Workers have others.
-inline constexpr char const* pool_cluster = "perdure work pool/1";
+
+/// The peer_link_options::cluster of a pool and its workers.
+inline std::string pool_cluster(std::string const& name)
+{
+    return name.empty() ? "perdure work pool/1" : "perdure work pool/1 " + name;
+}
 
 /// The given World, or the real one for an executor, with its streams.
 template <class Source>
@@ -58,7 +63,7 @@ public:
         peer_link_options o;
         o.self = pool_member;
         o.listen = options_.listen;
-        o.cluster = pool_cluster;
+        o.cluster = pool_cluster(options_.name);
         o.welcomes_strangers = true;
         o.silence_max = options_.silence_max;
         o.security = options_.security;
@@ -67,6 +72,10 @@ public:
                 board_->lose(e.peer);
                 tell_attempts();
             }
+            if (e.kind == peer_link_event_kind::refused)
+                refusal_ = to_string(e) + (e.cause == errc::wrong_cluster
+                                               ? "; give the pool and its workers the same `name`"
+                                               : "");
         });
         link_ = std::make_unique<basic_peer_link<any_world>>(world_, std::move(o));
         link_->open();
@@ -86,6 +95,12 @@ public:
     asio::any_io_executor const& executor() const noexcept { return executor_; }
     std::string address() const { return link_ ? link_->address() : ""; }
     task_board const& board() const noexcept { return *board_; }
+    work_pool_status status() const
+    {
+        auto s = board_->status();
+        s.refusal = refusal_;
+        return s;
+    }
 
     /// Runs an attempt on a worker.
     void add(attempt_ptr const& a, task_attempt call)
@@ -220,6 +235,8 @@ private:
             if (!link_ || ec)
                 return;
             if (auto r = archive_command_codec<worker_report>::decode(m.bytes)) {
+                if (std::erase(r->functions, identity_message) != 0)
+                    send_identity(m.from);
                 if (board_->hear(m.from, std::move(*r), world_.now()))
                     link_->remove_peer(m.from); // The worker takes the disconnect as our answer.
             } else {                            // It would seem busy for ever. It will reconnect.
@@ -229,6 +246,15 @@ private:
             hand_out();
             receive();
         }));
+    }
+
+    /// If the message is not sent, the worker's next report asks again.
+    void send_identity(member_id to)
+    {
+        if (identity_ == 0)
+            identity_ = world_.entropy() | 1;
+        worker_task const answer{.lease = identity_, .function = std::string(identity_message)};
+        (void)link_->try_send(to, archive_command_codec<worker_task>::encode(answer));
     }
 
     /// Checks for stragglers, and forgets departed workers, because they never return under their
@@ -245,6 +271,8 @@ private:
     work_pool_options options_;
     std::optional<task_board> board_;               ///< Until the end.
     std::map<std::uint64_t, attempt_ptr> attempts_; ///< By the numbers of their tasks.
+    std::string refusal_;                           ///< See work_pool_status.
+    std::uint64_t identity_ = 0;                    ///< Drawn when a worker first asks.
     bool hands_out_later_ = false;
     alarm<any_world> turn_;
     std::unique_ptr<basic_peer_link<any_world>> link_;
@@ -319,8 +347,8 @@ public:
     std::size_t workers() const { return core_->board().workers(); }
     /// How many times a task was given to another worker, because the first was lost or late.
     std::uint64_t repeated() const { return core_->board().repeated(); }
-    /// All these numbers, and the tasks that no worker knows.
-    work_pool_status status() const { return core_->board().status(); }
+    /// All these numbers, the tasks that no worker knows, and the last worker that was refused.
+    work_pool_status status() const { return core_->status(); }
 
 private:
     template <class>

@@ -32,6 +32,9 @@ struct work_pool_options {
     std::uint32_t losses_max = 16;
     /// Encrypts connections and authenticates workers: see tls.hpp. Set it on all sides or on none.
     std::shared_ptr<stream_security const> security{};
+    /// Tells this service's pools from those of others, which may get their addresses one day. Only
+    /// workers with the same name can connect. Older releases have the empty one. At most 200 bytes.
+    std::string name{};
 };
 
 /// Options of a worker's connection to its pool.
@@ -41,7 +44,10 @@ struct worker_options {
     std::chrono::milliseconds silence_max{5000};
     std::shared_ptr<stream_security const> security{}; ///< See work_pool_options.
     /// The pools of the other members of a group. The worker serves all, so it follows the leader.
+    /// If two addresses lead to one pool, it connects again every few seconds, between tasks.
     std::vector<std::string> other_pools{};
+    /// The work_pool_options::name of its pools. It takes no task from a pool with another name.
+    std::string name{};
 };
 
 /// The status of a work_pool.
@@ -52,6 +58,8 @@ struct work_pool_status {
     std::uint64_t repeated = 0; ///< See work_pool::repeated.
     /// Functions that no connected worker has added, and how many tasks wait for each.
     std::map<std::string, std::size_t> unknown{};
+    /// For people: why the pool last refused a worker. Empty if it has refused none.
+    std::string refusal{};
 
     /// On one line: "2 workers, 5 tasks, 3 waiting; no worker knows 'count' (3 tasks)".
     friend std::ostream& operator<<(std::ostream& out, work_pool_status const& s)
@@ -59,14 +67,26 @@ struct work_pool_status {
         out << s.workers << " workers, " << s.tasks << " tasks, " << s.waiting << " waiting";
         for (auto const& [function, tasks] : s.unknown)
             out << "; no worker knows '" << function << "' (" << tasks << " tasks)";
-        return out;
+        return s.refusal.empty() ? out : out << "; " << s.refusal;
     }
 };
+
+namespace detail {
+
+/// @throws std::invalid_argument
+inline void validate_pool_name(std::string const& field, std::string const& name)
+{
+    if (name.size() > 200)
+        throw_bad_value(field + ".size()", name.size(), "at most 200");
+}
+
+} // namespace detail
 
 /// @throws std::invalid_argument that names the field, its value and the rule.
 inline void validate(work_pool_options const& o)
 {
     detail::validate_address("work_pool_options::listen", o.listen);
+    detail::validate_pool_name("work_pool_options::name", o.name);
     if (o.failures_max == 0 || o.losses_max == 0)
         throw std::invalid_argument("work_pool_options::failures_max and losses_max are " +
                                     std::to_string(o.failures_max) + " and " +

@@ -6,6 +6,7 @@
 
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/awaitable.hpp>
@@ -21,6 +22,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <type_traits>
 #include <typeinfo>
@@ -37,13 +39,19 @@ public:
     /// Calls a task's function, and ends the attempt.
     using function = std::function<void(any_world const&, attempt_ptr const&, task_attempt)>;
 
+    /// The identities of the pools to which the cores of one worker are connected.
+    using reached_pools = std::multiset<std::uint64_t>;
+
+    /// `reached` is null if the worker has only this pool.
     worker_core(any_world const& world, worker_options o, std::string const& pool,
-                std::shared_ptr<step_home const> home)
+                std::shared_ptr<step_home const> home, std::shared_ptr<reached_pools> reached)
         : driver(world),
           options_(std::move(o)),
           home_(std::move(home)),
+          reached_(std::move(reached)),
           patience_(world),
-          heartbeat_(world)
+          heartbeat_(world),
+          twin_check_(world)
     {
         options_.pool = pool;
     }
@@ -53,9 +61,10 @@ public:
 
     void open()
     {
+        set_identity(0);
         peer_link_options o;
         o.self = static_cast<member_id>(2 + world_.entropy() % 4'000'000'000U);
-        o.cluster = pool_cluster;
+        o.cluster = pool_cluster(options_.name);
         o.peers = {{pool_member, options_.pool}};
         o.silence_max = options_.silence_max;
         o.security = options_.security;
@@ -67,6 +76,7 @@ public:
                        }));
             if (e.kind != peer_link_event_kind::disconnected)
                 return;
+            set_identity(0);
             lease_lost_ = true;
             next_.clear();
             stop_task(); // The pool no longer takes its result.
@@ -81,6 +91,7 @@ public:
     }
     void abandon()
     {
+        reconnects_ = false;
         stop_task();
         drained(asio::error::operation_aborted);
     }
@@ -88,6 +99,41 @@ public:
     void drain(std::function<void(error_code)> done)
     {
         drains_.push_back(std::move(done));
+        reconnects_ = false;
+        begin_draining();
+    }
+
+private:
+    /// 0: it is not known.
+    void set_identity(std::uint64_t identity)
+    {
+        if (identity_ != 0)
+            reached_->erase(reached_->find(identity_));
+        identity_ = reached_ && !draining_ ? identity : 0;
+        if (identity_ == 0)
+            return twin_check_.cancel();
+        reached_->insert(identity_);
+        check_for_twin_later();
+    }
+
+    /* If two addresses have led to one pool, a host name was probably out of date, and another pool
+     * lacks this worker. So the cores take turns to drain and connect again, and one always stays.
+     */
+    void check_for_twin_later()
+    {
+        set(twin_check_, std::chrono::seconds(5), [this] {
+            if (identity_ == 0)
+                return;
+            if (reached_->count(identity_) == 1)
+                return check_for_twin_later();
+            reconnects_ = true;
+            begin_draining();
+        });
+    }
+
+    void begin_draining()
+    {
+        set_identity(0);
         next_.clear();
         if (!link_)
             drained({});
@@ -95,7 +141,6 @@ public:
             leave({});
     }
 
-private:
     /* Sends the last report, which names no functions. The pool hangs up when it has taken it. Older pools only stop sending tasks, and would drop a
      * result that arrives together with the end of the connection, so they get some time.
      */
@@ -103,7 +148,11 @@ private:
     {
         bool const has_result = r.lease != 0;
         if (!link_->status().front().connected || (has_result && lease_lost_))
-            return drained(has_result ? asio::error::not_connected : error_code());
+            return drained(
+                has_result ? explained(asio::error::not_connected,
+                                       "async_drain: the connection to the pool broke, so the last "
+                                       "result was not delivered; another worker repeats the task")
+                           : error_code());
         report(std::move(r));
         set(patience_, options_.silence_max, [this] {
             link_->async_close(on_loop([this](error_code ec) {
@@ -115,10 +164,13 @@ private:
 
     void drained(error_code ec)
     {
+        set_identity(0);
         draining_ = false;
         patience_.cancel();
         heartbeat_.cancel();
         link_.reset();
+        if (std::exchange(reconnects_, false))
+            return open();
         for (auto const& done : std::exchange(drains_, {}))
             done(ec);
     }
@@ -131,6 +183,8 @@ private:
             for (auto const& [name, f] : functions_)
                 r.functions.push_back(name);
             r.functions.emplace_back(attempts_protocol);
+            if (reached_ && identity_ == 0)
+                r.functions.emplace_back(identity_message);
         }
         // Without a connection the report waits. The pool has then reassigned the task, and uses
         // only the list of functions.
@@ -157,6 +211,8 @@ private:
             receive();
             if (task->function == stop_message)
                 return stop(task->lease);
+            if (task->function == identity_message)
+                return set_identity(task->lease);
             if (!draining_)
                 next_.push_back(std::move(*task));
             run_next();
@@ -236,11 +292,13 @@ private:
 
     worker_options options_;
     std::shared_ptr<step_home const> home_;
+    std::shared_ptr<reached_pools> reached_;
+    std::uint64_t identity_ = 0; ///< Of the pool, while it is in `reached_`.
     std::map<std::string, function> functions_;
     std::unique_ptr<basic_peer_link<any_world>> link_;
     std::vector<std::function<void(error_code)>> drains_;
     alarm<any_world> patience_; ///< Limits the wait for a pool that does not hang up.
-    alarm<any_world> heartbeat_;
+    alarm<any_world> heartbeat_, twin_check_;
     /// Says whether the loop still exists.
     std::shared_ptr<waiting_state> loop_ = std::make_shared<waiting_state>(executor_);
     std::deque<worker_task> next_; ///< After a reconnection, a task may come while one runs.
@@ -248,6 +306,7 @@ private:
     std::uint64_t lease_ = 0; ///< Of that attempt.
     bool busy_ = false;
     bool draining_ = false;
+    bool reconnects_ = false; ///< It opens again when it has drained.
     bool lease_lost_ = false; ///< The connection broke since the last task came.
 };
 
@@ -267,12 +326,13 @@ private:
 class worker {
 public:
     /// On an execution context, an executor or a World.
-    /// @throws std::invalid_argument if a pool in the options is no address.
+    /// @throws std::invalid_argument if a pool in the options is no address, or the name is too long.
     template <class Source>
     worker(Source&& where, worker_options const& options)
     {
         auto pools = options.other_pools;
         detail::validate_address("worker_options::pool", options.pool);
+        detail::validate_pool_name("worker_options::name", options.name);
         for (auto const& pool : pools)
             detail::validate_address("worker_options::other_pools", pool);
         pools.push_back(options.pool);
@@ -280,8 +340,11 @@ public:
         pools.erase(std::unique(pools.begin(), pools.end()), pools.end());
         auto const world = detail::world_for_streams(where).apart();
         home_->executor = world.get_executor();
+        auto const reached =
+            pools.size() == 1 ? nullptr : std::make_shared<detail::worker_core::reached_pools>();
         for (auto const& pool : pools)
-            cores_.emplace_back(std::make_shared<detail::worker_core>(world, options, pool, home_));
+            cores_.emplace_back(
+                std::make_shared<detail::worker_core>(world, options, pool, home_, reached));
     }
     worker(worker const&) = delete;
     worker& operator=(worker const&) = delete;

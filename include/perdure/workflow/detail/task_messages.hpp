@@ -15,7 +15,7 @@
 // The messages between a work pool and its workers. docs/formats/workflow.md describes them.
 namespace perdure::detail {
 
-/// A worker names this among its functions if it understands the three names below.
+/// A worker names this among its functions if it understands the next three names.
 inline constexpr std::string_view attempts_protocol{"\0attempts", 9};
 /// As the function of a worker_task: its argument is an archive of a task_attempt.
 inline constexpr std::string_view attempt_message{"\0attempt", 8};
@@ -23,6 +23,9 @@ inline constexpr std::string_view attempt_message{"\0attempt", 8};
 inline constexpr std::string_view stop_message{"\0stop", 5};
 /// As the only function of a worker_report: a heartbeat of the task of this lease.
 inline constexpr std::string_view alive_message{"\0alive", 6};
+/// Among the functions of a worker_report: the worker asks which pool it has reached. As the
+/// function of a worker_task: the answer, whose lease is a random number of that pool.
+inline constexpr std::string_view identity_message{"\0pool", 5};
 
 /// From the pool to a worker.
 struct worker_task {
