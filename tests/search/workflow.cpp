@@ -37,6 +37,8 @@ public:
         draw(r, cluster_, deployed_.options);
         out_.results_kept = deployed_.options.results_kept;
         out_.ids_kept = deployed_.options.ids_kept;
+        began_in_format_1_ = deployed_.options.format == 1;
+        out_.may_have_format_1.fill(began_in_format_1_);
         if (has_pool_) {
             draw(r, cluster_, deployed_.pool.emplace());
             out_.refuses_concurrent_keys = r.has("exclusive_keys", 2);
@@ -93,6 +95,7 @@ private:
     void add_servers(perdure::member_id count)
     {
         if (count != 1) {
+            out_.is_group = true;
             auto& group = deployed_.group.emplace();
             group.directory = "workflows";
             group.consensus.election_timeout = 1s; // Ten round trips of the slowest network.
@@ -131,11 +134,15 @@ private:
     job& add_job(script program)
     {
         auto const number = out_.jobs.size();
-        auto const id = deployed_.sets == 2 && run_.has("same_ids", 0.5) ? number / 2 : number;
+        auto const set = number % deployed_.sets;
+        // In format 1, equal ids give equal keys.
+        auto const shares_id =
+            deployed_.sets == 2 && !began_in_format_1_ && run_.has("same_ids", 2);
         return out_.jobs.emplace_back(job{.number = static_cast<long>(number),
-                                          .set = number % deployed_.sets,
-                                          .id = text("job", id),
-                                          .program = std::move(program)});
+                                          .set = set,
+                                          .id = text("job", shares_id ? number / 2 : number),
+                                          .program = std::move(program),
+                                          .may_have_format_1 = out_.may_have_format_1.at(set)});
     }
 
     /// An action for a workflow with a script. It prefers those that have not ended, and the latest one.
@@ -184,6 +191,9 @@ private:
                       }));
         often("cancel", 3,
               for_job([this](server& s, job& j, random_stream&) { callers_.cancel(s, j); }));
+        cluster_.fault("terminate", 2, for_job([this](server& s, job& j, random_stream&) {
+                           callers_.terminate(s, j);
+                       }));
         cluster_.fault("give_up", 3, for_job([](server& s, job& j, random_stream&) {
                            j.may_be_given_up |= !j.failing_step.empty();
                            s.serve(j.set, [&s, &j, step = j.failing_step](flows& f) {
@@ -250,9 +260,22 @@ private:
                 cluster_.mend_later(random, 5s, s.host().name + " gets version 2",
                                     [&s] { s.host().restart(); });
         });
+        if (began_in_format_1_ && run_.drew("format_2", 6))
+            cluster_.work("format_2", 2,
+                          [this](random_stream& random) { deploy_format_2(random); });
         if (run_.drew("deploy_mistake", 0.5))
             cluster_.work("deploy_mistake", 1,
                           [this](random_stream& random) { deploy_mistake(random); });
+    }
+
+    /// A rolling upgrade. Later calls check whether it is complete.
+    void deploy_format_2(random_stream& random)
+    {
+        if (std::exchange(deployed_.options.format, std::uint8_t{2}) == 2)
+            return callers_.ask_for_format(any_server(random), random.below(deployed_.sets));
+        for (auto const& s : servers_)
+            cluster_.mend_later(random, 5s, s.host().name + " gets format 2",
+                                [&s] { s.host().restart(); });
     }
 
     /// Deploys a program that differs before a step which the journal has, and later goes back.
@@ -286,6 +309,7 @@ private:
     bool const has_pool_;
     script_writer writer_;
     callers callers_{run_, cluster_, out_, servers_};
+    bool began_in_format_1_ = false;
     int deadly_attempts_ = 0;
 };
 

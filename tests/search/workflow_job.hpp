@@ -73,14 +73,17 @@ struct job {
     std::string id{};
     script program{};
     std::optional<program_change> change{};
+    bool may_have_format_1 = false; ///< Some of its rounds may follow the weaker rules.
 
     // -- the callers
     moment started = 0, cancelled = 0; ///< When the call was acknowledged.
     int starts = 0;                    ///< Calls that reported that it began now.
     bool may_be_cancelled = false, may_be_given_up = false;
-    std::map<long, signal> signals{};   ///< By their values.
-    int next_call = 0, next_signal = 0; ///< After the faults: when callers try again.
-    bool is_over = false;               ///< async_result has answered.
+    bool may_be_terminated = false;       ///< A call was made, and no other end is known.
+    std::optional<duration> terminated{}; ///< When that call was acknowledged.
+    std::map<long, signal> signals{};     ///< By their values.
+    int next_call = 0, next_signal = 0;   ///< After the faults: when callers try again.
+    bool is_over = false;                 ///< async_result has answered.
 
     // -- its coroutine
     std::map<long, std::uint64_t> seeds{}; ///< The first random number of each round.

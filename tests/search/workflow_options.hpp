@@ -23,7 +23,8 @@ inline void draw(run const& r, cluster& c, perdure::workflow_options& o)
     r.draw("results_kept.huge", o.results_kept, {most, most - 4090}, 0.1);
     r.draw("ids_kept", o.ids_kept, {0, 10, most});
     r.draw("check_replay", o.check_replay, {true});
-    // Not drawn: format, because format 1 keeps the rules that break the oracle's promises.
+    if (r.has("format_1"))
+        o.format = 1;
     r.draw("unique_keys", o.unique_keys, {true});
     r.draw("stop_timeout", o.stop_timeout, {5s, 10s}, 3); // Longer than any drawn attempt.
     o.wall_clock = [&c] { return c.unix_time(); };
@@ -38,6 +39,8 @@ inline void draw(run const& r, cluster&, perdure::work_pool_options& o)
     // Not drawn: listen, because the service sets it.
     // Not drawn: security, because the pool only passes it to its peer link.
     r.draw("pool.silence_max", o.silence_max, {500ms, 10s});
+    if (r.has("pool.name"))
+        o.name = "scripts";
     r.draw("pool.failures_max", o.failures_max, {1, 2, 1000}, 3);
     r.draw("pool.losses_max", o.losses_max, {1, 2});
 }
@@ -46,6 +49,8 @@ inline void draw(run const& r, cluster&, perdure::worker_options& o)
 {
     // Not drawn: pool, other_pools, because the service sets them.
     // Not drawn: security, because the worker only passes it to its peer link.
+    if (r.has("pool.name"))
+        o.name = "scripts";
     r.draw("pool.silence_max", o.silence_max,
            {500ms, 10s}); // The manual asks for the pool's value.
 }

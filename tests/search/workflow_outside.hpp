@@ -10,6 +10,7 @@
 #include <perdure/workflow/steps.hpp>
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -22,6 +23,8 @@ namespace search::workflow {
 
 inline constexpr char const* not_parked =
     "a workflow is not parked, although its program does not fit its journal; ";
+
+inline constexpr char const* termination_reason = "by the operator";
 
 /// The oracle: the world that steps change. It also hears all that coroutines see, and all that callers are told.
 class outside {
@@ -36,6 +39,9 @@ public:
     // -- the circumstances, which decide the promises that hold
     std::uint64_t results_kept = 0, ids_kept = 0;
     bool refuses_concurrent_keys = false;
+    bool is_group = false;
+    /// For each set of workflows, until a call has shown that its journals have format 2.
+    std::array<bool, 2> may_have_format_1{};
     bool may_cut_off = false; ///< Machines may freeze, or lose their network or disk space.
     bool has_died = false;    ///< A process has ended without closing.
     bool has_moved = false;   ///< The workflows have had a second epoch.
@@ -54,7 +60,7 @@ public:
         if (j.seeds.try_emplace(round, seed).first->second == seed)
             return true;
         require(round == 0, "a replay has other random numbers; ", j.id);
-        require(jobs.size() > ids_kept, "an id starts a second workflow; ", j.id);
+        require(may_start_again(j), "an id starts a second workflow; ", j.id);
         j.is_reborn = true;
         return false;
     }
@@ -116,11 +122,15 @@ public:
                 "a workflow hears a value that nobody sent; ", name_of(r));
         auto& s = found->second;
         require(!s.is_refused, "a workflow hears a signal that was refused; ", name_of(r));
-        require(!s.heard_in_round, s.has_key ? "a signal with a key" : "a signal", " counts twice",
+        // Format 1 forgets the keys of signals with their round, and a wait that timed out keeps its signal.
+        require(!s.heard_in_round ||
+                    (j.may_have_format_1 && s.has_key && s.heard_in_round != r.round),
+                s.has_key ? "a signal with a key" : "a signal", " counts twice",
                 s.heard_in_round == r.round ? "; " : ", in two rounds; ", name_of(r));
         s.heard_in_round = r.round;
         auto const older = j.unheard(s.name, s.sent);
-        require(older == 0, "a signal overtakes an older one; ", name_of(r), " skips ", older);
+        require(older == 0 || (j.may_have_format_1 && has_timeouts(j)),
+                "a signal overtakes an older one; ", name_of(r), " skips ", older);
     }
 
     void sees_timeout(request& r)
@@ -128,8 +138,9 @@ public:
         if (!sees(r, request::failed) || r.of->is_reborn)
             return;
         auto const waiting = r.of->unheard(r.how->name, r.asked);
-        require(waiting == 0, "a wait times out, although its signal came before it; ", name_of(r),
-                " skips ", waiting);
+        require(waiting == 0 || r.of->may_have_format_1,
+                "a wait times out, although its signal came before it; ", name_of(r), " skips ",
+                waiting);
     }
 
     void sees_return(job& j, long result, std::string const& idle_signal)
@@ -159,6 +170,8 @@ public:
         note("  ", now(), ' ', name_of(r), " begins in epoch ", info.epoch);
         check_key(r.key, info.key);
         ++r.begun;
+        require(!r.of->terminated || !is_calm() || now() < *r.of->terminated + 500ms,
+                "a terminated workflow begins more steps; ", name_of(r));
         require(!how.once || r.begun == 1, how.what == verb::task ? "a once-task" : "a once-step",
                 " begins twice; ", name_of(r));
         if (how.what == verb::step) {
@@ -176,6 +189,12 @@ public:
             throw std::runtime_error("a request with this key is in progress");
         }
         return r.begun;
+    }
+
+    /// The only step of a second workflow with a forgotten id. `seed` tells such workflows apart.
+    void begins_again(std::uint64_t seed, perdure::step_info const& info)
+    {
+        check_key(reborn_keys_[seed], info.key);
     }
 
     /// As the manual advises, the service refuses an effect that comes after its undo.
@@ -225,14 +244,24 @@ public:
             j.next_call = 0;
             ++progress_;
         }
-        require(!began || ++j.starts == 1 || jobs.size() > ids_kept,
-                "an id starts a second workflow; ", j.id);
+        require(!began || ++j.starts == 1 || may_start_again(j), "an id starts a second workflow; ",
+                j.id);
     }
 
-    /// A signal or a cancellation that was sent at that moment has found no workflow.
+    void hears_termination(job& j)
+    {
+        if (may_start_again(j))
+            return; // It may have hit a later workflow with this id.
+        require(!j.terminated, "a workflow is terminated twice; ", j.id);
+        require(j.may_be_terminated, "a workflow is terminated after its end; ", j.id);
+        j.terminated = now();
+    }
+
+    /// A call that was made at that moment has found no workflow.
     static void hears_of_none(job const& j, moment sent)
     {
-        require(!precedes(j.started, sent) || j.has_ended() || may_fail_late(j),
+        require(!precedes(j.started, sent) || j.has_ended() || may_fail_late(j) ||
+                    j.may_be_terminated,
                 j.change ? not_parked : "", "a live workflow is unknown; ", j.id);
     }
 
@@ -245,6 +274,13 @@ public:
         j.is_over = true;
         if (j.is_reborn)
             return;
+        if (result && result->error() == text("terminated: ", termination_reason))
+            return require(j.may_be_terminated, "a workflow is terminated, although nobody asked; ",
+                           j.id);
+        if (j.may_be_terminated && (!result || may_start_again(j)))
+            return;
+        require(!j.terminated, "a terminated workflow has another result; ", j.id);
+        j.may_be_terminated = false; // So all its books must be right.
         auto const* const cause = j.change ? not_parked : "";
         require(j.has_ended() || may_fail_late(j), cause, "a workflow ends before its coroutine; ",
                 j.id);
@@ -270,13 +306,22 @@ public:
         for (auto const& j : jobs) {
             if (j.set != set || j.is_reborn || (may_fail_late(j) && !j.is_outcome_known))
                 continue;
+            if (j.may_be_terminated) { // That undoes nothing, and repeats nothing.
+                for (auto const& [where, number] : j.requests)
+                    if (auto const made = changes.find(number); made != changes.end())
+                        require(made->second == 1 || (made->second == 0 && needs_undo(at(number))),
+                                "a change of a terminated workflow counts ", made->second,
+                                " times; ", j.id);
+                continue;
+            }
             for (auto const& [value, s] : j.signals)
                 require(s.has_key || !precedes(j.ended, s.sent) || s.acknowledged == 0 || j.change,
                         "a signal is acknowledged after the end of its coroutine; ", j.id, " gets ",
                         value);
             auto const lost = j.result ? j.unheard(j.idle_signal) : 0;
-            require(lost == 0, "an acknowledged signal is lost at the end of a workflow; ", j.id,
-                    " skips ", lost);
+            require(lost == 0 || j.may_have_format_1,
+                    "an acknowledged signal is lost at the end of a workflow; ", j.id, " skips ",
+                    lost);
             for (auto const& [where, number] : j.requests) {
                 auto const& r = at(number);
                 if (r.how->what == verb::change) {
@@ -302,6 +347,19 @@ private:
     }
 
     bool is_calm() const { return !may_cut_off && !has_died && !has_moved; }
+
+    /// In format 1, only the member that is asked knows the ids whose results are forgotten, and it may lag.
+    bool may_start_again(job const& j) const
+    {
+        return jobs.size() >
+               (j.may_have_format_1 && is_group ? std::min(results_kept, ids_kept) : ids_kept);
+    }
+    static bool has_timeouts(job const& j)
+    {
+        return std::ranges::any_of(j.program.instructions, [](instruction const& i) {
+            return i.what == verb::signal && i.takes != 0s;
+        });
+    }
 
     /// A cancellation fails a workflow that has returned or begun again while its steps still run.
     static bool may_fail_late(job const& j)
@@ -356,6 +414,7 @@ private:
     moment clock_ = 0;
     std::uint64_t progress_ = 0;
     std::map<std::string, std::string const*> key_owners_;
+    std::map<std::uint64_t, std::string> reborn_keys_;
 };
 
 } // namespace search::workflow

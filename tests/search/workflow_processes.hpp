@@ -48,6 +48,7 @@ public:
         host().install([this](machine&) {
             site_.has_changed_program = deployed_.has_changed_program;
             version_ = deployed_.version;
+            format_ = deployed_.options.format;
             if (auto o = deployed_.pool) {
                 o->listen = text(host().ip_address(), ':', pool_port);
                 pool_ = std::make_unique<perdure::work_pool>(host().world(), *o);
@@ -89,9 +90,11 @@ public:
     handler(std::string const& operation,
             std::type_identity_t<std::function<void(error_code, Result)>> f)
     {
-        return host().handler<Result>(operation, [this, f = std::move(f),
+        return host().handler<Result>(operation, [this, f = std::move(f), format = format_,
                                                   of = generation_](error_code ec, Result result) {
             f(ec, std::move(result));
+            if (ec == errc::unsupported_version && format == 1)
+                return;
             if (!ec || ec == errc::result_forgotten || deployed_.group || of != generation_ ||
                 is_closing_)
                 return;
@@ -161,8 +164,8 @@ private:
         try {
             pool_->open();
         } catch (boost::system::system_error const& e) {
-            require(e.code() == perdure::asio::error::no_descriptors, "a pool does not open: ",
-                    e.code());
+            require(e.code() == perdure::asio::error::no_descriptors,
+                    "a pool does not open: ", e.code());
             host().post_after(100ms, [this] { open_pool(); });
         }
     }
@@ -204,6 +207,7 @@ private:
     void open()
     {
         auto options = deployed_.options;
+        options.format = format_;
         options.on_event = [this](perdure::workflow_event const& e) {
             outside::current->has_moved |= e.epoch > 1;
             host().interrupt();
@@ -241,6 +245,7 @@ private:
     perdure::member_id id_;
     deployment const& deployed_;
     std::uint32_t version_ = 1;
+    std::uint8_t format_ = 2;
     std::unique_ptr<perdure::work_pool> pool_;
     std::array<workflow_set, 2> sets_;
     std::uint64_t generation_ = 0;

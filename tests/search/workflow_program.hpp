@@ -123,6 +123,11 @@ inline void undo_result(perdure::step_info const& info, long result)
     undo(info, number);
 }
 
+inline void reborn_work(perdure::step_info const& info, std::uint64_t seed)
+{
+    outside::current->begins_again(seed, info);
+}
+
 inline void foreign_work()
 {
     fail(not_parked, "it runs a step of the new program");
@@ -161,8 +166,11 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
     auto const& all = j.program.instructions;
     auto const self = is_changed ? changed_program : right_program;
     require(round >= 0, not_parked, j.id, " begins again");
-    if (!out.enters(j, round, flow.random()))
+    if (auto const seed = flow.random(); !out.enters(j, round, seed)) {
+        if (!all.empty() && !j.may_have_format_1) // Format 1 repeats the keys of the first one.
+            co_await flow(all.front().name, reborn_work, seed);
         co_return -1;
+    }
 
     std::deque<std::pair<perdure::step<long>, long>> due, postponed;
     std::string idle_signal, error;
@@ -215,7 +223,11 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
                                 if (!i.insists)
                                     throw;
                                 j.saw_cancellation = true;
-                                require(++tries == 1, "a workflow is cancelled twice; ", j.id);
+                                if (++tries == 1)
+                                    continue;
+                                require(j.may_have_format_1, "a workflow is cancelled twice; ",
+                                        j.id);
+                                throw;
                             }
                         }
                         require(out.unix_time() >= end, "a sleep ends early; ", j.id);
