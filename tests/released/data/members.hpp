@@ -20,9 +20,9 @@
 
 constexpr unsigned members = 3;
 
-inline std::string address_of(unsigned member)
+inline std::string address_of(unsigned member, unsigned first_port = 7000)
 {
-    return this_member().host + ':' + std::to_string(7000 + member);
+    return this_member().host + ':' + std::to_string(first_port + member);
 }
 
 /// Where this member keeps its part.
@@ -32,13 +32,14 @@ inline std::string own_directory(std::string const& directory)
 }
 
 /// A group of all of them. Its snapshots come often.
-inline perdure::replicated_options group_options(std::string const& directory)
+inline perdure::replicated_options group_options(std::string const& directory,
+                                                 unsigned first_port = 7000)
 {
     perdure::replicated_options o;
     o.directory = own_directory(directory);
     o.self = this_member().self;
     for (unsigned id = 1; id <= members; ++id)
-        o.members.push_back({id, address_of(id)});
+        o.members.push_back({id, address_of(id, first_port)});
     o.patience = std::chrono::seconds(30); // The machine may be busy.
     o.consensus.election_timeout = std::chrono::seconds(1);
     o.storage.snapshot_every_bytes = 10'000;

@@ -3,6 +3,7 @@
 
 // Since 0.2.0.
 
+#include "account.hpp"
 #include "data.hpp"
 #include "run.hpp"
 #include <perdure/transaction.hpp>
@@ -18,24 +19,6 @@
 namespace asio = boost::asio;
 
 namespace {
-
-struct account {
-    long cents = 0, held = 0;
-    bool prepare(long by)
-    {
-        if (cents - held + by < 0)
-            return false;
-        held -= by < 0 ? by : 0;
-        return true;
-    }
-    void commit(long by)
-    {
-        abort(by);
-        cents += by;
-    }
-    void abort(long by) { held += by < 0 ? by : 0; }
-    void serialize(auto& archive, unsigned) { archive& cents& held; }
-};
 
 constexpr int done = 20;
 
@@ -102,10 +85,10 @@ struct kind {
     }
 };
 
-using on_disk = kind<perdure::transactional<account, long>, perdure::transactions,
+using on_disk = kind<perdure::transactional<bank_account, long>, perdure::transactions,
                      perdure::durable_options, perdure::transaction_options>;
 using in_groups =
-    kind<perdure::replicated_transactional<account, long>, perdure::replicated_transactions,
+    kind<perdure::replicated_transactional<bank_account, long>, perdure::replicated_transactions,
          perdure::replicated_options, perdure::replicated_options>;
 
 } // namespace

@@ -7,6 +7,7 @@
 #include <perdure/workflow/replicated_workflows.hpp>
 
 #include <cstdint>
+#include <filesystem>
 #include <stdexcept>
 
 namespace asio = boost::asio;
@@ -28,14 +29,28 @@ std::uint64_t price(std::string const& item)
 {
     return item.size() * 100;
 }
-void give_back(std::uint64_t) {}
+std::uint64_t ask_price(perdure::step_info const& step, std::string const& item)
+{
+    expect(step.key == item + "/price/0/2", "the step has the key " + step.key);
+    return price(item);
+}
+std::string marks; // The directory in which all processes note their undos.
+void give_back(perdure::step_info const& step, std::uint64_t)
+{
+    write_file(marks + '/' + step.key.substr(0, step.key.find('/')), {});
+}
+/// Whether the workflow's step was undone since the last call.
+bool was_undone(std::string const& id)
+{
+    return std::filesystem::remove(marks + '/' + id);
+}
 
 // Is paid by one life of the processes, and sent or refused by the next one.
 perdure::workflow<std::string> sell(perdure::steps& run, std::string item, int round)
 {
     if (round != 3)
         co_await run.again(sell, item, round + 1);
-    auto const cents = co_await run("price", price, item).undo("give back", give_back);
+    auto const cents = co_await run("price", ask_price, item).undo("give back", give_back);
     auto const paid = co_await run.signal<std::uint64_t>("paid");
     if (paid < cents)
         throw std::runtime_error(item + " costs " + std::to_string(cents));
@@ -97,10 +112,13 @@ asio::awaitable<void> begin(asio::io_context& io, std::string directory)
     co_await pay(alone, own, 600);
     co_await alone.async_start(bulb, sell, bulb, 1);
     co_await alone.async_close();
+    std::filesystem::copy(own_directory(directory) + "-alone", own_directory(directory) + "-copy",
+                          std::filesystem::copy_options::recursive);
 }
 
 asio::awaitable<void> end(asio::io_context& io, std::string directory)
 {
+    marks = directory;
     auto const self = this_member().self;
     auto const own = lamp(self), bulb = "bulb of " + own;
     auto const refused = bulb + " costs " + std::to_string(price(bulb));
@@ -112,6 +130,7 @@ asio::awaitable<void> end(asio::io_context& io, std::string directory)
     co_await pay(shop, bulb, 1);
     auto ended = co_await shop.async_result(bulb);
     expect(ended.failed() && ended.error() == refused, bulb + ": " + ended.error());
+    expect(was_undone(bulb) && !was_undone(own), "the wrong steps are undone");
     co_await meet(directory, "ended", {});
     auto const taken = std::to_string(shop.state<till>().cents);
     co_await meet(directory, "counted", taken);
@@ -126,8 +145,23 @@ asio::awaitable<void> end(asio::io_context& io, std::string directory)
     co_await pay(alone, bulb, 1);
     ended = co_await alone.async_result(bulb);
     expect(ended.failed() && ended.error() == refused, bulb + ": " + ended.error());
+    expect(was_undone(bulb) && !was_undone(own), "the wrong steps are undone");
     expect(alone.state<till>().cents == 600, "the own till has another value");
     co_await alone.async_close();
+
+    // The same journals with the build's own format, to which today's build upgrades them.
+    perdure::workflow_options own_format;
+    own_format.directory = own_directory(directory) + "-copy";
+    perdure::workflows upgraded(io, own_format);
+    add(upgraded);
+    co_await upgraded.async_open();
+    co_await send(upgraded, own);
+    co_await pay(upgraded, bulb, 1);
+    ended = co_await upgraded.async_result(bulb);
+    expect(ended.failed() && ended.error() == refused, bulb + ": " + ended.error());
+    expect(was_undone(bulb) && !was_undone(own), "the wrong steps are undone");
+    expect(upgraded.state<till>().cents == 600, "the upgraded till has another value");
+    co_await upgraded.async_close();
 }
 
 } // namespace
