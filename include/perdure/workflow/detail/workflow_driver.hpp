@@ -182,7 +182,13 @@ public:
         request({.what = kind::terminate,
                  .id = std::move(id),
                  .outcome = {.failed = true, .error = "terminated: " + reason}},
-                answer(who));
+                [who](error_code ec, workflow_applied const& a) {
+                    if (ec == errc::unsupported_version)
+                        ec = explained(ec, "async_terminate: the journals have format 1; run this "
+                                           "release with workflow_options::format = 2 on all "
+                                           "members");
+                    who->complete_all(ec, a.taken != 0);
+                });
     }
 
     void give_up(std::string id, std::string const& step, waiting<bool> who) override
@@ -628,13 +634,6 @@ private:
                           return watch(key, x);
                       feed([&](workflow_core& core) { core.on_silent(key, limit); });
                   });
-    }
-
-    static write_handler answer(waiting<bool> const& who)
-    {
-        return [who](error_code ec, workflow_applied const& a) {
-            who->complete_all(ec, a.taken != 0);
-        };
     }
 
     void give_up_now(std::string const& id, std::string const& step, waiting<bool> const& who)

@@ -10,7 +10,6 @@
 #include <perdure/workflow/detail/own_state.hpp>
 #include <perdure/workflow/detail/workflow_program.hpp>
 #include <perdure/workflow/journal.hpp>
-#include <perdure/world/detail/explained.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -191,10 +190,8 @@ public:
         using kind = workflow_command::kind;
         format_ = (std::max)(this->command->format, readers ? readers->apply : program->format);
         if (format_ == 1 && this->command->what >= kind::terminate)
-            throw boost::system::system_error(
-                explained(errc::unsupported_version,
-                          "the workflows' journals have format 1, which lacks this operation; run "
-                          "this release with workflow_options::format = 2 on all members"));
+            throw boost::system::system_error(make_error_code(errc::unsupported_version),
+                                              "the journals have format 1");
         bool const converts = readers && this->command->what == kind::change;
         if (format_ == this->command->format && !converts)
             return Command::append_to(record, readers, version);
