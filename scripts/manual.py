@@ -23,6 +23,9 @@ root = pathlib.Path(__file__).resolve().parents[1]
 doxygen = root / "build/doxygen"
 source = root / "build/site-source"
 languages = {".cpp": "cpp", ".hpp": "cpp", ".py": "python", ".sh": "bash", ".json": "json", ".yaml": "yaml", ".java": "java"}
+# The search shows the manual's chapters before these pages.
+secondary_pages = ("docs/formats/", "docs/protocols/", "docs/glossary.md", "CHANGELOG.md", "benchmarks/", "tests/")
+ranked_lower = "---\nsearch: {boost: 0.3}\n---\n"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -79,7 +82,7 @@ def page_of_all_names(headers: dict[str, dict[str, Name]]) -> str:
             summary = re.sub(r"([\\`*_\[\]])", r"\\\1", html.escape(n.summary, quote=False))
             members = f"<br><small>{', '.join(f'`{m}`' for m in n.members)}</small>" if n.members else ""
             lines.append(f"- [`{n.name}`]({n.address}) {summary}{members}")
-    page = "---\nsearch: {boost: 0.3}\n---\n"  # The manual's own pages come first.
+    page = ranked_lower
     page += "# All names\n\nEvery public name, by part and header. Most programs need only [the essential ones](docs/reference.md).\n"
     return page + "".join(f"\n## {part}\n" + "\n".join(lines) + "\n" for part, lines in sorted(parts.items()))
 
@@ -109,6 +112,8 @@ class Site:
             elif path.suffix == ".md":
                 code_or_link = r"^```.*?^```|\[([^]]*)\]\(([^)#:\s]+)(#[^)]*)?\)"
                 text = re.sub(code_or_link, lambda m: self.link(path, m) if m[2] else m[0], text, flags=re.S | re.M)
+                if file.startswith(secondary_pages):
+                    text = ranked_lower + text
             write(name, text)
         return name
 
