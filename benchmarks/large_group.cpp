@@ -97,7 +97,7 @@ perdure::replicated_options options(std::string const& directory, member_id self
         o.members.push_back(address(1, other));
     o.patience = std::chrono::minutes(10); // Until the new member votes.
     o.storage.snapshot_every_bytes = snapshot_every_bytes;
-    o.consensus.bytes_kept = 0; // Whoever lags needs a snapshot.
+    o.consensus.bytes_kept = 0; // A member that lags needs a snapshot.
     return o;
 }
 

@@ -127,7 +127,7 @@ enum class mistake : std::uint8_t {
     reply_before_disk,   ///< An answer leaves, and a crash forgets what it told.
     old_promise_counted, ///< A promise to another attempt is taken for one to this attempt.
     ballot_reused, ///< A proposer that comes back gives its attempts the numbers of its earlier life.
-    accept_promises_nothing, ///< Who accepts keeps the lower promise that it had before.
+    accept_promises_nothing, ///< Accepting does not raise the promise.
 };
 
 /// What may still happen.

@@ -382,7 +382,7 @@ public:
         return done;
     }
 
-    /// Who leads, and knows it; 0: nobody, or several think so.
+    /// The member that regards itself as leader; 0 if none or several do.
     member_id leader() const
     {
         member_id found = 0;

@@ -392,7 +392,7 @@ private:
     member_id target_ = 0;                   ///< Likely to be cut off next.
     message_kind awaited_ = message_kind::sync;
     std::uint64_t countdown_ = 0; ///< So many more messages of that kind end the term.
-    member_id struck_ = 0;        ///< Who got the last of them.
+    member_id struck_ = 0;        ///< The last victim.
     std::map<member_id, std::deque<message>> delivered_;
     std::uint64_t changes_ = 0;
 };

@@ -273,7 +273,7 @@ TEST_CASE("replicated: states are added while the group works", "[replicated][si
     }
     CHECK(g.complaints.empty());
 
-    // Who goes back says which state it lacks, and goes on with the newer program.
+    // A downgraded member names the state that it lacks, and resumes with the newer program.
     g.has_newer[2] = false;
     g.machines.restart("b");
     g.run_for(3s);

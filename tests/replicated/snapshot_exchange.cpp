@@ -220,7 +220,7 @@ TEST_CASE("replicated: a large state that came from another member does not hold
             if (id == 2)
                 o.members.push_back(address(2));
             o.storage.snapshot_every_bytes = 1000;
-            o.consensus.bytes_kept = 0; // Who joins gets a snapshot.
+            o.consensus.bytes_kept = 0; // A new member gets a snapshot.
             auto m = std::make_shared<member_type>(w, std::move(o));
             members[id] = m;
             m->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });

@@ -488,7 +488,7 @@ private:
     std::uint64_t last_value_ = 0, last_client_ = 0;
     std::optional<backup> backup_;
     std::set<std::uint64_t> strong_, weak_;       ///< Acknowledged, on other disks or on one.
-    std::map<std::uint64_t, unsigned> effective_; ///< Who acknowledged in each epoch.
+    std::map<std::uint64_t, unsigned> effective_; ///< The primary of each epoch.
     std::uint64_t promotions_ = 0, wiped_ = 0, parted_ = 0, rotten_ = 0, repeated_ = 0,
                   restored_ = 0;
     std::uint64_t lost_ = 0, doubled_ = 0;

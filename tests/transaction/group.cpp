@@ -35,7 +35,7 @@ namespace {
 /// A mistake that a group can make. Our classes leave no room for it, so this store makes it on the way to the group.
 enum class mistake : std::uint8_t {
     none,
-    no_fence, ///< Who settles presumes abort, and asks nobody.
+    no_fence, ///< Settling presumes abort, and asks nobody.
 };
 
 /// Lets calls time out, some before they have had their effect and some after.

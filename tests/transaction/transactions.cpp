@@ -79,7 +79,7 @@ TEST_CASE("transaction: G20 the machine crashes at every moment, and no money is
         CHECK(t.a.state().cents + t.b.state().cents == 200);
         CHECK(((t.b.state().cents - 100) & before) == before);
 
-        for (int i = 0; i != 6; ++i) // Who got no answer tries again: it happens once.
+        for (int i = 0; i != 6; ++i) // Retries without an answer take effect once.
             CHECK(city.commit(std::to_string(i), parts(i)));
         CHECK(t.a.state().cents == 100 - 63);
         CHECK(t.b.state().cents == 100 + 63);

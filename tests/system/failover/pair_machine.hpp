@@ -63,7 +63,7 @@ inline perdure::replicated_options voter(node_id self, std::filesystem::path con
     return o;
 }
 
-/// Who says which machine is primary: a group of both and the driver, or an etcd.
+/// Decides which machine is primary: a group of both and the driver, or an etcd.
 class office_keeper {
 public:
     office_keeper(asio::io_context& io, node_id self, std::filesystem::path const& data,

@@ -38,7 +38,7 @@ using perdure::errc;
 using perdure::error_code;
 using bytes = std::vector<std::byte>;
 
-/// Who is no storage process. Nobody knows their addresses beforehand: they call.
+/// Processes that store nothing. They connect first, because nobody knows their addresses.
 inline constexpr node_id driver = 100, other_client = 101;
 
 /// For co_spawn: a lost connection ends a coroutine in silence; anything else is a bug and ends the program.
@@ -193,7 +193,7 @@ private:
             bytes reply;
             if (respond)
                 reply = co_await respond(std::move(body));
-            link.try_send(to, encode(true, id, reply)); // Who misses it asks again.
+            link.try_send(to, encode(true, id, reply)); // If it is lost, the peer asks again.
         }
 
         /// A connection came or went: what waits for it is sent, what was sent is lost.
