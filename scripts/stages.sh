@@ -2,22 +2,31 @@
 # SPDX-License-Identifier: BSL-1.0
 # Sourced by the scripts that run several checks and print a table. A check passes or fails; nothing can leave it out.
 
-stages_began=$SECONDS stages_passed=0 stages_failed=0 stages_table=
+stages_began=$SECONDS stages_passed=0 stages_failed=0 stages_table= stages_failures=
 
 stage_row() { printf '%-56s %-7s %4d:%02d\n' "$1" "$2" $(($3 / 60)) $(($3 % 60)); }
 
 # stage <name> <command...>
 stage() {
-    local name=$1 began=$SECONDS result=passed
+    local name=$1 began=$SECONDS result=passed output
+    output=$(mktemp)
     shift
     printf '\n######## %s: %s\n' "$name" "$*"
-    if ("$@") </dev/null; then ((++stages_passed)); else result=FAILED; ((++stages_failed)); fi
+    if ("$@") </dev/null > >(tee "$output") 2>&1; then # A pipeline would wait for a server that the command has left running.
+        ((++stages_passed))
+    else
+        result=FAILED
+        ((++stages_failed))
+        sleep 1 # For tee.
+        stages_failures+=$(printf '\n######## %s failed:\n' "$name"; grep -v ' passes$' "$output" | tail -n 20)$'\n'
+    fi
+    rm "$output"
     stages_table+=$(stage_row "$name" $result $((SECONDS - began)))$'\n'
 }
 
-# Prints the table, with minutes and seconds. Fails unless there were stages, and all of them passed.
+# Repeats the end of each failed stage, and prints the table, with minutes and seconds. Fails unless there were stages, and all of them passed.
 finish_stages() {
-    printf '\n%s' "$stages_table"
+    printf '%s\n%s' "$stages_failures" "$stages_table"
     stage_row total "" $((SECONDS - stages_began))
     echo "$stages_passed passed, $stages_failed failed"
     (( stages_passed > 0 && stages_failed == 0 ))

@@ -217,13 +217,14 @@ def run_tests(check: Check, tree: pathlib.Path, wanted: Callable[[str], bool], *
     results = {n: "does not compile\n" + "".join(broken[e] for e in needed[n] if e in broken)
                for n in names if any(e in broken for e in needed[n])}
 
-    # They may run beside others, for longer than their own build allows.
+    # They may run beside others, for longer than their own build allows. Some assume that a pause of 500 ms ends before one of a
+    # second. A busy machine breaks that, and released programs cannot be corrected, so each test has two tries.
     for file in directory.rglob("CTestTestfile.cmake"):
         file.write_text(re.sub(r'TIMEOUT "(\d+)"', lambda limit: f'TIMEOUT "{10 * int(limit[1])}"', file.read_text()))
     runnable = [n for n in names if n not in results]
     report = directory / "results.xml"
     if runnable:
-        subprocess.run(["ctest", "--test-dir", directory, "-j", "2", "--output-junit", report,
+        subprocess.run(["ctest", "--test-dir", directory, "-j", "2", "--repeat", "until-pass:2", "--output-junit", report,
                         "-R", "^(" + "|".join(map(re.escape, runnable)) + ")$"], stdout=subprocess.DEVNULL)
         for test in xml.etree.ElementTree.parse(report).getroot().iter("testcase"):
             output = (test.findtext("system-out") or "").strip().split("\n")

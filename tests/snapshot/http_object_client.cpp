@@ -284,7 +284,8 @@ TEST_CASE("HTTP object client: every wait ends", "[snapshot][asio][threads]")
                                    .call_timeout = std::chrono::seconds(call_timeout)});
         CHECK(make(client) == "error: no answer came in time");
         CHECK(steady_clock::now() - begin >= std::chrono::milliseconds(990));
-        CHECK(steady_clock::now() - begin < std::chrono::seconds(5));
+        // A busy machine may take long, but not as long as the 300 s of the whole call.
+        CHECK(steady_clock::now() - begin < std::chrono::seconds(100));
     };
     SECTION("for an answer")
     {
