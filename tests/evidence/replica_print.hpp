@@ -175,7 +175,7 @@ template struct fields<read_queue, &read_queue::rounds_, &read_queue::tickets_, 
     &read_queue::as_of_>;
 using r = replica;
 template struct fields<r, &r::options_, &r::random_, &r::log_, &r::point_, &r::quorum_, &r::belongs_, &r::removed_, &r::started_,
-    &r::caught_up_, &r::out_, &r::discovery_, &r::pulse_, &r::next_pulse_, &r::asked_, &r::index_at_beat_, &r::chosen_at_beats_,
+    &r::caught_up_, &r::previous_snapshot_, &r::holds_entries_, &r::out_, &r::discovery_, &r::pulse_, &r::next_pulse_, &r::asked_, &r::index_at_beat_, &r::chosen_at_beats_,
     &r::beats_, &r::stranger_, &r::applied_at_beat_, &r::quiet_, &r::election_, &r::lead_, &r::campaigns_from_, &r::heir_until_,
     &r::handed_to_me_, &r::following_, &r::commands_, &r::served_by_,
     &r::relay_, &r::reads_, &r::effects_>;

@@ -114,6 +114,7 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         break;
     case 6:
         check(in, or_error(group::decode_part), without_kind);
+        check(in, or_error(group::decode_checked_part), without_kind);
         break;
     case 7:
         check(in, or_error(group::decode_wish), without_kind);

@@ -262,6 +262,42 @@ TEST_CASE("operation: a member whose disk stalls stops reading")
     CHECK(s.result(s.query(3)) == 40'000);
 }
 
+TEST_CASE("operation: a stalled disk does not make a member hold ever more entries")
+{
+    member_id const stalled = GENERATE(1U, 3U);
+    site s(3, [](replicated_options& o) { o.consensus.bytes_waiting_max = 10'000; });
+    s.occupy_disk(stalled, 9'000, [] {});
+    auto const held_after = [&](int commands) {
+        for (int i = 0; i != commands; ++i, s.pass(100ms))
+            s.result(s.execute(2, 1'000));
+        return s.seen(stalled, stalled).length;
+    };
+    auto const held = held_after(30);
+    CHECK(held < 30);
+    CHECK(held_after(40) == held);
+}
+
+TEST_CASE("operation: a burst on a slow link costs neither the leader nor many copies")
+{
+    simulation::options slow; // About 50 kB/s.
+    slow.network.stream_window = 2048;
+    slow.network.delay_min = 20ms;
+    auto const tune = [](replicated_options& o) {
+        o.consensus.election_timeout = 600ms;
+        o.patience = 1min;
+    };
+    site s(3, tune, slow);
+    s.pass(2s);
+    member_id const sender = GENERATE(1U, 2U);
+    auto const began = s.machines.now();
+    std::vector<pending> burst(10);
+    std::ranges::generate(burst, [&] { return s.execute(sender, 50'000); });
+    for (; !burst.back()->ec && s.machines.now() < began + 1min; s.pass(50ms))
+        REQUIRE(s[1].status().leader == 1);
+    CHECK(s.machines.now() - began < 20s);
+    CHECK(s.result(burst.back()) == 500'000);
+}
+
 TEST_CASE("operation: the leader's log does not grow by commands that are sent again")
 {
     site s(3, [](replicated_options& o) { o.patience = 1min; });

@@ -767,6 +767,42 @@ TEST_CASE("replicated: a durable state becomes the first member of a group", "[r
     CHECK(g.members[3].lock()->state().value == 51);
 }
 
+TEST_CASE("replicated: an interrupted founding never opens as another group", "[replicated][sim]")
+{
+    int refused = 0;
+    bool has_ended = false;
+    for (auto after = 0us; !has_ended; after += 250us) {
+        CAPTURE(after.count());
+        grown_group g(33);
+        g.once(*g.alone.lock(), {.client = 7, .sequence = 1}, 10);
+        async_found_group(*g.world, *g.alone.lock(), g.options(1),
+                          [&](error_code ec) { has_ended = !ec; });
+        g.machines.run_for(after);
+        g.machines.crash("a");
+        g.machines.restart("a");
+        g.machines.run_for(1s);
+        if (std::ranges::none_of(g.machines.disk("a").paths(), [](std::string const& path) {
+                return path.find("shared/") != path.npos && !path.ends_with(".new");
+            }))
+            continue; // The crash has left no trace of the call.
+        auto const open = [&g](member& m) {
+            std::optional<error_code> result;
+            m.async_open([&](error_code ec, replicated_report const&) { result = ec; });
+            REQUIRE(g.machines.run_until([&] { return result.has_value(); }, 10s));
+            return *result;
+        };
+        std::optional<member> first(std::in_place, *g.world, g.options(1));
+        if (auto const ec = open(*first)) {
+            CHECK(ec == asio::error::in_progress);
+            ++refused;
+            REQUIRE(!g.found());
+            REQUIRE(!open(first.emplace(*g.world, g.options(1))));
+        }
+        CHECK(g.once(*first, {.client = 7, .sequence = 2}, 1) == std::pair(error_code(), 11L));
+    }
+    CHECK(refused > 5);
+}
+
 TEST_CASE("replicated: a founded group knows its keys from its first command on",
           "[replicated][sim]")
 {

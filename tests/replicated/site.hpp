@@ -44,7 +44,8 @@ using tuning = std::function<void(replicated_options&)>;
 struct site {
     using member = basic_replicated<letters, std::string, simulation::world>;
 
-    explicit site(member_id count, tuning t = {}) : tune(std::move(t))
+    explicit site(member_id count, tuning t = {}, simulation::options const& o = {})
+        : tune(std::move(t)), machines(1, o)
     {
         for (member_id id = 1; id <= count; ++id)
             listed.push_back(address(id));
@@ -181,7 +182,7 @@ struct site {
     std::vector<member_address> listed;
     std::map<member_id, std::weak_ptr<member>> members;
     std::map<member_id, error_code> opened;
-    simulation::cluster machines{1};
+    simulation::cluster machines;
 };
 
 } // namespace test::operation

@@ -8,6 +8,7 @@
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
+#include <perdure/world/detail/world_adapter.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -263,4 +264,40 @@ TEST_CASE("replicated: a large state that came from another member does not hold
     CHECK(saved == before + 2);
     CHECK(by_loop == 0);
     page::told = [](std::size_t, bool) {};
+}
+
+TEST_CASE("snapshot exchange: a part that is damaged, or of another file, is not used",
+          "[replicated][sim]")
+{
+    using simulation::world;
+    simulation::cluster machines(1);
+    machines.add("a", [](world const&) { return std::make_shared<int>(); });
+    machines.run_for(1ms);
+    auto const w = detail::erase(machines.world_of("a"));
+    std::vector<std::uint64_t> asked;
+    auto const note = [&](member_id, std::vector<std::byte> const& message) {
+        asked.push_back(group::decode_ask(std::span(message).subspan(1)).value().offset);
+    };
+    using exchange = detail::snapshot_exchange<any_world>;
+    auto const fetcher = std::make_shared<exchange>(
+        w, std::make_shared<exchange::store_type>(w, "snapshots", snapshot_options()),
+        detail::durable_codec{
+            detail::types_of<cells, std::uint32_t, archive_command_codec<std::uint32_t>>(),
+            {},
+            detail::snapshot_layout::of_member()},
+        std::make_shared<detail::snapshot_trials>(trial_options()), 10s,
+        exchange::calls{note, [](auto const&) { FAIL("the fetch has ended"); }, {}});
+    auto const bytes = as_bytes("abc");
+    auto const give = [&](std::uint64_t digest, std::uint32_t checksum, std::uint64_t offset) {
+        fetcher->take(2, group::checked_part{digest, checksum, {7, 12, offset, bytes}});
+        machines.run_for(100ms);
+    };
+    fetcher->fetch(2, 1);
+    give(1, crc32c(bytes), 0);
+    give(1, crc32c(bytes) + 1, 3);
+    give(1, crc32c(bytes), 3);
+    give(2, crc32c(bytes), 6);
+    CHECK(asked == std::vector<std::uint64_t>{0, 3, 3, 6, 0});
+    fetcher->stop_fetching();
+    machines.run_for(100ms);
 }

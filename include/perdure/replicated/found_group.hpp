@@ -30,7 +30,8 @@ namespace perdure {
  *
  *  It writes a new directory, and leaves that of the durable state as it is. From then on the
  *  durable state refuses commands with errc::read_only, until it is reopened, because commands that
- *  it took then would be missing in the group.
+ *  it took then would be missing in the group. If a founding is interrupted, the group refuses to
+ *  open with asio::error::in_progress, until another call has finished it.
  *
  *  @param source   as that of the state.
  *  @param options  those of the basic_replicated that continues from here. `members` has this

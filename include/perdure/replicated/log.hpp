@@ -224,10 +224,10 @@ public:
     }
 
     /// Drops entries that the snapshot covers, the oldest first, until at most `bytes` of commands
-    /// are held.
-    void release(std::size_t bytes)
+    /// are held. Entries after `last` stay.
+    void release(std::size_t bytes, log_index last = ~log_index(0))
     {
-        while (bytes_ > bytes && base_ < snapshot_)
+        while (bytes_ > bytes && base_ < (std::min)(snapshot_, last))
             give_up_first();
     }
 

@@ -235,9 +235,10 @@ public:
     {
         if (p.index <= log_.snapshot())
             return;
+        previous_snapshot_ = log_.snapshot();
         log_.go_on_from(p.index, p.proposed);
         BOOST_ASSERT(log_.snapshot() == p.index && log_.chosen() >= p.index);
-        log_.release(options_.bytes_kept);
+        release_entries();
     }
     /// Reports that the fetched snapshot is safe on this member, and can replace the state.
     /// @returns false, without effect, if the state is newer by now.
@@ -562,6 +563,8 @@ private:
             yield(); // Out of touch with the quorum. Others may have another leader.
         if (now >= heir_until_)
             lead_.hand_over(0, log_);
+        if (holds_entries_)
+            release_entries();
         lead_.look_after(log_);
         lead_.ask_for_promises(log_, out_);
         auto const chosen_lately =
@@ -588,6 +591,20 @@ private:
         if (point_.members.index == 0 && log_.length() == 0 && options_.joins == 0 &&
             discovery_.may_found(pulse_, now))
             found(now);
+    }
+
+    // Frees entries that the snapshot covers. A member that lags by more than a snapshot needs the
+    // entries after the one that it fetches. Without them it would fetch snapshots as long as the
+    // load lasts, so they stay for it, within a limit.
+    void release_entries()
+    {
+        auto last = log_.snapshot();
+        for (auto const& r : pulse_.reports())
+            if (r.chosen < previous_snapshot_ && r.round != 0 && recent(r, asked_))
+                last = (std::min)(last, r.chosen);
+        holds_entries_ = last != log_.snapshot();
+        log_.release(options_.bytes_kept, last);
+        log_.release((std::max)(options_.bytes_kept, options_.bytes_waiting_max));
     }
 
     // The group from which this member may catch up; 0: none yet.
@@ -908,6 +925,8 @@ private:
     bool removed_ = false; // in this step
     time_point started_{};
     bool caught_up_ = false; // with the entries that were chosen at the start
+    log_index previous_snapshot_ = 0;
+    bool holds_entries_ = false; // beyond bytes_kept
     outbox out_;
     detail::discovery discovery_;
 

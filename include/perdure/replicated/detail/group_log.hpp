@@ -14,6 +14,7 @@
 #include <perdure/replicated/detail/client_service.hpp>
 #include <perdure/replicated/detail/damaged_tail.hpp>
 #include <perdure/replicated/detail/forms_file.hpp>
+#include <perdure/replicated/detail/founding_mark.hpp>
 #include <perdure/replicated/detail/group_beginning.hpp>
 #include <perdure/replicated/detail/group_message.hpp>
 #include <perdure/replicated/detail/group_replay.hpp>
@@ -205,8 +206,23 @@ public:
                        if (!self->log_)
                            return;
                        report.log = found;
+                       if (!ec && self->log_->next_position() == 1)
+                           return self->check_founding(report, done);
                        done(ec);
                    });
+    }
+
+    void check_founding(durable_report& report, done_function done)
+    {
+        world_.async_file_job(
+            [mark = founding_mark(options_.directory)](auto& files, error_code& ec) {
+                return mark.is_set(files, ec);
+            },
+            asio::bind_executor(executor_, [self = this->shared_from_this(), &report,
+                                            done = std::move(done)](error_code ec, bool is_set) {
+                if (self->log_)
+                    done(is_set ? founding_mark::refusal(report.detail) : ec);
+            }));
     }
 
     /// What the disk lost is none of its errors: others have it.
@@ -506,7 +522,7 @@ private:
             look_at_forms();
         // First, so that other disks begin to work before this one.
         for (auto const& m : todo.messages)
-            send_to_member(*peers_, m, buffer_);
+            sender_.send(m);
         if (!todo.records.empty())
             write(todo);
         if (todo.members_changed) {
@@ -630,7 +646,7 @@ private:
     {
         if (auto const m = beginning_.heartbeat(now))
             for (auto const& peer : peers_->status()) // The leader may be unknown to its log.
-                send_to_member(*peers_, {peer.peer, *m}, buffer_);
+                sender_.send({peer.peer, *m});
     }
 
     void compare_logs()
@@ -711,6 +727,10 @@ private:
             return snapshots_.give(from, bytes);
         case group_message::kind::snapshot_part:
             if (auto const p = group_message::decode_part(bytes))
+                snapshots_.exchange().take(from, *p);
+            return;
+        case group_message::kind::checked_part:
+            if (auto const p = group_message::decode_checked_part(bytes))
                 snapshots_.exchange().take(from, *p);
             return;
         case group_message::kind::wish:
@@ -800,11 +820,13 @@ private:
     }
     void peer_connected(member_id who, std::uint64_t /*boot*/) override
     {
+        sender_.forget(who);
         send_forms(who);
         reachable(who, true);
     }
     void peer_disconnected(member_id who) override
     {
+        sender_.forget(who);
         forms_.disconnected(who);
         identities_.disconnected(who);
         clients_->disconnected(who);
@@ -894,6 +916,7 @@ private:
     result_exchange results_{options_.self, *replica_, *peers_};
     working_voters voters_{*replica_, options_.consensus};
     leader_watch leaders_{executor_};
+    member_sender sender_{*peers_};
     member_wishes wishes_;
     peer_identities identities_;
     std::shared_ptr<forms_file<World>> forms_file_;
@@ -905,7 +928,6 @@ private:
     error_code stopped_by_;
     bool awake_ = false;                             ///< A turn was posted.
     time_point writing_since_ = (time_point::max)(); ///< The disk has not answered since then.
-    std::vector<std::byte> buffer_;
     alarm<World> timer_;
     typename World::timer last_words_; ///< No alarm, because it also acts when it is cancelled.
 

@@ -26,6 +26,7 @@
  *   1 consensus      a message of the replicas: message_codec.hpp
  *   2 snapshot_ask   8 index that it has to reach, 8 offset: send me your newest snapshot from there on
  *                    1: its state may hold effects of later entries. Without it, or with 0, it must not
+ *                    1, if present: answer with a checked_part
  *   3 snapshot_part  8 index of the snapshot, 8 its size, 8 offset, and the bytes from there on
  *   4 wish           8 number, 1 kind, 4 member, 1 role, 4 size of the address, and the address: asks the leader for a configuration change
  *   5 refusal        8 number of a configuration change that the leader refuses
@@ -35,6 +36,7 @@
  *                    8 my group, or 0. Releases up to 0.3.0 leave it out
  *   9 to 13          between clients and members: client_message.hpp
  *   14 and 15        between perdure-ctl and members: admin_message.hpp
+ *   16 checked_part  8 digest of the sender's file, 4 CRC-32C of the bytes, and the fields of a snapshot_part
  *
  * A reader skips unknown kinds, and bytes that a newer version appends to kinds 2 and 4 to 8.
  */
@@ -55,7 +57,8 @@ enum class kind : std::uint8_t {
     query,
     answer,
     admin_request,
-    admin_answer
+    admin_answer,
+    checked_part
 };
 
 /// Snapshots and entries have their own channels, so that they do not delay heartbeats.
@@ -83,6 +86,7 @@ struct snapshot_ask {
     log_index reaching = 0;
     std::uint64_t offset = 0;
     bool may_be_ahead = true; ///< See applied_state::whole.
+    bool wants_check = false; ///< Releases up to 0.3.0 ignore it.
 };
 struct snapshot_part {
     log_index index = 0;
@@ -90,6 +94,13 @@ struct snapshot_part {
     std::uint64_t offset = 0;
     std::span<std::byte const> bytes{};
     static void fields(auto& io, auto& p) { io(p.index, p.size, p.offset, p.bytes); }
+};
+/// A part with the proof that it is intact, and of one file with the others.
+struct checked_part {
+    std::uint64_t digest = 0;
+    std::uint32_t checksum = 0;
+    snapshot_part part{};
+    static void fields(auto& io, auto& p) { io(p.digest, p.checksum, p.part); }
 };
 struct numbered_wish {
     std::uint64_t number = 0;
@@ -134,7 +145,14 @@ inline std::vector<std::byte> begin(kind k)
 
 inline std::vector<std::byte> encode(snapshot_ask const& a)
 {
-    return encode_fields(kind::snapshot_ask, a.reaching, a.offset, a.may_be_ahead);
+    auto bytes = encode_fields(kind::snapshot_ask, a.reaching, a.offset, a.may_be_ahead);
+    if (a.wants_check)
+        bytes.push_back(std::byte{1});
+    return bytes;
+}
+inline std::vector<std::byte> encode(checked_part const& p)
+{
+    return encode_fields(kind::checked_part, p);
 }
 inline std::vector<std::byte> encode(snapshot_part const& p)
 {
@@ -184,14 +202,22 @@ inline std::optional<snapshot_ask> decode_ask(std::span<std::byte const> bytes)
     a.reaching = in.u64();
     a.offset = in.u64();
     a.may_be_ahead = in.remaining() != 0 && in.u8() != 0;
+    a.wants_check = in.remaining() != 0 && in.u8() != 0;
     return in.ok() ? std::optional(a) : std::nullopt;
+}
+inline bool is_valid(snapshot_part const& p)
+{
+    return p.size != 0 && p.offset <= p.size && p.bytes.size() <= p.size - p.offset;
 }
 inline std::optional<snapshot_part> decode_part(std::span<std::byte const> bytes)
 {
     auto const p = decode_fields<snapshot_part>(bytes);
-    return p && p->size != 0 && p->offset <= p->size && p->bytes.size() <= p->size - p->offset
-               ? p
-               : std::nullopt;
+    return p && is_valid(*p) ? p : std::nullopt;
+}
+inline std::optional<checked_part> decode_checked_part(std::span<std::byte const> bytes)
+{
+    auto const p = decode_fields<checked_part>(bytes);
+    return p && is_valid(p->part) ? p : std::nullopt;
 }
 inline std::optional<numbered_wish> decode_wish(std::span<std::byte const> bytes)
 {

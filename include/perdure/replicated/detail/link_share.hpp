@@ -125,6 +125,11 @@ public:
     {
         return link_ ? link_->send(*group_, to, channel, message) : errc::closed;
     }
+    channel_progress progress(member_id to, std::uint8_t channel) const override
+    {
+        return link_ ? link_->engine().progress(to, link::channel_of(*group_, channel))
+                     : channel_progress();
+    }
     void set_reading(bool yes) override
     {
         if (link_)

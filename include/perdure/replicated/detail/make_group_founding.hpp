@@ -7,6 +7,7 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/usual_snapshots.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/detail/founding_mark.hpp>
 #include <perdure/replicated/detail/group_founding.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/replica.hpp>
@@ -57,21 +58,41 @@ public:
     void begin(waiting<> who) override
     {
         who_ = std::move(who);
+        world_.async_file_job(
+            [mark = mark_](auto& files, error_code& ec) { mark.set_if_new(files, ec); },
+            on_loop([self = this->shared_from_this()](error_code ec) {
+                if (ec)
+                    self->end(ec);
+                else
+                    self->open_log();
+            }));
+    }
+
+private:
+    void open_log()
+    {
         auto options = options_.storage.log;
         options.directory = options_.directory + "/log";
         log_.emplace(world_, std::move(options));
         log_->async_open(
             on_loop([self = this->shared_from_this()](error_code ec, recovery_report const&) {
                 if (!ec && self->log_->next_position() != 1)
-                    ec = make_error_code(boost::system::errc::file_exists);
-                if (ec)
+                    self->unmark(make_error_code(boost::system::errc::file_exists));
+                else if (ec)
                     self->end(ec);
                 else
                     self->end_commands();
             }));
     }
 
-private:
+    /// Ends a founding whose log has its first record.
+    void unmark(error_code result)
+    {
+        world_.async_file_job(
+            [mark = mark_](auto& files, error_code&) { mark.remove(files); },
+            on_loop([self = this->shared_from_this(), result](error_code) { self->end(result); }));
+    }
+
     template <class F>
     auto on_loop(F f)
     {
@@ -140,7 +161,7 @@ private:
                     self->may_go_on_ = false; // The record may be on disk, so the group may exist.
                 if (ec)
                     return self->end(ec);
-                self->log_->async_close(self->on_loop([self](error_code) { self->end({}); }));
+                self->log_->async_close(self->on_loop([self](error_code) { self->unmark({}); }));
             }));
     }
 
@@ -149,6 +170,7 @@ private:
     replicated_options options_;
     std::shared_ptr<state_engine> state_;
     durable_types types_;
+    founding_mark mark_{options_.directory};
     waiting<> who_;
     std::optional<basic_wal<World>> log_;
     std::unique_ptr<durable_snapshots> snapshots_;

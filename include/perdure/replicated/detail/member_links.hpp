@@ -6,46 +6,43 @@
 
 #include <perdure/replicated/detail/group_message.hpp>
 #include <perdure/replicated/detail/peer_engine.hpp>
+#include <perdure/replicated/detail/queued_entries.hpp>
 #include <perdure/replicated/message_codec.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/replica_effects.hpp>
 
 #include <cstddef>
+#include <map>
 #include <string>
 #include <vector>
 
 namespace perdure::detail {
 
-/// Entries up to this size are always sent.
-inline constexpr std::size_t harmless_entry_bytes = std::size_t{4} << 20;
+/// Sends a replica's messages to the other members. A message may be lost, because the replica
+/// repeats it.
+class member_sender {
+public:
+    explicit member_sender(peer_engine& peers) : peers_(peers) {}
 
-/* Whether to drop a message with `entry_bytes` of entries, because `waiting_bytes` are already
- * queued for its receiver.
- *
- * A message that times out is sent again. If copies of long entries piled up, newer messages would
- * wait for them and time out too, so a group that was slow once would stay slow.
- */
-constexpr bool piles_up(std::size_t entry_bytes, std::size_t waiting_bytes)
-{
-    return entry_bytes > harmless_entry_bytes &&
-           waiting_bytes > harmless_entry_bytes + 2 * entry_bytes;
-}
+    void send(outgoing_message const& m)
+    {
+        auto const channel = group_message::channel_of(m.message.kind);
+        auto* const queued = m.message.entries.empty() ? nullptr : &queued_[m.to];
+        if (queued && queued->repeats(m.message, peers_.progress(m.to, channel).written))
+            return;
+        buffer_ = group_message::begin(group_message::kind::consensus);
+        encode_message(m.message, buffer_);
+        if (!peers_.send(m.to, channel, buffer_) && queued)
+            queued->add(m.message, peers_.progress(m.to, channel).queued);
+    }
+    /// The connection to this member has begun or ended, so nothing waits in it.
+    void forget(member_id id) { queued_.erase(id); }
 
-/// The message may be lost, because the replica repeats it. `buffer` is for its bytes.
-inline void send_to_member(peer_engine& peers, outgoing_message const& m,
-                           std::vector<std::byte>& buffer)
-{
-    std::size_t size = 0;
-    for (auto const& e : m.message.entries)
-        size += e.bytes.size();
-    if (size > harmless_entry_bytes) // status() is too slow for every message.
-        for (auto const& p : peers.status())
-            if (p.peer == m.to && piles_up(size, p.waiting_bytes))
-                return;
-    buffer = group_message::begin(group_message::kind::consensus);
-    encode_message(m.message, buffer);
-    peers.send(m.to, group_message::channel_of(m.message.kind), buffer);
-}
+private:
+    peer_engine& peers_;
+    std::map<member_id, queued_entries> queued_;
+    std::vector<std::byte> buffer_;
+};
 
 /// Makes `peers` connect to exactly the members of `known`.
 inline void call_members(peer_engine& peers, configuration const& known,

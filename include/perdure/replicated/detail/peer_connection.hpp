@@ -41,7 +41,9 @@ struct peer_connection {
     static_assert(read_bytes >= peer_format::frame_bytes_max);
 
     peer_connection(Stream s, std::uint32_t message_bytes_max, std::uint32_t waiting_bytes_max)
-        : stream(std::move(s)), inbox(message_bytes_max), outbox(waiting_bytes_max)
+        : stream(std::move(s)),
+          inbox(message_bytes_max),
+          outbox(waiting_bytes_max, peer_outbox::small)
     {
     }
 

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_PEER_ENGINE_HPP
 #define PERDURE_REPLICATED_DETAIL_PEER_ENGINE_HPP
 
+#include <perdure/replicated/detail/channel_progress.hpp>
 #include <perdure/replicated/detail/peer_rights.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 
@@ -76,6 +77,8 @@ public:
      *  @returns why not: not_connected, overloaded, too_large, unknown_member, closed, invalid_argument.
      */
     virtual error_code send(member_id to, std::uint8_t channel, std::span<std::byte const>) = 0;
+    /// Tells which of the channel's messages still wait in the queue.
+    virtual channel_progress progress(member_id to, std::uint8_t channel) const = 0;
     /// While it is false, no message is delivered, and incoming bytes stay in the network's
     /// buffers.
     virtual void set_reading(bool) = 0;

@@ -175,6 +175,12 @@ inline void put_header(std::byte* frame, kind k, std::uint8_t channel, std::size
     store_little(frame, crc32c({frame + 4, frame_header - 4 + size}));
 }
 
+/// The size of the frame that has this header, including the header.
+inline std::size_t frame_size(std::byte const* header) noexcept
+{
+    return frame_header + load_little<std::uint16_t>(header + 4);
+}
+
 /** Reads the frame at the front of `bytes`, which `to` then views.
  *
  *  @returns its size; 0 if more bytes are needed or its checksum is wrong.
@@ -184,7 +190,7 @@ inline std::size_t decode(std::span<std::byte const> bytes, frame& to, error_cod
     ec = {};
     if (bytes.size() < frame_header)
         return 0;
-    std::size_t const size = frame_header + load_little<std::uint16_t>(bytes.data() + 4);
+    auto const size = frame_size(bytes.data());
     if (bytes.size() < size)
         return 0;
     if (crc32c(bytes.first(size).subspan(4)) != load_little<std::uint32_t>(bytes.data())) {

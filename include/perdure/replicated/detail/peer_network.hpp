@@ -10,6 +10,7 @@
 #include <perdure/time.hpp>
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/detail/any_address.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/buffer.hpp>
@@ -173,7 +174,8 @@ public:
     error_code send(member_id to, std::uint8_t channel, std::span<std::byte const> message) override
     {
         if (channel >= peer_format::channels)
-            return asio::error::invalid_argument;
+            return explained(asio::error::invalid_argument,
+                             "a peer link has no such channel; allowed are 0 to 7");
         if (state_ != state::open)
             return errc::closed;
         if (message.size() > options_.message_bytes_max)
@@ -192,6 +194,14 @@ public:
         link->outbox.put_message(channel, message);
         write(link);
         return {};
+    }
+
+    channel_progress progress(member_id to, std::uint8_t channel) const override
+    {
+        auto const found = peers_.find(to);
+        if (found == peers_.end() || !found->second.link)
+            return {};
+        return found->second.link->outbox.progress(channel);
     }
 
     void set_reading(bool reads) override

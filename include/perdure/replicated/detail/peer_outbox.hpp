@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_DETAIL_PEER_OUTBOX_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/replicated/detail/channel_progress.hpp>
 #include <perdure/replicated/detail/peer_format.hpp>
 
 #include <algorithm>
@@ -15,6 +16,7 @@
 #include <deque>
 #include <memory>
 #include <span>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -22,9 +24,9 @@ namespace perdure::detail {
 /** The send queue of one connection.
  *
  *  Messages are framed into blocks, with one row of blocks for each channel. The channels take
- *  turns, one block each. So a message waits for at most one block of every other channel, besides
- *  the bytes that the network already holds. A partly written block comes first, because a frame
- *  must continue where it was cut.
+ *  turns, one block each. If the network takes only a part of a block, that turn ends with the
+ *  present frame. So on a slow link a message waits for about one frame of every other channel,
+ *  besides the bytes that the network already holds.
  *
  *  Invariants:
  *  1. A frame lies within one block.
@@ -35,8 +37,15 @@ public:
     static constexpr std::size_t block_bytes = std::size_t(32) * 1024;
     using bytes = std::span<std::byte const>;
 
+    /// Smaller messages are not worth splitting.
+    static constexpr std::size_t small = 4096;
+
     /// @param waiting_bytes_max  for each channel
-    explicit peer_outbox(std::size_t waiting_bytes_max) : waiting_bytes_max_(waiting_bytes_max) {}
+    /// @param frame_bytes        the size of the parts of a long message, from `small` to a block
+    explicit peer_outbox(std::size_t waiting_bytes_max, std::size_t frame_bytes = block_bytes)
+        : waiting_bytes_max_(waiting_bytes_max), frame_bytes_(frame_bytes)
+    {
+    }
 
     /// Whether a message may be put there. A channel where nothing waits takes any.
     bool has_room(std::uint8_t channel, std::size_t size) const noexcept
@@ -53,6 +62,13 @@ public:
         return sum;
     }
 
+    /// The channel's position in the bytes of this connection.
+    channel_progress progress(std::uint8_t channel) const noexcept
+    {
+        auto const& r = rows_[channel];
+        return {.queued = r.written + r.waiting, .written = r.written};
+    }
+
     void put_beat(std::uint64_t identity = 0)
     {
         std::array<std::byte, sizeof identity> payload{};
@@ -65,18 +81,21 @@ public:
         BOOST_ASSERT(waiting() == 0);
         auto const to = room(0, peer_format::greeting_bytes_max);
         added(0, encode(g, to).size());
+        rows_[0].blocks.back().frame_end = rows_[0].blocks.back().end;
     }
     /// Copies the message.
     void put_message(std::uint8_t channel, bytes message)
     {
         using peer_format::kind;
-        if (message.size() <= small || message.size() + peer_format::frame_header <= left(channel))
+        if (message.size() <= small ||
+            message.size() + peer_format::frame_header <= (std::min)(left(channel), frame_bytes_))
             return put(channel, kind::message, {}, message);
         std::array<std::byte, 4> size;
         store_little(size.data(), static_cast<std::uint32_t>(message.size()));
         bytes prefix(size);
         for (auto k = kind::first; !message.empty(); k = kind::more, prefix = {}) {
-            auto const available = left(channel) < small ? block_bytes : left(channel);
+            auto const available =
+                (std::min)(left(channel) < small ? block_bytes : left(channel), frame_bytes_);
             auto const n =
                 (std::min)(message.size(), available - peer_format::frame_header - prefix.size());
             put(channel, k, prefix, message.first(n));
@@ -90,19 +109,30 @@ public:
     {
         planned_.clear();
         std::array<std::size_t, peer_format::channels> taken{};
+        std::array<std::size_t, peer_format::channels> skipped{}; // Bytes of the next block.
+        auto const plan = [&](std::uint8_t channel, bytes part) {
+            to[planned_.size()] = part;
+            planned_.push_back({channel, part.size()});
+        };
         auto const take = [&](std::uint8_t channel) {
             auto const& row = rows_[channel].blocks;
-            if (taken[channel] == row.size() || row[taken[channel]].unwritten().empty())
-                return false;
-            to[planned_.size()] = row[taken[channel]++].unwritten();
-            planned_.push_back({channel, to[planned_.size()].size()});
-            return true;
+            bytes part;
+            while (part.empty() && taken[channel] != row.size())
+                part =
+                    row[taken[channel]++].unwritten().subspan(std::exchange(skipped[channel], 0));
+            if (!part.empty())
+                plan(channel, part);
+            return !part.empty();
         };
-        if (cut_)
-            take(turn_);
+        if (cut_) { // A frame must continue where it was cut.
+            auto const& front = rows_[turn_].blocks.front();
+            skipped[turn_] = front.frame_end - front.begin;
+            plan(turn_, front.unwritten().first(skipped[turn_]));
+        }
+        auto channel = turn_;
         for (std::size_t idle = 0; planned_.size() != to.size() && idle != rows_.size();) {
-            turn_ = static_cast<std::uint8_t>((turn_ + 1) % rows_.size());
-            idle = take(turn_) ? 0 : idle + 1;
+            channel = static_cast<std::uint8_t>((channel + 1) % rows_.size());
+            idle = take(channel) ? 0 : idle + 1;
         }
         return planned_.size();
     }
@@ -111,43 +141,48 @@ public:
     void written(std::size_t n)
     {
         for (auto const& [channel, size] : planned_) {
+            if (n == 0)
+                return;
             auto const part = (std::min)(n, size);
             n -= part;
             auto& row = rows_[channel];
             BOOST_ASSERT(part <= row.waiting && part <= row.blocks.front().unwritten().size());
             row.waiting -= part;
-            row.blocks.front().begin += part;
+            row.written += part;
+            auto& front = row.blocks.front();
+            front.begin += part;
             turn_ = channel;
-            cut_ = part != size;
-            if (cut_)
-                return;
-            if (row.blocks.front().unwritten().empty())
+            if (part == size)
+                front.frame_end = front.begin;
+            while (front.frame_end < front.begin)
+                front.frame_end += peer_format::frame_size(front.bytes.get() + front.frame_end);
+            cut_ = front.frame_end != front.begin;
+            if (front.unwritten().empty())
                 row.pop();
         }
     }
 
 private:
-    /// Smaller messages are not worth splitting.
-    static constexpr std::size_t small = 4096;
-
     struct block {
         std::unique_ptr<std::byte[]> bytes =
             std::make_unique_for_overwrite<std::byte[]>(block_bytes);
         std::size_t begin = 0; ///< Before it, all is written.
         std::size_t end = 0;
+        std::size_t frame_end = 0; ///< The first boundary between frames from `begin` on.
 
         std::span<std::byte const> unwritten() const { return {bytes.get() + begin, end - begin}; }
     };
     struct row {
         std::deque<block> blocks;
         std::size_t waiting = 0;
+        std::uint64_t written = 0;
 
         void pop()
         {
             BOOST_ASSERT((blocks.size() == 1) == (waiting == 0));
             // The last block is kept for later messages.
             if (blocks.size() == 1)
-                blocks.front().begin = blocks.front().end = 0;
+                blocks.front().begin = blocks.front().end = blocks.front().frame_end = 0;
             else
                 blocks.pop_front();
         }
@@ -188,10 +223,11 @@ private:
     }
 
     std::size_t waiting_bytes_max_;
+    std::size_t frame_bytes_;
     std::array<row, peer_format::channels> rows_{};
     std::vector<part> planned_; ///< The blocks being written, in order.
     std::uint8_t turn_ = 0;     ///< The channel whose turn was last.
-    bool cut_ = false;          ///< Its first block was written in part.
+    bool cut_ = false;          ///< One of its frames was written in part.
 };
 
 } // namespace perdure::detail

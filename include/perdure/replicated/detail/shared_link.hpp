@@ -151,6 +151,14 @@ public:
         engine_->put_peer({id, places[0]}, places[1]);
     }
 
+    /// The groups' logs are spread over channels, so that a long entry holds up only some groups.
+    static std::uint8_t channel_of(linked_group const& g, std::uint8_t channel)
+    {
+        if (channel != group_message::log_channel)
+            return channel;
+        return static_cast<std::uint8_t>(channel + g.number % (peer_format::channels - channel));
+    }
+
     error_code send(linked_group const& g, member_id to, std::uint8_t channel,
                     std::span<std::byte const> message)
     {
@@ -161,10 +169,7 @@ public:
         byte_writer out(buffer_);
         out.u32(there->second.there);
         out.bytes(message);
-        if (channel == group_message::log_channel) // A long entry then holds up only some groups.
-            channel =
-                static_cast<std::uint8_t>(channel + g.number % (peer_format::channels - channel));
-        auto const ec = engine_->send(to, channel, buffer_);
+        auto const ec = engine_->send(to, channel_of(g, channel), buffer_);
         if (auto const p = ec == errc::overloaded ? peers_.find(to) : peers_.end();
             p != peers_.end())
             p->second.without_room.insert(g.number);

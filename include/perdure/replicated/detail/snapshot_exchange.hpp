@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_SNAPSHOT_EXCHANGE_HPP
 #define PERDURE_REPLICATED_DETAIL_SNAPSHOT_EXCHANGE_HPP
 
+#include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
@@ -88,16 +89,25 @@ public:
         forget_parts();
     }
 
-    void take(member_id from, group_message::snapshot_part const& p)
+    void take(member_id from, group_message::checked_part const& p)
+    {
+        if (from_ != 0 && from == from_ && crc32c(p.part.bytes) != p.checksum)
+            return ask();
+        take(from, p.part, p.digest);
+    }
+    /// Two files of one index and size can differ, for example in the order of a hash map. `digest`
+    /// tells them apart. Releases up to 0.3.0 send none.
+    void take(member_id from, group_message::snapshot_part const& p, std::uint64_t digest = 0)
     {
         if (from_ == 0 || from != from_)
             return;
-        if (arriving_ && (p.index != index_ || p.size != size_))
+        if (arriving_ && (p.index != index_ || p.size != size_ || digest != digest_))
             forget_parts(); // The giver has a newer one by now.
         if (p.offset != taken_)
             return taken_ == 0 ? ask() : void(); // Else it comes a second time.
         if (!arriving_)
             begin(p);
+        digest_ = digest;
         taken_ += p.bytes.size();
         take_until_ = (time_point::max)(); // From here on it is this disk that takes its time.
         bool const last = taken_ == size_;
@@ -136,13 +146,15 @@ private:
         world_.async_file_job(
             [store = store_, held = held_, bytes, offset](auto&, error_code& ec) {
                 bytes->resize(store->read_at(*held, offset, *bytes, ec));
+                return crc32c(*bytes);
             },
-            on_loop([to, a, may_wait, offset, bytes, held = held_](snapshot_exchange& self,
-                                                                   error_code ec) {
+            on_loop([to, a, may_wait, offset, bytes,
+                     held = held_](snapshot_exchange& self, error_code ec, std::uint32_t checksum) {
                 auto const& of = held->info();
+                group_message::checked_part const p{
+                    of.digest.low, checksum, {of.position, of.raw_size, offset, *bytes}};
                 if (!ec)
-                    return self.calls_.send(to, group_message::encode(group_message::snapshot_part{
-                                                    of.position, of.raw_size, offset, *bytes}));
+                    return self.calls_.send(to, a.wants_check ? encode(p) : encode(p.part));
                 self.held_ = nullptr;
                 if (may_wait)
                     self.want(to, a); // The file is bad. The state is still here.
@@ -164,7 +176,8 @@ private:
     void ask()
     {
         take_until_ = after(world_.now_with_suspend(), patience_);
-        calls_.send(from_, group_message::encode(group_message::snapshot_ask{reaching_, taken_}));
+        calls_.send(from_, encode(group_message::snapshot_ask{
+                               .reaching = reaching_, .offset = taken_, .wants_check = true}));
     }
 
     void begin(group_message::snapshot_part const& p)
@@ -239,6 +252,7 @@ private:
     log_index reaching_ = 0;
     log_index index_ = 0;                                     ///< Of the snapshot whose parts come,
     std::uint64_t size_ = 0;                                  ///< and of all its bytes.
+    std::uint64_t digest_ = 0;                                ///< Of the sender's file.
     std::uint64_t taken_ = 0;                                 ///< So many came.
     std::shared_ptr<typename store_type::arriving> arriving_; ///< Null before the first part.
     std::uint64_t number_ = 0; ///< What belongs to another number is late.

@@ -1,0 +1,48 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "support/catch.hpp"
+#include <perdure/replicated/detail/queued_entries.hpp>
+
+#include <cstdint>
+
+using namespace perdure;
+
+namespace {
+
+/// Has three entries, whose indexes and numbers begin at `first`.
+message carrying(message_kind kind, std::uint64_t first, ballot attempt = {1, 1})
+{
+    message m{.kind = kind, .attempt = attempt, .first = first};
+    for (auto number = first; number != first + 3; ++number)
+        m.entries.push_back({.from = {.disk = 5, .number = number, .boot = 1}});
+    return m;
+}
+
+} // namespace
+
+TEST_CASE("queued entries: a copy is dropped only while the original waits", "[replicated][core]")
+{
+    auto const kind = GENERATE(message_kind::accept, message_kind::sync, message_kind::learned,
+                               message_kind::promise, message_kind::submit);
+    detail::queued_entries queued;
+    queued.add(carrying(kind, 10), 100);
+    queued.add(carrying(kind, 13), 200);
+    CHECK(queued.repeats(carrying(kind, 10), 99));
+    CHECK(queued.repeats(carrying(kind, 15), 99));
+    CHECK_FALSE(queued.repeats(carrying(kind, 9), 99));
+    CHECK_FALSE(queued.repeats(carrying(kind, 16), 99));
+    CHECK_FALSE(queued.repeats(carrying(kind, 10, {2, 1}), 99));
+    CHECK_FALSE(queued.repeats(carrying(kind, 10), 100));
+    CHECK(queued.repeats(carrying(kind, 13), 100));
+}
+
+TEST_CASE("queued entries: only a catch-up response gives way to another kind",
+          "[replicated][core]")
+{
+    detail::queued_entries queued;
+    queued.add(carrying(message_kind::accept, 10), 100);
+    CHECK(queued.repeats(carrying(message_kind::learned, 10), 0));
+    CHECK_FALSE(queued.repeats(carrying(message_kind::sync, 10), 0));
+    CHECK_FALSE(queued.repeats(carrying(message_kind::submit, 10), 0));
+}
