@@ -20,6 +20,7 @@
 #include <perdure/retry.hpp>
 #include <perdure/workflow.hpp>
 
+#include <boost/asio/as_tuple.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
@@ -134,33 +135,34 @@ asio::awaitable<http_response> post(std::string host, std::string port, http_req
     asio::ip::tcp::resolver names(co_await asio::this_coro::executor);
     auto const addresses = co_await names.async_resolve(host, port, asio::use_awaitable);
     boost::beast::tcp_stream stream(names.get_executor());
-    stream.expires_after(60s);
+    stream.expires_after(10s);
     co_await stream.async_connect(addresses, asio::use_awaitable);
     co_await http::async_write(stream, request, asio::use_awaitable);
     boost::beast::flat_buffer buffer;
-    http_response response;
-    do { // A server may send interim responses first.
-        response = {};
-        co_await http::async_read(stream, buffer, response, asio::use_awaitable);
-    } while (response.result_int() < 200);
-    co_return response;
+    for (;;) {
+        http::response_parser<http::string_body> parser;
+        co_await http::async_read_header(stream, buffer, parser, asio::use_awaitable);
+        // From here on the status decides about a retry, even if the body does not arrive.
+        co_await http::async_read(stream, buffer, parser, asio::as_tuple(asio::use_awaitable));
+        if (parser.get().result_int() >= 200) // A server may send interim responses first.
+            co_return parser.release();
+    }
 }
 
 /// The pause that the header Retry-After asks for, as seconds or as a date; 0 without one.
 std::chrono::seconds retry_after(http_response const& response)
 {
-    std::istringstream text{std::string(response[http::field::retry_after])};
-    if (unsigned seconds = 0; text >> seconds)
-        return std::chrono::seconds(seconds);
-    text.clear();
-    std::tm date{};
-    text >> std::get_time(&date, "%a, %d %b %Y %H:%M:%S");
-    return std::chrono::seconds(text ? ::timegm(&date) - std::time(nullptr) : 0);
+    std::string const text(response[http::field::retry_after]);
+    for (auto const* const format : // The three forms of a date in HTTP.
+         {"%a, %d %b %Y %H:%M:%S GMT", "%a, %d-%b-%y %H:%M:%S GMT", "%a %b %d %H:%M:%S %Y"})
+        if (std::tm date{}; ::strptime(text.c_str(), format, &date))
+            return std::chrono::seconds(::timegm(&date) - std::time(nullptr));
+    return std::chrono::seconds(std::clamp(std::strtol(text.c_str(), nullptr, 10), 0L, 86'400L));
 }
 
 /// A collector may reject some spans and still answer with 200. OTLP forbids sending those again.
 void report_partial_success(std::string const& body)
-{
+try {
     boost::property_tree::ptree answer;
     std::istringstream text(body.empty() ? "{}" : body);
     boost::property_tree::read_json(text, answer);
@@ -168,6 +170,8 @@ void report_partial_success(std::string const& body)
     auto const message = answer.get("partialSuccess.errorMessage", "");
     if (rejected != 0 || !message.empty())
         std::cerr << "the collector has rejected " << rejected << " spans: " << message << '\n';
+} catch (boost::property_tree::json_parser_error const&) {
+    std::cerr << "the collector's answer is not JSON, so it may have rejected spans\n";
 }
 
 /// Gathers the spans of one service. A real one calls flush() every few seconds, and drops the spans if that fails.
@@ -182,6 +186,8 @@ public:
 
     asio::awaitable<void> flush(std::string host, std::string port)
     {
+        if (spans_.empty())
+            co_return;
         http_request request(http::verb::post, "/v1/traces", 11);
         bool const is_v6 = host.find(':') != std::string::npos;
         request.set(http::field::host, (is_v6 ? '[' + host + ']' : host) + ':' + port);
@@ -189,10 +195,11 @@ public:
         request.body() = R"({"resourceSpans":[{"resource":{"attributes":)" + resource_ +
                          R"(},"scopeSpans":[{"scope":{"name":"perdure"},"spans":[)" +
                          std::exchange(spans_, {}) + "]}]}]}";
+        request.keep_alive(false);
         request.prepare_payload();
 
         asio::steady_timer pause(co_await asio::this_coro::executor);
-        auto const give_up = now() + 30s;
+        auto const give_up = std::chrono::steady_clock::now() + 30s;
         for (std::chrono::milliseconds backoff = 100ms;; backoff *= 2) {
             http_response response(http::status::service_unavailable, 11);
             try {
@@ -207,8 +214,9 @@ public:
             bool const passes = status == 429 || (status >= 502 && status <= 504);
             auto const jittered = backoff + backoff * static_cast<int>(random_id() % 100) / 100;
             auto const wait = std::max<std::chrono::milliseconds>(jittered, retry_after(response));
-            if (!passes || wait > std::chrono::floor<std::chrono::milliseconds>(give_up - now()))
-                throw std::runtime_error("the collector refuses the spans: " + response.body());
+            if (!passes || wait > 30s || std::chrono::steady_clock::now() + wait > give_up)
+                throw std::runtime_error("the spans are lost, after status " +
+                                         std::to_string(status) + ": " + response.body());
             pause.expires_after(wait);
             co_await pause.async_wait(asio::use_awaitable);
         }
@@ -369,13 +377,13 @@ asio::awaitable<void> serve(asio::io_context& io, int process, std::string host,
             pause.expires_after(10ms);
             co_await pause.async_wait(asio::use_awaitable);
         }
-        co_await warehouse_spans.flush(host, port);
         std::cout << "order-17 is reserved in trace " << request.context.substr(3, 32) << std::endl;
     } else {
         co_await orders.async_signal("order-17", "paid", 1999);
         co_await orders.async_result("order-17");
         std::cout << "order-17 is shipped by another process" << std::endl;
     }
+    co_await warehouse_spans.flush(host, port);
     co_await spans.flush(host, port);
     std::_Exit(0); // Like a crash, it closes nothing.
 }

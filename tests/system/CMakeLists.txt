@@ -61,3 +61,6 @@ perdure_system_test(transaction_machines.cpp PARTS transaction
 add_test(NAME system/workflow_traces
   COMMAND python3 ${PROJECT_SOURCE_DIR}/tests/workflow/traces.py $<TARGET_FILE:example_2_patterns_workflow_traces>)
 set_tests_properties(system/workflow_traces PROPERTIES LABELS "system;services" TIMEOUT 120 SKIP_RETURN_CODE 77)
+add_test(NAME system/workflow_traces_failures
+  COMMAND python3 ${PROJECT_SOURCE_DIR}/tests/workflow/traces.py $<TARGET_FILE:example_2_patterns_workflow_traces> failures)
+set_tests_properties(system/workflow_traces_failures PROPERTIES LABELS "system" TIMEOUT 200)

@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: BSL-1.0
 """traces.py PROGRAM: receives the spans of the example workflow_traces with an OpenTelemetry Collector, and checks what that has understood.
 
+traces.py PROGRAM failures: needs no collector, and checks retries and partial success with a server that fails.
+
 Exit status 77: there is no collector. scripts/collector_install.sh builds one.
 """
 
@@ -15,6 +17,7 @@ import sys
 import tempfile
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
 Span = dict[str, Any]
@@ -83,39 +86,56 @@ def tree(span: Span, spans: list[Span], depth: int = 0) -> str:
     return "  " * depth + " ".join(words) + "\n" + "".join(tree(child, spans, depth + 1) for child in children)
 
 
-def answered_with(program: str, answers: list[tuple[int, bytes]]) -> tuple[subprocess.CompletedProcess[str], list[bytes]]:
-    """Runs the program with a server that gives these answers first. Status 0 closes the connection."""
-    bodies: list[bytes] = []
+def answered_with(program: str, *answers: str | Callable[[], str]) -> tuple[subprocess.CompletedProcess[str], list[bytes], list[float]]:
+    """Runs the program with a server that gives these answers first. Returns the bodies of the requests and their times too."""
+    left, bodies, times, headers = list(answers), [], [], []
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             bodies.append(self.rfile.read(int(self.headers["Content-Length"])))
-            status, body = answers.pop(0) if answers else (200, b"{}")
-            if status != 0:
-                self.send_response_only(status)
-                self.send_header("Retry-After", "1" if status == 429 else "Sun, 06 Nov 1994 08:49:37 GMT")
-                self.end_headers()
-                self.wfile.write(body)
+            times.append(time.time())
+            headers.append(self.headers)
+            answer = left.pop(0) if left else "200 OK\n\n{}"
+            if answer == "hang":
+                self.rfile.read()
+            elif answer != "close":
+                self.wfile.write(f"HTTP/1.1 {answer() if callable(answer) else answer}".replace("\n", "\r\n").encode())
 
     with tempfile.TemporaryDirectory() as work, http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever).start()
+        threading.Thread(target=server.serve_forever, args=[0.05]).start()
         try:
-            return subprocess.run([program, "127.0.0.1", str(server.server_port)], cwd=work, capture_output=True, text=True, check=False), bodies
+            done = subprocess.run([program, "127.0.0.1", str(server.server_port)], cwd=work, capture_output=True, text=True, check=False)
         finally:
             server.shutdown()
+    assert all(h["Connection"] == "close" and h["Content-Type"] == "application/json" for h in headers)
+    assert all(json.loads(body)["resourceSpans"][0]["scopeSpans"][0]["spans"] for body in bodies), "a request has no spans"
+    return done, bodies, times
 
 
 def check_failures(program: str) -> None:
-    partly = b'{"partialSuccess":{"rejectedSpans":"2","errorMessage":"too old"}}'
-    done, bodies = answered_with(program, [(429, b""), (0, b""), (503, b""), (200, partly)])
+    partly = '200 OK\n\n{"partialSuccess":{"rejectedSpans":"2","errorMessage":"too old"}}'
+    passing = ["hang", "close", "429 \nRetry-After: -1\n\n", "502 \n\n", "503 \nRetry-After: Sun, 06 Nov 1994 08:49:37 GMT\n\n"]
+    done, bodies, times = answered_with(program, *passing, partly, "504 \n\n")
     assert done.returncode == 0 and "rejected 2 spans: too old" in done.stderr, done
-    assert bodies.count(bodies[0]) == 4 and len(bodies) == 6, "only passing failures are retried"
-    done, bodies = answered_with(program, [(400, b"bad")])
-    assert done.returncode == 1 and len(bodies) == 1, done
+    assert [bodies.count(body) for body in dict.fromkeys(bodies)] == [6, 2, 1], "exactly the passing failures are retried"
+    assert times[5] - times[4] >= 1.6, "the pauses must grow"
+
+    for form in ("2", "%a, %d %b %Y %H:%M:%S GMT", "%A, %d-%b-%y %H:%M:%S GMT", "%a %b %e %H:%M:%S %Y"):
+        done, _, times = answered_with(program, lambda: f"429 \nRetry-After: {time.strftime(form, time.gmtime(time.time() + 3))}\n\n")
+        assert done.returncode == 0 and times[1] - times[0] > 1, f"Retry-After is ignored as {form}"
+
+    cut = "\nContent-Length: 100\n\n{"
+    for lasting in ("400 \n\n", "413 \n\n", "500 \n\n", f"400 {cut}", f"503 \nRetry-After: {10 ** 30}\n\n"):
+        done, bodies, _ = answered_with(program, lasting)
+        assert done.returncode == 1 and len(bodies) == 1 and f"status {lasting[:3]}" in done.stderr, done
+
+    for accepted, report in (('200 \n\n{"partialSuccess":{"errorMessage":"slow down"}}', "slow down"), (f"200 {cut}", "not JSON"),
+                             ('100 \n\nHTTP/1.1 200 \n\n{"partialSuccess":{"rejectedSpans":3},"new":1}', "rejected 3 spans")):
+        done, bodies, _ = answered_with(program, accepted)
+        assert done.returncode == 0 and len(bodies) == 3 and report in done.stderr, done
 
 
 def main(program: str) -> None:
-    check_failures(program)
     if not COLLECTOR.exists():
         print("skipped: no collector; run scripts/collector_install.sh")
         sys.exit(77)
@@ -131,4 +151,4 @@ def main(program: str) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    (check_failures if sys.argv[2:] == ["failures"] else main)(sys.argv[1])
