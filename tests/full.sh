@@ -37,6 +37,7 @@ services snapshot | a task of Spark, whose processes are killed | examples/3_adv
 services snapshot | a task of MapReduce, whose processes are killed | examples/3_advanced/batch/mapreduce.sh
 services snapshot | snapshots in HDFS, whose processes are killed | examples/3_advanced/hdfs/hdfs.sh
 examples | all examples that need no server | tests/run.sh --label example --without services
+examples | the order service's files for Kubernetes and systemd | tests/system/orders/validate.sh
 examples system | system tests that need no server | tests/run.sh --label system --without services
 examples system | failover simulation, 2 000 seeds | tests/run.sh failover_simulation && build/dev/tests/system/failover/failover_simulation --seeds 2000
 examples system | failover, random faults, 5 minutes | examples/run.sh --minutes 5

@@ -4,6 +4,7 @@ if(NOT PERDURE_BUILD_EXAMPLES)
 endif()
 
 add_subdirectory(failover)
+add_subdirectory(orders)
 add_subdirectory(store)
 
 # Released versions have these programs as examples, and their targets keep working.

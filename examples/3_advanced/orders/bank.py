@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""bank.py HOST:PORT: a payment service that fails and hangs, before or after it books. It declines charges of 700 cents."""
+"""bank.py HOST:PORT: a payment service that fails and hangs, before or after it books. It declines multiples of 700 cents."""
 
 import http.server
 import random
@@ -27,7 +27,7 @@ class Bank(http.server.ThreadingHTTPServer):
                 self.refunded.add(key)  # Its charge may still be on its way.
                 return 200
             cents = int(path.removeprefix("/charge/"))
-            if key in self.refunded or cents == 700:
+            if key in self.refunded or cents % 700 == 0:
                 return 402
             self.charged[key] = cents
             return 200

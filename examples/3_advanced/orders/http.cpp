@@ -13,14 +13,15 @@
 #include <boost/beast/http.hpp>
 #include <boost/system/system_error.hpp>
 
+#include <array>
 #include <charconv>
 #include <cstddef>
+#include <ctime>
 #include <exception>
 #include <iomanip>
 #include <sstream>
 #include <stdexcept>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -80,8 +81,10 @@ std::vector<std::string> path_of(std::string target)
     if (auto const scheme = target.find("://");
         !target.starts_with('/') && scheme != std::string::npos)
         target.erase(0, target.find('/', scheme + 3));
+    else if (!target.starts_with('/'))
+        throw std::invalid_argument("the path must begin with a slash");
     std::vector<std::string> path;
-    std::istringstream segments(target);
+    std::istringstream segments(target + '/'); // So that an empty last segment counts.
     segments.ignore();
     for (std::string segment; std::getline(segments, segment, '/');)
         path.push_back(decoded(segment));
@@ -94,9 +97,60 @@ std::string key_of(http::fields const& fields)
         throw std::invalid_argument("the request has more than one Idempotency-Key");
     std::string key(fields["Idempotency-Key"]);
     // The header's specification puts the key in quotes, and most clients do not.
-    if (key.size() >= 2 && key.starts_with('"') && key.ends_with('"'))
-        std::istringstream(key) >> std::quoted(key);
+    if (std::istringstream text(key); key.starts_with('"'))
+        if (!(text >> std::quoted(key)) || text.peek() != std::char_traits<char>::eof())
+            throw std::invalid_argument("the quotes of the Idempotency-Key do not enclose it");
     return key;
+}
+
+using request_parser = http::request_parser<http::string_body>;
+
+/// Also checks the rules of RFC 9112 that Beast leaves to its caller.
+request request_of(request_parser const& parser)
+{
+    auto const& in = parser.get();
+    if (auto const hosts = in.count(http::field::host);
+        hosts > 1 || (hosts == 0 && in.version() == 11))
+        throw std::invalid_argument("the request needs exactly one Host");
+    if (in.count(http::field::transfer_encoding) != 0 && (!parser.chunked() || in.version() != 11))
+        throw std::invalid_argument(
+            "a Transfer-Encoding needs HTTP/1.1, and must end with chunked");
+    return {in.method() == http::verb::head ? "GET" : std::string(in.method_string()),
+            path_of(std::string(in.target())), key_of(in)};
+}
+
+/// Throws if the request is not valid. Otherwise it reads the body, which the service does not use.
+asio::awaitable<request> read_request(boost::beast::tcp_stream& stream, request_parser& parser)
+{
+    boost::beast::flat_buffer buffer;
+    co_await http::async_read_header(stream, buffer, parser, asio::use_awaitable);
+    auto r = request_of(parser); // Before the body, because a trailer must not count as a header.
+    if (parser.get().version() == 11 &&
+        boost::beast::iequals(parser.get()[http::field::expect], "100-continue")) {
+        http::response<http::string_body> go_on(http::status::continue_, 11);
+        co_await http::async_write(stream, go_on, asio::use_awaitable);
+    }
+    co_await http::async_read(stream, buffer, parser, asio::use_awaitable);
+    co_return r;
+}
+
+/// Clients repeat a request after 503, so an error that would come again must have another status.
+unsigned status_of(boost::system::error_code const& ec, request_parser const& parser)
+{
+    if (ec == http::error::header_limit)
+        return parser.get().target().empty() ? 414 : 431;
+    if (ec == http::error::body_limit)
+        return 413;
+    return !parser.is_done() || ec == asio::error::invalid_argument ? 400 : 503;
+}
+
+std::string http_date()
+{
+    auto const now = std::time(nullptr);
+    std::tm utc{};
+    std::ostringstream text;
+    text << std::put_time(::gmtime_r(&now, &utc), "%a, %d %b %Y %H:%M:%S GMT");
+    return text.str();
 }
 
 } // namespace
@@ -134,46 +188,44 @@ asio::awaitable<void> http_server::drain()
 asio::awaitable<void> http_server::talk(tcp::socket socket)
 {
     boost::beast::tcp_stream stream(std::move(socket));
-    boost::beast::flat_buffer buffer;
-    http::request_parser<http::string_body> parser;
-    auto const& in = parser.get();
-    auto const with_error = asio::as_tuple(asio::use_awaitable);
+    request_parser parser;
+    response answer{501, "the methods are GET, HEAD, POST, PUT and DELETE"};
     stream.expires_after(10s);
-    auto ec = std::get<0>(co_await http::async_read_header(stream, buffer, parser, with_error));
-    if (!ec && in.version() == 11 &&
-        boost::beast::iequals(in[http::field::expect], "100-continue")) {
-        http::response<http::string_body> go_on(http::status::continue_, 11);
-        co_await http::async_write(stream, go_on, asio::use_awaitable);
-    }
-    if (!ec)
-        ec = std::get<0>(co_await http::async_read(stream, buffer, parser, with_error));
-    if (ec && !parser.got_some())
-        co_return;
-
-    bool const is_head = in.method() == http::verb::head;
-    response answer;
     try {
-        if (ec)
-            throw std::invalid_argument(ec.message());
-        request r{is_head ? "GET" : std::string(in.method_string()),
-                  path_of(std::string(in.target())), key_of(in)};
-        answer = co_await answer_(std::move(r));
+        auto r = co_await read_request(stream, parser);
+        if (r.method == "GET" || r.method == "POST" || r.method == "PUT" || r.method == "DELETE")
+            answer = co_await answer_(std::move(r));
     } catch (std::invalid_argument const& e) {
-        answer = {ec == http::error::body_limit ? 413U : 400U, e.what()};
+        answer = {400, e.what()};
+    } catch (boost::system::system_error const& e) {
+        answer = {status_of(e.code(), parser), parser.is_done() ? e.what() : e.code().message()};
     } catch (std::exception const& e) {
         answer = {503, e.what()};
     }
+    if (!parser.got_some())
+        co_return;
 
     http::response<http::string_body> out(static_cast<http::status>(answer.status), 11);
     // Prometheus wants the version.
     out.set(http::field::content_type, "text/plain; version=0.0.4; charset=utf-8");
+    out.set(http::field::date, http_date());
+    out.set(http::field::cache_control, "no-store");
+    if (answer.status == 405)
+        for (auto const& method : answer.methods)
+            out.insert(http::field::allow, method == "GET" ? "GET, HEAD" : method);
     out.keep_alive(false);
     out.body() = answer.text + '\n';
     out.prepare_payload();
-    if (is_head)
+    if (parser.get().method() == http::verb::head)
         out.body().clear();
     stream.expires_after(10s);
     co_await http::async_write(stream, out, asio::use_awaitable);
+
+    // Closing with unread bytes would reset the connection, and the client could lose the response.
+    stream.socket().shutdown(tcp::socket::shutdown_send);
+    stream.expires_after(1s);
+    for (std::array<char, 4096> unread{};;) // It ends with an exception.
+        co_await stream.async_read_some(asio::buffer(unread), asio::use_awaitable);
 }
 
 asio::awaitable<unsigned> post(std::string address, std::string target, std::string key)
@@ -186,6 +238,7 @@ asio::awaitable<unsigned> post(std::string address, std::string target, std::str
     http::request<http::string_body> out(http::verb::post, target, 11);
     out.set(http::field::host, address);
     out.set("Idempotency-Key", key);
+    out.keep_alive(false);
     out.prepare_payload();
     co_await http::async_write(stream, out, asio::use_awaitable);
     boost::beast::flat_buffer buffer;

@@ -11,6 +11,7 @@
 
 #include <chrono>
 #include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -24,12 +25,13 @@ struct request {
 struct response {
     unsigned status = 200;
     std::string text;
+    std::set<std::string> methods{}; ///< With status 405: the methods that the path allows.
 };
 
 class http_server {
 public:
     /// Listens at "host:port", or at all addresses for "*:port". If `answer` throws
-    /// std::invalid_argument, the status is 400. For other exceptions it is 503.
+    /// std::invalid_argument or that error code, the status is 400. For other exceptions it is 503.
     http_server(asio::any_io_executor const& on, std::string const& address,
                 std::function<asio::awaitable<response>(request)> answer);
     asio::awaitable<void> run();

@@ -20,6 +20,7 @@
 #include <boost/asio/signal_set.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
+#include <algorithm>
 #include <charconv>
 #include <chrono>
 #include <csignal>
@@ -28,6 +29,7 @@
 #include <iostream>
 #include <map>
 #include <sstream>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -70,7 +72,7 @@ public:
         std::cout << co_await flows_.async_open() << std::endl; // Opens the whole group.
         co_await locks_.async_open();
         nodes_.open();
-        opened_ = ready_ = true;
+        opened_ = true;
         asio::co_spawn(io_, take_stock(), asio::detached);
         systemd_.notify("READY=1");
         co_await signals.async_wait(asio::use_awaitable);
@@ -94,27 +96,31 @@ private:
         auto const parts = r.path.size();
         r.path.resize(3);
         auto const& name = r.path[1];
+        response result; // A variable, because GCC 12 mishandles co_await inside braces.
         // A longer path names something else: /orders/a/b is not the order a.
         auto const is = [&](char const* method, char const* what, std::size_t arguments = 0) {
-            return r.method == method && r.path[0] == what && parts == 1 + arguments &&
-                   (arguments == 0 || !name.empty());
+            if (r.path[0] != what || parts != 1 + arguments || (arguments != 0 && name.empty()))
+                return false;
+            result.methods.emplace(method);
+            return r.method == method;
         };
         long const count = number(r.path[2]);
         if (is("GET", "livez"))
             co_return response{failed_ ? 503U : 200U, ""};
         if (is("GET", "readyz") || !opened_)
-            co_return response{ready_ ? 200U : 503U, ""};
+            co_return readiness();
         if (is("GET", "metrics"))
             co_return response{200, metrics()};
         if (is("GET", "status"))
             co_return response{200, status()};
-        if (r.method == "POST" && (r.key.empty() || r.key.size() > 200 || count == 0))
-            co_return response{400, "POST needs an Idempotency-Key of at most 200 bytes, and a "
-                                    "count from 1 to a million"};
-        if (r.key == "." || r.key == "..")
-            co_return response{400, "no URL can name an order with this Idempotency-Key"};
+        if (is("POST", "stock", 2) || is("POST", "orders", 2)) {
+            if (r.key.empty() || r.key.size() > 200 || count == 0)
+                throw std::invalid_argument("POST needs an Idempotency-Key of at most 200 bytes, "
+                                            "and a count from 1 to a million");
+            if (r.key == "." || r.key == "..")
+                throw std::invalid_argument("no URL can name an order with this Idempotency-Key");
+        }
 
-        response result; // A variable, because GCC 12 mishandles co_await inside braces.
         if (is("POST", "stock", 2)) {
             result.text = co_await shop_.async_execute_once<restock>(r.key, name, count);
         } else if (is("GET", "stock", 1)) {
@@ -133,9 +139,25 @@ private:
         } else if (is("DELETE", "members", 1)) {
             co_await flows_.async_remove_member(number(name));
         } else {
-            result.status = 404;
+            result.status = result.methods.empty() ? 404 : 405;
         }
         co_return result;
+    }
+
+    /// A rolling update stops the next member when this one is ready. An open disk is not enough for
+    /// that: the member must vote, and have the commands that the group acknowledged a moment ago.
+    response readiness() const
+    {
+        if (!opened_ || stopping_)
+            return {503, stopping_ ? "stopping" : "recovering"};
+        auto const group = shop_.status();
+        bool const votes = std::ranges::any_of(group.members, [&](auto const& m) {
+            return m.id == group.self && m.role == perdure::member_role::voter;
+        });
+        bool const is_current = group.leader != 0 && group.age >= 0s && group.age < 1s;
+        std::ostringstream text;
+        text << group;
+        return {votes && is_current && !group.no_space ? 200U : 503U, text.str()};
     }
 
     std::string status() const
@@ -165,7 +187,7 @@ private:
     /// A job that one member does at a time: the one with the lock.
     asio::awaitable<void> take_stock()
     {
-        for (; ready_; co_await sleep_for(1s)) {
+        for (; !stopping_; co_await sleep_for(1s)) {
             try {
                 auto const lock = co_await locks_.async_lock("stocktaking", 5s);
                 for (; lock.held(); co_await sleep_for(10s))
@@ -180,11 +202,13 @@ private:
     /// On the loop that serves, so that systemd restarts a process whose loop hangs. It also keeps the heartbeats' peers current.
     asio::awaitable<void> tell_systemd()
     {
-        for (;; co_await sleep_for(1s)) {
+        for (;; co_await sleep_for(supervisor::period())) {
             auto const group = shop_.status();
-            failed_ = ready_ && group.why_no_leader.starts_with("stopped");
-            if (!failed_)
-                systemd_.notify(opened_ ? "WATCHDOG=1" : "EXTEND_TIMEOUT_USEC=60000000");
+            failed_ = opened_ && !stopping_ && group.why_no_leader.starts_with("stopped");
+            if (!opened_)
+                systemd_.notify("EXTEND_TIMEOUT_USEC=60000000");
+            else if (!failed_) // It repeats READY=1, in case the first one was dropped.
+                systemd_.notify(stopping_ ? "WATCHDOG=1" : "READY=1\nWATCHDOG=1");
             if (opened_)
                 follow_members(group);
         }
@@ -201,14 +225,18 @@ private:
             if (!now.contains(node) || now[node] != address)
                 nodes_.remove_peer(node);
         for (auto const& [node, address] : now)
-            nodes_.add_peer({.node = node, .host = address});
+            try {
+                nodes_.add_peer({.node = node, .host = address});
+            } catch (std::invalid_argument const& e) { // A bad address must not end the watchdog.
+                std::cout << e.what() << std::endl;
+            }
         addresses_ = std::move(now);
     }
 
     //[ graceful_stop
     asio::awaitable<void> stop()
     {
-        ready_ = false; // /readyz returns 503 from here on.
+        stopping_ = true; // /readyz returns 503 from here on.
         systemd_.notify("STOPPING=1");
         perdure::shutdown_steps steps;
         steps
@@ -233,7 +261,7 @@ private:
     std::map<perdure::node_id, std::string> addresses_;
     supervisor systemd_;
     http_server http_;
-    bool opened_ = false, ready_ = false, failed_ = false;
+    bool opened_ = false, stopping_ = false, failed_ = false;
 };
 
 } // namespace

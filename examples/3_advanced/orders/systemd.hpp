@@ -8,6 +8,8 @@
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/local/datagram_protocol.hpp>
 
+#include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <string>
 
@@ -18,7 +20,7 @@
  */
 class supervisor {
 public:
-    explicit supervisor(boost::asio::any_io_executor executor) : socket_(executor)
+    explicit supervisor(boost::asio::any_io_executor const& executor) : socket_(executor)
     {
         auto const* address = std::getenv("NOTIFY_SOCKET");
         if (!address || !*address)
@@ -26,12 +28,17 @@ public:
         std::string path = address;
         if (path[0] == '@')
             path[0] = '\0'; // In the abstract name space.
-        boost::system::error_code ec;
-        socket_.open(boost::asio::local::datagram_protocol(), ec);
-        if (!ec)
-            socket_.connect(path, ec);
-        if (!ec)
-            socket_.non_blocking(true, ec);
+        systemd_ = path;
+        socket_.open();
+        socket_.non_blocking(true);
+    }
+
+    /// The time between two "WATCHDOG=1": half of the unit's WatchdogSec, and at most a second.
+    static std::chrono::milliseconds period()
+    {
+        auto const* const limit = std::getenv("WATCHDOG_USEC");
+        auto const half = limit ? std::strtoll(limit, nullptr, 10) / 2000 : 1000;
+        return std::chrono::milliseconds(std::clamp(half, 1LL, 1000LL));
     }
 
     /// For example "READY=1", "STOPPING=1", "WATCHDOG=1", "STATUS=draining".
@@ -39,11 +46,12 @@ public:
     {
         boost::system::error_code ignored;
         if (socket_.is_open())
-            socket_.send(boost::asio::buffer(what), 0, ignored);
+            socket_.send_to(boost::asio::buffer(what), systemd_, 0, ignored);
     }
 
 private:
     boost::asio::local::datagram_protocol::socket socket_;
+    boost::asio::local::datagram_protocol::endpoint systemd_;
 };
 
 #endif

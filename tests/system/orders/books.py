@@ -4,6 +4,7 @@
 """books.py OLD_PROGRAM NEW_PROGRAM [SEED]: orders from the service while it is killed, frozen, wiped, upgraded and moved, then checks the books."""
 
 import concurrent.futures
+import contextlib
 import http.client
 import itertools
 import os
@@ -18,13 +19,16 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
-from bank import Bank
+EXAMPLE = pathlib.Path(__file__).resolve().parents[3] / "examples/3_advanced/orders"
+sys.path.append(str(EXAMPLE))
+from bank import Bank  # type: ignore[import-not-found]  # noqa: E402
 
 # Its own loopback address, so that the ports are free.
 HOST = f"127.{os.getpid() // 250 % 250 + 1}.{os.getpid() % 250}.2"
-STOCK = 100_000
+STOCK = 1_000_000
+CUSTOMERS = 3
 
 
 def wait_until(what: str, holds: Callable[[], object]) -> None:
@@ -34,8 +38,8 @@ def wait_until(what: str, holds: Callable[[], object]) -> None:
         time.sleep(0.1)
 
 
-def ask(node: int, method: str, path: str, key: str = "") -> tuple[int, str]:
-    connection = http.client.HTTPConnection(HOST, 8080 + node, timeout=3)
+def ask(node: int, method: str, path: str, key: str = "", timeout: float = 3) -> tuple[int, str]:
+    connection = http.client.HTTPConnection(HOST, 8080 + node, timeout=timeout)
     try:
         connection.request(method, path, headers={"Idempotency-Key": key} if key else {})
         answer = connection.getresponse()
@@ -52,12 +56,17 @@ class Shop:
         self.members = [1, 2, 3]
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
 
-    def start(self, node: int, program: str) -> None:
-        members = [f"{m}={HOST}:{7000 + m}" for m in sorted({*self.members, node})]
+    def launch(self, node: int, command: list[str], env: dict[str, str]) -> None:
         with open(self.work / f"{node}.log", "a") as log:
-            self.processes[node] = subprocess.Popen(
-                [program, str(node), self.work / str(node), f"{HOST}:{8080 + node}", f"{HOST}:9000", *members],
-                stdout=log, stderr=log, env={"NOTIFY_SOCKET": str(self.work / "systemd")})
+            self.processes[node] = subprocess.Popen(command, stdout=log, stderr=log, env=env)
+
+    def start(self, node: int, program: str, **env: str) -> None:
+        members = [f"{m}={HOST}:{7000 + m}" for m in sorted({*self.members, node})]
+        self.launch(node, [program, str(node), f"{self.work}/{node}", f"{HOST}:{8080 + node}", f"{HOST}:9000", *members], env)
+
+    def entrance(self) -> int:
+        """The member that a client asks."""
+        return random.choice(self.members)
 
     def end(self, node: int, how: signal.Signals) -> None:
         self.processes[node].send_signal(how)
@@ -66,7 +75,7 @@ class Shop:
     def call(self, method: str, path: str, key: str = "") -> tuple[int, str]:
         """Asks any member, until one answers."""
         end = time.monotonic() + 120
-        while (answer := ask(random.choice(self.members), method, path, key))[0] >= 500:
+        while (answer := ask(self.entrance(), method, path, key))[0] >= 500:
             assert time.monotonic() < end, f"{method} {path}: {answer}"
             time.sleep(0.05)
         return answer
@@ -84,12 +93,31 @@ class Shop:
         return self.members[next(i for i, line in enumerate(lines) if "leads" in line)]
 
 
-def customer(shop: Shop, name: str, stop: threading.Event, orders: dict[str, int]) -> int:
-    """Returns how many lamps it has delivered. It sends everything twice."""
+@contextlib.contextmanager
+def cleaned_up(shop: Shop) -> Iterator[None]:
+    """Prints the members' logs after a failure, and ends their processes."""
+    try:
+        yield
+    except BaseException:
+        for log in sorted(shop.work.glob("*.log")):
+            print(log.name, ask(int(log.stem), "GET", "/status")[1][:2000], *log.read_text().splitlines()[-20:], sep="\n  ")
+        print("again:", *sys.argv)
+        raise
+    finally:
+        for process in shop.processes.values():
+            process.kill()
+            process.wait()
+
+
+def customer(shop: Shop, number: int, stop: threading.Event, orders: dict[str, int]) -> int:
+    """Returns how many lamps it has delivered. It sends everything twice.
+
+    The keys that the bank sees are opaque, so no two orders have the same count, and the amount of a charge names its order.
+    """
     for i in itertools.count():
         if stop.wait(0.1):
             break
-        key, count = f"{name}-{i}", 1 + i % 8
+        key, count = f"{number}-{i}", 1 + number + i * CUSTOMERS
         for _ in range(2):
             assert shop.call("POST", f"/orders/{'lamp' if i % 11 else 'unicorn'}/{count}", key)[0] == 202
         orders[key] = count
@@ -127,9 +155,15 @@ def faults(shop: Shop, old: str, new: str, draw: random.Random) -> None:
     shop.leader()
     print("replace 1 by 4", flush=True)
     shop.start(4, new)
+    wait_until("4 has opened its disk", lambda: ask(4, "GET", "/status")[0] == 200)
+    time.sleep(1)
+    assert ask(4, "GET", "/readyz")[0] == 503, "a stranger is ready"
     assert shop.call("PUT", f"/members/4/{HOST}:7004")[0] == 200
+    wait_until("4 is ready", lambda: ask(4, "GET", "/readyz")[0] == 200)
     shop.members = [2, 3, 4]
     assert shop.call("DELETE", "/members/1")[0] == 200
+    wait_until("1 knows that it has no vote", lambda: (s := ask(1, "GET", "/status"))[0] == 200 and "; 1 voter" not in s[1])
+    assert ask(1, "GET", "/readyz")[0] == 503, "a member that was removed is ready"
     shop.end(1, signal.SIGTERM)
 
 
@@ -140,70 +174,44 @@ def check_books(shop: Shop, bank: Bank, orders: dict[str, int], delivered: int) 
                    or status[key] in ("shipped", "cancelled"))
     shipped = {key: count for key, count in orders.items() if status[key] == "shipped"}
     assert 0 < len(shipped) < len(orders)
-    assert bank.charged == {f"{key}/charge/0": 100 * count for key, count in shipped.items()}, "payments differ from shipments"
+    assert sorted(bank.charged.values()) == sorted(100 * count for count in shipped.values()), "payments differ from shipments"
     assert int(shop.call("GET", "/stock/lamp")[1]) == STOCK + delivered - sum(shipped.values()), "the stock is wrong"
     print(f"the books are right: {len(orders)} orders, {len(shipped)} shipped, {len(bank.refunded)} refunded or declined")
 
 
-def check_syntax(node: int) -> None:
-    def raw(request: str) -> str:
-        with socket.create_connection((HOST, 8080 + node)) as connection:
-            connection.sendall(f"{request}\r\n\r\n".encode())
-            return connection.makefile(newline="").read()
+@contextlib.contextmanager
+def under_load(shop: Shop) -> Iterator[None]:
+    """Customers order until the block ends. Then it checks the books."""
+    bank, stop = Bank(f"{HOST}:9000"), threading.Event()
+    threading.Thread(target=bank.serve_forever, daemon=True).start()
+    assert shop.call("POST", f"/stock/lamp/{STOCK}", "first") == (200, str(STOCK))
+    orders: dict[str, int] = {}
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        customers = [pool.submit(customer, shop, number, stop, orders) for number in range(CUSTOMERS)]
+        try:
+            yield
+        finally:
+            stop.set()
+    check_books(shop, bank, orders, sum(c.result() for c in customers))
 
-    wait_until("the order is accepted", lambda: ask(node, "POST", "/orders/gr%FCn/1", '"a/b+"')[0] == 202)
-    wait_until("its key can be named", lambda: ask(node, "GET", "/orders/a%2Fb%2b")[0] == 200)
-    assert ask(node, "DELETE", "/orders/a%2Fb%2b/more")[0] == 404
-    assert ask(node, "GET", "/orders/a%2")[0] == ask(node, "POST", "/orders/lamp/1", "..")[0] == 400
-    assert ask(node, "GET", "http://shop/livez")[0] == 200
-    assert re.fullmatch(r"HTTP/1.1 200 .*\r\n\r\n", raw("HEAD /status HTTP/1.1\r\nHost: shop"), re.S)
-    assert raw("GET /livez HTTP/1.1\r\nHost: shop\r\nExpect: 100-continue").startswith("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200")
-    assert raw("GET /a b HTTP/1.1").startswith("HTTP/1.1 400")
 
-
-def check_operations(shop: Shop, told: set[str]) -> None:
+def check_operations(shop: Shop) -> None:
     node = shop.leader()
-    assert ask(node, "GET", "/livez")[0] == ask(node, "GET", "/readyz?verbose")[0] == 200
-    assert ask(node, "POST", "/orders/lamp/1")[0] == ask(node, "POST", "/orders/lamp/-1", "key")[0] == 400
-    check_syntax(node)
     wait_until("the metrics show a leader", lambda: re.search(r"^perdure_group_is_leader\S* 1", shop.call("GET", "/metrics")[1], re.M))
     wait_until("the new member is up", lambda: "node 4: up" in ask(2, "GET", "/status")[1])
     assert any(re.search(r"stocktaking: \d+ orders", log.read_text()) for log in shop.work.glob("*.log"))
     with socket.create_connection((HOST, 8080 + node)):  # A client that never sends its request does not prevent the stop.
         shop.end(node, signal.SIGTERM)
     assert "stopped in" in (shop.work / f"{node}.log").read_text().splitlines()[-1]
-    assert {"READY=1", "WATCHDOG=1", "STOPPING=1"} <= told, told
 
 
 def main(old: str, new: str, seed: str = "1") -> None:
-    with tempfile.TemporaryDirectory() as work, socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
-        shop, bank, stop = Shop(pathlib.Path(work)), Bank(f"{HOST}:9000"), threading.Event()
-        systemd.bind(f"{work}/systemd")
-        told: set[str] = set()
-        threading.Thread(target=lambda: told.update(iter(lambda: systemd.recv(100).decode(), "")), daemon=True).start()
-        threading.Thread(target=bank.serve_forever, daemon=True).start()
-        try:
-            for node in shop.members:
-                shop.start(node, old)
-            assert shop.call("POST", f"/stock/lamp/{STOCK}", "first") == (200, str(STOCK))
-            orders: dict[str, int] = {}
-            with concurrent.futures.ThreadPoolExecutor() as pool:
-                customers = [pool.submit(customer, shop, name, stop, orders) for name in ("ann", "bob", "eve")]
-                try:
-                    faults(shop, old, new, random.Random(seed))
-                finally:
-                    stop.set()
-            check_books(shop, bank, orders, sum(c.result() for c in customers))
-            check_operations(shop, told)
-        except BaseException:
-            for log in sorted(shop.work.glob("*.log")):
-                print(log.name, ask(int(log.stem), "GET", "/status")[1][:2000], *log.read_text().splitlines()[-20:], sep="\n  ")
-            print("again:", *sys.argv[:3], seed)
-            raise
-        finally:
-            for process in shop.processes.values():
-                process.kill()
-                process.wait()
+    with tempfile.TemporaryDirectory() as work, cleaned_up(shop := Shop(pathlib.Path(work))):
+        for node in shop.members:
+            shop.start(node, old)
+        with under_load(shop):
+            faults(shop, old, new, random.Random(seed))
+        check_operations(shop)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,143 @@
+#!/usr/bin/env python3
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""protocols.py PROGRAM: checks one member of the order service against HTTP (RFC 9110 and 9112) and against systemd's documents."""
+
+import configparser
+import email.utils
+import http.client
+import pathlib
+import socket
+import sys
+import tempfile
+import time
+
+from books import EXAMPLE, HOST, Shop, ask, cleaned_up, wait_until
+
+
+def raw(request: str, body: bytes = b"") -> str:
+    with socket.create_connection((HOST, 8081), timeout=60) as connection:
+        connection.sendall(f"{request}\n\n".replace("\n", "\r\n").encode() + body)
+        return connection.makefile(newline="").read()
+
+
+def check_statuses() -> None:
+    post = "POST /stock/lamp/1 HTTP/1.1\nHost: shop"
+    for status, request in [
+        (200, "GET /readyz?verbose HTTP/1.1\nHost: shop"),
+        (200, "GET http://shop/livez HTTP/1.1\nHost: shop"),
+        (404, "GET http://shop HTTP/1.1\nHost: shop"),
+        (200, "GET /livez HTTP/1.0"),
+        (400, "GET /livez HTTP/1.1"),
+        (400, "GET /livez HTTP/1.1\nHost: a\nHost: b"),
+        (400, "GET /a b HTTP/1.1\nHost: shop"),
+        (400, "GET xlivez HTTP/1.1\nHost: shop"),
+        (400, "GET /orders/a%2 HTTP/1.1\nHost: shop"),
+        (404, "GET /stock/lamp/1/ HTTP/1.1\nHost: shop"),
+        (404, "GET /livez/ HTTP/1.1\nHost: shop"),
+        (404, "POST /nothing HTTP/1.1\nHost: shop"),
+        (501, "get /livez HTTP/1.1\nHost: shop"),
+        (414, f"GET /{'a' * 20_000} HTTP/1.1\nHost: shop"),
+        (431, f"GET /livez HTTP/1.1\nHost: shop\nCookie: {'a' * 20_000}"),
+        (400, post),
+        (400, "POST /orders/lamp/-1 HTTP/1.1\nHost: shop\nIdempotency-Key: a"),
+        (400, f"{post}\nIdempotency-Key: .."),
+        (400, f"{post}\nIdempotency-Key: a\nIdempotency-Key: b"),
+        (400, f'{post}\nIdempotency-Key: "a"b"'),
+        (400, f'{post}\nIdempotency-Key: "a\\"'),
+        (200, f"{post}\nIdempotency-Key: a\nTransfer-Encoding: chunked\n\n1\nx\n0"),
+        (400, f"{post}\nTransfer-Encoding: chunked\n\n0\nIdempotency-Key: a"),
+        (400, f"{post}\nIdempotency-Key: a\nTransfer-Encoding: gzip"),
+        (400, f"{post}\nIdempotency-Key: a\nTransfer-Encoding: chunked\nContent-Length: 5\n\n0"),
+        (400, "GET /livez HTTP/1.0\nTransfer-Encoding: chunked\n\n0"),
+        (400, "PUT /members/none/127.0.0.1:1 HTTP/1.1\nHost: shop"),  # No repetition can succeed, so it must not be 503.
+    ]:
+        answer = raw(request)
+        assert answer.startswith(f"HTTP/1.1 {status} "), f"{request[:200]!r} gets {answer!r}, not {status}"
+    # The client sends the whole body before it reads, and must still get the response.
+    assert raw(f"{post}\nContent-Length: 2000000", bytes(2_000_000)).startswith("HTTP/1.1 413 ")
+
+
+def check_fields() -> None:
+    head, _, body = raw("HEAD /status HTTP/1.1\nHost: shop").partition("\r\n\r\n")
+    fields = dict(line.split(": ", 1) for line in head.split("\r\n")[1:])
+    assert head.startswith("HTTP/1.1 200 ") and body == "" and int(fields["Content-Length"]) > 0, head
+    date = email.utils.parsedate_to_datetime(fields["Date"])
+    assert email.utils.format_datetime(date, usegmt=True) == fields["Date"] and abs(date.timestamp() - time.time()) < 100, head
+    assert fields["Connection"] == "close" and fields["Cache-Control"] == "no-store", head
+    assert raw("GET /livez HTTP/1.1\nHost: shop\nExpect: 100-continue").startswith("HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200")
+
+    for path, allowed in ("/orders/a", "DELETE, GET, HEAD"), ("/stock/lamp/1", "POST"), ("/livez", "GET, HEAD"):
+        connection = http.client.HTTPConnection(HOST, 8081)
+        connection.request("PUT", path)
+        with connection.getresponse() as answer:
+            assert (answer.status, answer.getheader("Allow")) == (405, allowed), (path, answer.status, answer.getheaders())
+
+
+def check_order(shop: Shop) -> None:
+    """A client can name every order that was accepted, and the bank gets a valid request."""
+    with socket.create_server((HOST, 9000)) as bank:
+        bank.settimeout(120)
+        assert shop.call("POST", "/stock/gr%FCn/1", "b")[0] == 200
+        assert shop.call("POST", "/orders/gr%fcn/1", '"a/b+\\""')[0] == 202
+        with bank.accept()[0] as connection, connection.makefile("rb") as request:
+            assert request.readline() == b"POST /charge/100 HTTP/1.1\r\n"
+            fields = http.client.parse_headers(request)
+    assert (fields["Host"], fields["Connection"], fields["Content-Length"]) == (f"{HOST}:9000", "close", "0"), fields
+    assert shop.call("GET", "/orders/a%2Fb%2b%22")[0] == 200
+    assert ask(1, "DELETE", "/orders/a%2Fb%2b%22/more")[0] != 202 and ask(1, "DELETE", "/orders/a%2Fb%2b%22/")[0] != 202
+
+
+def check_systemd(shop: Shop) -> None:
+    unit = configparser.ConfigParser()
+    unit.read(EXAMPLE / "orders.service")
+    assert unit["Unit"]["Wants"] == unit["Unit"]["After"] == "network-online.target"
+    seconds = {name: int(unit["Service"][name].removesuffix("s")) for name in ("RestartSec", "TimeoutStopSec")}
+    assert seconds["RestartSec"] * 5 > 10, "systemd gives up after five starts in 10 s"
+    assert seconds["TimeoutStopSec"] > 20, "the stop may take 20 s"
+
+    # The socket appears only now, so the first READY=1 was lost.
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind(f"{shop.work}/systemd")
+        systemd.settimeout(60)
+
+        def told() -> list[str]:
+            return systemd.recv(100).decode().split("\n")
+
+        assert "READY=1" in told()
+        pauses = []
+        for _ in range(8):
+            start = time.monotonic()
+            assert "WATCHDOG=1" in told()
+            pauses.append(time.monotonic() - start)
+        assert min(pauses) < 0.2, "WATCHDOG_USEC is ignored"
+
+        # Heartbeats refuse the port 0, which the group accepts.
+        with socket.create_connection((HOST, 8081)) as connection:
+            connection.sendall(f"PUT /members/2/{HOST}:0 HTTP/1.0\r\n\r\n".encode())
+            wait_until("the address is reported", lambda: told() and "host:port" in (shop.work / "1.log").read_text())
+        for _ in range(20):  # More than can have queued up.
+            assert "WATCHDOG=1" in told()
+
+        shop.processes[1].terminate()
+        while told() != ["STOPPING=1"]:
+            pass
+        assert told() == ["WATCHDOG=1"]
+        assert shop.processes[1].wait(120) == 0
+
+
+def main(program: str) -> None:
+    with tempfile.TemporaryDirectory() as work, cleaned_up(shop := Shop(pathlib.Path(work))):
+        shop.members = [1]
+        (shop.work / "private").mkdir()
+        (shop.work / "1").symlink_to("private")  # As DynamicUser= makes the StateDirectory.
+        shop.start(1, program, NOTIFY_SOCKET=f"{work}/systemd", WATCHDOG_USEC="200000")
+        wait_until("it is ready", lambda: ask(1, "GET", "/readyz")[0] == 200)
+        check_statuses()
+        check_fields()
+        check_order(shop)
+        check_systemd(shop)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
