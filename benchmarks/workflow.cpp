@@ -239,13 +239,14 @@ public:
         auto const from = steady::now();
         auto const next = leader_ % 3 + 1;
         leader().async_hand_over(next, [](error_code ec) { check(ec, "handing over"); });
-        run_until([&] { return leader_ == next; });
+        run_until([&] { return leader_ == next && leading_.size() == 1; });
         watch("a hand-over", from, "", [&] { return steady::now() > from + watched; });
     }
 
     /// The leader falls silent, as at a power cut. The time includes the election.
     void lose_leader(steady::duration watched)
     {
+        leading_.erase(leader_);
         living_.erase(std::exchange(leader_, 0));
         auto const from = steady::now();
         run_until([&] { return leader_ != 0; });
@@ -293,6 +294,9 @@ private:
                     ++elections_;
                 }
             }
+            // A deposed leader may have claimed the lead once more, after its successor.
+            if (!leading_.empty() && !leading_.contains(leader_))
+                leader_ = *leading_.begin();
             if (handlers == 0)
                 std::this_thread::sleep_for(std::chrono::microseconds(50));
         }
