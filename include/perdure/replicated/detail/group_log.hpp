@@ -60,8 +60,8 @@ namespace perdure::detail {
 
 /* The log of a replicated state: a replica over a log on this disk, and the connections to the other members.
  *
- * Whatever happens is given to the replica; then a turn() asks it what is to be done, and does it. Commands and questions that come
- * in one round of the loop are given to one turn, and so share messages and syncs.
+ * Every event is passed to the replica; turn() then steps it, and carries out its effects. Commands and reads that arrive in one
+ * round of the loop share one turn, and thus its messages and syncs.
  *
  * Invariants:
  * 1. An open member has its owner and its log.
@@ -98,7 +98,7 @@ public:
     }
 
     std::unique_ptr<durable_snapshots> make_snapshots() { return snapshots_.for_state(codec_); }
-    /// Clients get their answers from the state that stands on this log.
+    /// Answers clients from the state that runs on this log.
     void serve_clients(std::weak_ptr<state_engine> state)
     {
         state_ = state;
@@ -106,12 +106,12 @@ public:
         clients_ =
             std::make_shared<client_service<World>>(world_, std::move(state), replica_, peers_);
     }
-    /// Snapshots are of the group, and not of one log.
+    /// Empty, because snapshots belong to the group, not to one member's log.
     wal_format::log_id id() const override { return {}; }
     wal_counters counters() const override { return log_->counters(); }
     bool is_full() const override { return log_ && log_->is_full(); }
 
-    // -- what members and operators ask
+    // -- requests of members and operators
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     std::string address() const override { return peers_->address(); }
@@ -225,7 +225,7 @@ public:
             }));
     }
 
-    /// What the disk lost is none of its errors: others have it.
+    /// Records that this disk has lost are no error, because other members have them.
     void replay(log_owner& owner, durable_report& report, position,
                 std::vector<std::byte> const& resume, done_function done) override
     {
@@ -377,7 +377,7 @@ private:
     enum class phase : std::uint8_t {
         initial,
         open,
-        stopped, // This member can take no part any more, until it is opened anew.
+        stopped, // This member takes no part until it is opened again.
         closed,
     };
 
@@ -393,7 +393,7 @@ private:
         return 0;
     }
 
-    /// Who is destroyed meanwhile hears nothing.
+    /// The callbacks hold weak pointers, because this object may be destroyed before they run.
     void open_snapshots()
     {
         auto const weak = this->weak_from_this();
@@ -495,7 +495,7 @@ private:
         auto const now = world_.now_with_suspend();
         give_up(now);
         if (phase_ != phase::open)
-            return; // A question let go of us.
+            return; // A read's handler has closed this member.
         snapshots_.exchange().give_up(now);
         admin_->step(now);
         wishes_.fulfil(now, [this](member_id leader, group_message::numbered_wish const& w) {
@@ -535,7 +535,7 @@ private:
             snapshots_.exchange().fetch(todo.fetch_from, todo.fetch);
         if (wishes_.confirmed(todo.reads))
             wake();
-        // The program is told last: it may do anything with us.
+        // Call the program last, because it may close or destroy this member.
         auto const reads = todo.reads;
         auto const until = todo.deadline;
         if (auto const ec = owner_->decided(requests_.decide(todo)))
@@ -568,7 +568,7 @@ private:
             owner_->confirmed(unanswered, errc::unavailable);
     }
 
-    /// This member cannot go on. The others can. `last_words`: for so long its connections stay, so that what it has sent arrives.
+    /// Stops this member; the others continue. Its connections linger for `last_words`, so that its last messages arrive.
     void fail(error_code ec, std::string detail, std::chrono::milliseconds last_words = {})
     {
         if (phase_ != phase::open)
@@ -674,7 +674,7 @@ private:
         wake();
     }
 
-    /// Members, or what they read, may be others than before.
+    /// Negotiates the schema versions again, because the members or their versions may have changed.
     void look_at_forms()
     {
         auto const before = forms_.apply_version();
@@ -711,7 +711,7 @@ private:
 
     void message_received(member_id from, std::span<std::byte const> all) override
     {
-        auto const self = this->shared_from_this(); // A query may let go of us.
+        auto const self = this->shared_from_this(); // A query may destroy the owner.
         if (all.empty() || phase_ != phase::open)
             return;
         auto const bytes = all.subspan(1);
@@ -870,7 +870,7 @@ private:
         // perdure 0.2 would take entries for lost that are not written again yet.
         if (replica_->log().rewrites() && now < closing_since_ + options_.patience)
             return;
-        // Who leads lets another one lead first, so that nobody has to find out.
+        // A leader first hands over, so that the others need not detect that it is gone.
         if (replica_->leader(now) == options_.self &&
             now < closing_since_ + options_.consensus.election_timeout)
             for (auto const& r : replica_->others().reports())

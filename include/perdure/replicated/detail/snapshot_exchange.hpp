@@ -27,9 +27,9 @@
 
 namespace perdure::detail {
 
-/* Snapshots on their way between members, from file to file: the one that is fetched, and the one that others fetch.
+/* Transfers snapshots between members, from file to file: one that this member fetches, and one that others fetch.
  *
- * Who fetches asks for one part after the other, so that it sets the pace. Used on the loop.
+ * The receiver asks for one part after the other, and so sets the pace. Used on the loop.
  *
  * Invariants:
  * 1. Parts are kept only during a fetch, and begin with the first byte.
@@ -44,7 +44,7 @@ public:
         std::function<void(member_id to, std::vector<std::byte> const& message)> send;
         /// A snapshot was fetched and is stored here; null: that failed.
         std::function<void(std::shared_ptr<durable_image>)> fetched;
-        /// Somebody asks for a snapshot, and none that is stored here will do.
+        /// A member asks for a snapshot, and no stored one is suitable.
         std::function<void(group_message::snapshot_ask const&)> wanted;
     };
 
@@ -61,7 +61,7 @@ public:
     {
     }
 
-    /// Forgets what nobody asks for any more, and gives up what does not come.
+    /// Releases a snapshot that nobody fetches any more, and ends a fetch that has timed out.
     void give_up(time_point now)
     {
         BOOST_ASSERT(arriving_ ? fetching() : taken_ == 0);
@@ -102,14 +102,14 @@ public:
         if (from_ == 0 || from != from_)
             return;
         if (arriving_ && (p.index != index_ || p.size != size_ || digest != digest_))
-            forget_parts(); // The giver has a newer one by now.
+            forget_parts(); // The sender has a newer one by now.
         if (p.offset != taken_)
             return taken_ == 0 ? ask() : void(); // Else it comes a second time.
         if (!arriving_)
             begin(p);
         digest_ = digest;
         taken_ += p.bytes.size();
-        take_until_ = (time_point::max)(); // From here on it is this disk that takes its time.
+        take_until_ = (time_point::max)(); // The local disk has no timeout.
         bool const last = taken_ == size_;
         arriving_->add(p.bytes, [weak = this->weak_from_this(), last, number = number_] {
             if (auto const self = weak.lock(); self && !last && self->number_ == number)
@@ -161,7 +161,7 @@ private:
             }));
     }
 
-    /// `f` is called if this is still there.
+    /// Calls `f` only if this object still exists.
     template <class F>
     auto on_loop(F f)
     {
@@ -255,14 +255,14 @@ private:
     std::uint64_t digest_ = 0;                                ///< Of the sender's file.
     std::uint64_t taken_ = 0;                                 ///< So many came.
     std::shared_ptr<typename store_type::arriving> arriving_; ///< Null before the first part.
-    std::uint64_t number_ = 0; ///< What belongs to another number is late.
+    std::uint64_t number_ = 0; ///< Results with another number are stale.
     time_point take_until_{};
 
     std::shared_ptr<opened> held_;
     bool opening_ = false;
     log_index whole_ = 0; ///< The last one here that holds no effects of later entries.
     std::pair<member_id, group_message::snapshot_ask>
-        waiting_{}; ///< Who asked last in vain; 0: nobody.
+        waiting_{}; ///< The last request that had to wait; 0: none.
     time_point hold_until_{};
 };
 
