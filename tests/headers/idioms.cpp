@@ -212,6 +212,8 @@ void group_operations(asio::io_context& io, replicated<account, long>& state,
     TRY(state.async_add_member(2, "address", member_role::voter, token));
     TRY(state.async_remove_member(2, token));
     TRY(state.async_hand_over(2, token));
+    TRY(state.async_snapshot(token));
+    TRY(state.async_leader_changed(2, token));
     TRY(async_found_group(io, alone, {}, token));
 }
 
