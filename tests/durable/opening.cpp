@@ -468,3 +468,48 @@ TEST_CASE("opening: a state's own salvage does not accept the loss of either dis
     std::filesystem::rename(d / "away", d / "state/log");
     CHECK(!open_and_write(0));
 }
+
+TEST_CASE("durable: a trim that fails is reported, and the next snapshot repeats it", "[durable]")
+{
+    using world = perdure::basic_system_world<perdure::faulty_calls>;
+    temporary_directory const d;
+    auto o = options();
+    o.directory = d / "state";
+    std::vector<error_code> failures;
+    o.on_event = [&](perdure::durable_event const& e) {
+        if (e.kind == perdure::durable_event_kind::trim_failed)
+            failures.push_back(e.cause);
+    };
+    auto const faults = std::make_shared<perdure::call_faults>();
+    boost::asio::io_context io;
+    perdure::basic_durable<diary, entry, world> state(world(io, perdure::faulty_calls({faults})),
+                                                      o);
+    auto const succeeds = [](error_code ec, auto const&...) { CHECK(!ec); };
+    auto const write_and_save = [&] {
+        for (int i = 0; i != 4; ++i) {
+            state.async_execute(entry{std::string(5000, '.')}, succeeds);
+            io.restart();
+            io.run();
+        }
+        state.async_snapshot(succeeds);
+        io.restart();
+        io.run();
+    };
+    state.async_open(succeeds);
+    io.run();
+    write_and_save();
+    auto const oldest = d / "state/log/wal-00000000000000000001.seg";
+
+    faults->fail(perdure::system_call::unlink, EIO, 1, perdure::call_faults::for_ever);
+    write_and_save();
+    REQUIRE(failures.size() == 1);
+    CHECK(failures.front() == boost::system::errc::io_error);
+    CHECK(state.snapshot_error() == boost::system::errc::io_error);
+    CHECK(std::filesystem::exists(oldest));
+
+    faults->clear();
+    write_and_save();
+    CHECK(failures.size() == 1);
+    CHECK(!state.snapshot_error());
+    CHECK(!std::filesystem::exists(oldest));
+}
