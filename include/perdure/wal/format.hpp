@@ -354,17 +354,15 @@ constexpr std::uint64_t chain_digest(std::uint64_t before, std::uint32_t headers
 
 inline void encode(seal const& s, std::span<std::byte, seal_bytes> to) noexcept
 {
-    span_writer w(to);
-    w.u64(s.first);
-    w.u32(s.records);
-    w.u32(s.group_bytes);
-    w.u64(s.durable);
-    w.u64(s.front);
-    w.u64(s.written_ms);
-    w.u32(s.headers_crc);
-    w.u32(0);
-    w.u64(s.digest);
-    w.u64(0);
+    store_little<std::uint64_t>(&to[0], s.first);
+    store_little<std::uint32_t>(&to[8], s.records);
+    store_little<std::uint32_t>(&to[12], s.group_bytes);
+    store_little<std::uint64_t>(&to[16], s.durable);
+    store_little<std::uint64_t>(&to[24], s.front);
+    store_little<std::uint64_t>(&to[32], s.written_ms);
+    store_little<std::uint64_t>(&to[40], s.headers_crc); // Four reserved bytes follow it.
+    store_little<std::uint64_t>(&to[48], s.digest);
+    store_little<std::uint64_t>(&to[56], 0);
 }
 
 /// Precondition: the payload has seal_bytes at least.

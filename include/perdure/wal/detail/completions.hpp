@@ -185,6 +185,8 @@ public:
     /// All of them, each with its own position.
     void add(waiter_list&& all, error_code const& ec)
     {
+        if (all.empty())
+            return;
         // A list may be long, so it is looked through only if there is something to be found.
         if (all.has_threads())
             all.for_each([&](log_waiter& w) {

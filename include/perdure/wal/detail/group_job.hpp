@@ -98,10 +98,13 @@ private:
         // Packed groups share memory: those of a continuation are written one after the other.
         bool const at_once = before.empty() || !seal.packs;
         std::vector<std::span<std::byte const>> parts;
+        std::span<std::byte const> own;
         if (at_once) {
             for (auto& g : before)
                 parts.push_back(sealed(g, r, ec));
-            parts.push_back(sealed(group, r, ec));
+            own = sealed(group, r, ec);
+            if (!parts.empty()) // The usual group is alone, and needs no list.
+                parts.push_back(own);
             if (ec) {
                 r.failed = true;
                 return;
@@ -112,7 +115,7 @@ private:
         if (ec)
             return;
         if (at_once) {
-            disk->write(at + link.size(), parts, ec);
+            disk->write(at + link.size(), parts.empty() ? std::span(&own, 1) : std::span(parts), ec);
         } else {
             for (auto& g : before)
                 write_packed(g, r, ec);

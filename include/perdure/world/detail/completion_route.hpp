@@ -34,10 +34,12 @@ namespace perdure::detail {
 class completion_route {
 public:
     completion_route(asio::any_io_executor const& target, asio::any_io_executor const& home)
-        : home_(at_work(home)),
-          target_(at_work(target)),
-          direct_(&context_of(target) == &context_of(home))
+        : target_(at_work(target))
     {
+        if (&target == &home || target == home)
+            return;
+        home_ = at_work(home);
+        direct_ = &context_of(target) == &context_of(home);
     }
 
     /// Whether post() reaches the handler's own executor. Else what is posted dispatches from there.
@@ -66,9 +68,9 @@ private:
     }
     asio::any_io_executor const& entry() const noexcept { return direct_ ? target_ : home_; }
 
-    asio::any_io_executor home_;
+    asio::any_io_executor home_; ///< Empty if it equals the target, as it usually does.
     asio::any_io_executor target_;
-    bool direct_;
+    bool direct_ = true;
 };
 
 /// A handler with an executor that any_io_executor cannot hold: it gets there by itself.
@@ -105,7 +107,7 @@ private:
 template <class Handler, class Make>
 decltype(auto) with_route(Handler&& handler, asio::any_io_executor const& home, Make make)
 {
-    auto const target = asio::get_associated_executor(handler, home);
+    auto const& target = asio::get_associated_executor(handler, home);
     if constexpr (std::convertible_to<decltype(target), asio::any_io_executor>)
         return make(std::forward<Handler>(handler), completion_route(target, home));
     else

@@ -108,7 +108,7 @@ inline void post_waiters(waiting_list waiters)
 {
     static constexpr std::size_t batch_max = 64;
     while (waiting_operation* const first = waiters.pop_front()) {
-        auto const route = first->route;
+        auto const& route = first->route; // The batch keeps it until post() has made its copy.
         waiting_list batch;
         batch.push_back(*first);
         while (!waiters.empty() && batch.size() < batch_max &&
