@@ -10,6 +10,7 @@
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/standby/backup.hpp>
+#include <perdure/world/posix_files.hpp>
 #endif
 
 #include <boost/asio/io_context.hpp>
