@@ -229,7 +229,7 @@ TEST_CASE("replicated: a large state that came from another member does not hold
         });
         machines.run_for(3s);
     };
-    // Who is saved by the loop is saved at the very moment when a command was applied.
+    // The loop saves a state right after a command was applied.
     std::chrono::nanoseconds applied{-1};
     int saved = 0, by_loop = 0;
     page::told = [&](std::size_t size, bool saves) {

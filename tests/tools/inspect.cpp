@@ -590,7 +590,7 @@ void group(bool has_snapshot)
                                       .self = id,
                                       .members = members,
                                       .patience = std::chrono::minutes(1)};
-        o.consensus.message_bytes = 200; // Who joins learns in several messages.
+        o.consensus.message_bytes = 200; // A new member learns in several messages.
         if (has_snapshot)
             o.storage.snapshot_every_bytes = 100;
         auto m = std::make_unique<member>(io, o);

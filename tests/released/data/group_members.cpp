@@ -75,7 +75,7 @@ asio::awaitable<void> work(asio::io_context& io, std::string directory, std::uin
             auto const old = co_await group.async_execute_once<put>({self, number}, key, value);
             expect(old == value - 1, "a command is lost or was done twice");
         }
-        // Who gives its last command again gets what it was told.
+        // A client that repeats its last command gets the same result.
         auto const told = co_await group.async_execute_once<put>({self, number}, key, 0U);
         expect(told == value - 1, "a command has another result when it is given again");
         ++number;

@@ -131,7 +131,7 @@ void read_and_go_on(std::string const& directory)
            "there are " + std::to_string(p.values().size()) + " keys");
     for (auto const& [key, v] : p.values())
         expect(v == value(clients, key), "key " + std::to_string(key) + " has another value");
-    // Who gives its last command again gets what it was told, and nothing happens.
+    // A client that repeats its last command gets the same result, and nothing happens.
     for (std::uint64_t c = 1; c <= clients; ++c)
         expect(p.set(c, commands, {1, 0}) == (c == 1 ? 0 : value(c - 1, commands)),
                "client " + std::to_string(c) + " gets another result");

@@ -53,7 +53,7 @@ struct request {
     }
 };
 
-/// What a member reports of itself and its group.
+/// A member's report on itself and its group.
 struct report {
     replicated_status status{};
     std::uint32_t release = 0;      ///< Of perdure: 1 000 000 major + 1 000 minor + patch.

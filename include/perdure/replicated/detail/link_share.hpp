@@ -27,7 +27,7 @@
 
 namespace perdure::detail {
 
-/// What the greetings of shared connections name in place of a group.
+/// The greetings of shared connections have this name in place of a group.
 inline constexpr char shared_cluster_name[] = "perdure groups";
 
 /* One group's share of a shared_link. The first group that opens creates the link, and the last

@@ -13,7 +13,7 @@
 
 namespace perdure::detail {
 
-/// What the other side of a connection may do. Each includes those before it.
+/// The rights of a connection's other side. Each includes those before it.
 enum class peer_rights : std::uint8_t {
     none,
     client, ///< Commands and queries.
