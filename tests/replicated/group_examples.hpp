@@ -87,7 +87,7 @@ inline detail::durable_codec codec(bool of_group)
 {
     return {detail::types_of<numbers, std::uint32_t, archive_command_codec<std::uint32_t>>(),
             {},
-            of_group};
+            of_group ? detail::snapshot_layout::of_member() : detail::snapshot_layout()};
 }
 
 /// The bytes of one. @param resume  only a group's has it

@@ -23,7 +23,8 @@
  * The log drops both alike, because nothing later proves that they were durable. But a torn write
  * was never acknowledged, while damage may hit a write that was. A crash leaves a sector of the
  * write blank, so a bad frame without such a sector counts as damaged. tail_recovery.hpp has the
- * consequences.
+ * consequences. A damaged record that itself fills a sector with zeros cannot be told from a torn
+ * one.
  */
 namespace perdure::detail {
 
@@ -32,7 +33,7 @@ template <class File>
 bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
 {
     using namespace wal_format;
-    constexpr std::uint64_t sector = 512;
+    constexpr std::uint64_t sector = 512, seal_reserved = 8;
     auto const size = file.size(ec);
     auto const read = [&](std::uint64_t from, std::uint64_t to) {
         std::vector<std::byte> bytes(static_cast<std::size_t>(to - from));
@@ -41,6 +42,7 @@ bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
         return bytes;
     };
     auto frame = group, end = group;
+    std::uint64_t zeros = 0; // These end the frame in any case, so their sector proves nothing.
     for (;; frame = end) {
         end = frame + frame_bytes;
         auto const header = decode_frame(read(frame, end).data());
@@ -50,12 +52,14 @@ bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
         if (end > size)
             break;
         auto const payload = read(frame + frame_bytes, frame + frame_bytes + header->size);
+        if (header->type == frame_type::seal)
+            zeros = seal_reserved;
         if (header->type == frame_type::seal ||
             (payload_checksum(checksum_kind::crc32c, payload) != header->checksum &&
              payload_checksum(checksum_kind::xxh3, payload) != header->checksum))
             break;
     }
-    for (auto at = frame / sector * sector; at < end && end <= size && !ec; at += sector)
+    for (auto at = frame / sector * sector; at < end - zeros && end <= size && !ec; at += sector)
         if (std::ranges::all_of(read((std::max)(at, group), at + sector),
                                 [](std::byte b) { return b == std::byte{}; }))
             return true;

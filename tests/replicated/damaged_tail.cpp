@@ -1,0 +1,80 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "support/catch.hpp"
+#include <perdure/replicated/detail/damaged_tail.hpp>
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+using namespace perdure;
+
+namespace {
+
+/// A preallocated file with one write: a record and its seal.
+struct last_write {
+    explicit last_write(std::size_t record_bytes)
+    {
+        append(wal_format::frame_type::record, std::vector(record_bytes, std::byte{'x'}));
+        std::array<std::byte, wal_format::seal_bytes> seal{};
+        encode(wal_format::seal{.first = 1, .records = 1, .digest = 0x0123456789abcdef}, seal);
+        append(wal_format::frame_type::seal, seal);
+    }
+    void append(wal_format::frame_type type, std::span<std::byte const> payload)
+    {
+        wal_format::frame_header header;
+        header.size = static_cast<std::uint32_t>(payload.size());
+        header.type = type;
+        header.checksum = payload_checksum(wal_format::checksum_kind::crc32c, payload);
+        encode(header, &bytes[end]);
+        std::ranges::copy(payload, &bytes[end + wal_format::frame_bytes]);
+        end += header.frame_size();
+    }
+    bool looks_torn()
+    {
+        error_code ec;
+        return detail::is_torn_write(*this, 0, ec);
+    }
+
+    std::uint64_t size(error_code&) const { return bytes.size(); }
+    void read_at(std::uint64_t offset, std::span<std::byte> to, error_code&) const
+    {
+        std::copy_n(&bytes[static_cast<std::size_t>(offset)], to.size(), to.begin());
+    }
+
+    std::vector<std::byte> bytes = std::vector<std::byte>(2048);
+    std::size_t end = 0;
+};
+
+} // namespace
+
+TEST_CASE("damaged tail: a flipped bit never looks torn, wherever the write ends")
+{
+    for (std::size_t record_bytes = 8; record_bytes <= 520; record_bytes += 8) {
+        last_write write(record_bytes);
+        std::vector<std::size_t> mistaken;
+        for (std::size_t at = 0; at != write.end; ++at) {
+            write.bytes[at] ^= std::byte{0x10};
+            if (write.looks_torn())
+                mistaken.push_back(at);
+            write.bytes[at] ^= std::byte{0x10};
+        }
+        CAPTURE(record_bytes, mistaken);
+        CHECK(mistaken.empty());
+    }
+}
+
+TEST_CASE("damaged tail: a sector that was not written looks torn")
+{
+    std::size_t const sector = GENERATE(0U, 512U);
+    for (std::size_t record_bytes = 400; record_bytes <= 896; record_bytes += 8) {
+        last_write write(record_bytes);
+        std::fill_n(&write.bytes[sector], 512, std::byte{});
+        CAPTURE(sector, record_bytes);
+        CHECK(write.looks_torn());
+    }
+}
