@@ -57,7 +57,8 @@ public:
     static error_code refusal(std::string& detail)
     {
         detail = "async_found_group did not finish in this directory, so it lacks the state; call "
-                 "it again, or delete the directory to start an empty group";
+                 "it again. If the group has run before, this member has lost its log instead: "
+                 "delete the directory, and let it join";
         return explained(asio::error::in_progress, "a founding that was interrupted");
     }
 
