@@ -36,6 +36,7 @@ struct shops {
                 if (bytes_waiting_max != 0)
                     group.consensus.bytes_waiting_max = bytes_waiting_max;
                 workflow_options o;
+                o.unique_keys = true;
                 o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
                 auto f = std::make_shared<member>(w, std::move(group), std::move(o));
                 f->add("remember", 1, remember);
