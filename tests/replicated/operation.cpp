@@ -181,7 +181,7 @@ TEST_CASE("operation: a member takes a snapshot on request, unless it has no gro
 {
     site s(3);
     auto const snapshot = [&](member_id on) {
-        return *s.wait(site::call([&](auto done) {
+        return *s.wait(site::call([&](auto const& done) {
                      s[on].async_snapshot(
                          [done](error_code ec, snapshot_info const&) { done(ec); });
                  })).ec;

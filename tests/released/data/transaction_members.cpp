@@ -94,7 +94,7 @@ asio::awaitable<void> end(asio::io_context& io, std::string directory)
         co_await all.transfer(order(this_member().self + 1, i), 100);
     co_await meet(directory, "ended", {});
 
-    long const moved = members * (decided + 100);
+    long const moved = static_cast<long>(members) * (decided + 100);
     auto const is_right = [&] {
         return all.a.in_doubt().empty() && all.b.in_doubt().empty() && all.a.state().held == 0 &&
                all.a.state().cents == 3000 - moved && all.b.state().cents == moved;
