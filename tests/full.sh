@@ -36,6 +36,7 @@ services world | metrics in Prometheus | tests/run.sh metrics/prometheus
 services snapshot | a task of Spark, whose processes are killed | examples/3_advanced/batch/spark.sh
 services snapshot | a task of MapReduce, whose processes are killed | examples/3_advanced/batch/mapreduce.sh
 services snapshot | snapshots in HDFS, whose processes are killed | examples/3_advanced/hdfs/hdfs.sh
+large | large test files, without sanitizers | tests/run.sh --label large
 examples | all examples that need no server | tests/run.sh --label example --without services
 examples | the order service's files for Kubernetes and systemd | tests/system/orders/validate.sh
 examples system | system tests that need no server | tests/run.sh --label system --without services
@@ -45,6 +46,7 @@ benchmarks | benchmarks, with tiny sizes | tests/run.sh --label benchmark
 bugs | planted bugs, at the recorded seeds | tests/evidence/bugs.sh replay
 bugs | planted bugs, searched anew | tests/evidence/bugs.sh search
 headers | headers: linked twice, without compiled engines, and their cost | tests/run.sh --label headers
+headers compilers | headers with the newest GCC and with libc++ | tests/headers/newest.sh
 packages | projects that use the package, a subdirectory, a copy or pkg-config | tests/run.sh --label packages
 packages | the vcpkg port | packaging/vcpkg/run.sh
 released | released programs and data | tests/released.sh
