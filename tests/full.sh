@@ -36,7 +36,7 @@ services world | metrics in Prometheus | tests/run.sh metrics/prometheus
 services snapshot | a task of Spark, whose processes are killed | examples/3_advanced/batch/spark.sh
 services snapshot | a task of MapReduce, whose processes are killed | examples/3_advanced/batch/mapreduce.sh
 services snapshot | snapshots in HDFS, whose processes are killed | examples/3_advanced/hdfs/hdfs.sh
-large | large test files, without sanitizers | tests/run.sh --label large
+large | large test files, with all their seeds | PERDURE_THOROUGH=1 tests/run.sh --label large
 examples | all examples that need no server | tests/run.sh --label example --without services
 examples | the order service's files for Kubernetes and systemd | tests/system/orders/validate.sh
 examples system | system tests that need no server | tests/run.sh --label system --without services
