@@ -47,7 +47,7 @@ inline std::string member_name(member_id id)
     return "member " + std::to_string(id);
 }
 
-/// What a member itself has said at the last look.
+/// The last report of a member about itself.
 struct contact {
     std::string address{};
     std::optional<admin::report> report{};
