@@ -10,6 +10,8 @@
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/tls.hpp>
+#include <perdure/workflow/work_pool.hpp>
+#include <perdure/workflow/worker.hpp>
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -307,7 +309,7 @@ TEST_CASE("tls: a role allows only its own id, and one that is not understood al
         CHECK(rights_of({role}, guest, false) == none);
     }
     for (auto const* const role :
-         {"perdure:", "perdure:clients", "perdure:member:", "perdure:member:x"})
+         {"perdure:", "perdure:worker", "perdure:clients", "perdure:member:", "perdure:member:x"})
         CHECK(rights_of({role}, guest, true) == none);
     CHECK(rights_of({"perdure:client", "perdure:operator"}, guest, true) == none);
 }
@@ -331,6 +333,59 @@ TEST_CASE("tls: a certificate with a role cannot be another member", "[replicate
     CHECK_THAT(both.said,
                Catch::Contains(calls ? "certificate of peer 2" : "certificate of peer 1"));
     CHECK_THAT(both.said, !Catch::Contains(": connected"));
+}
+
+namespace {
+
+long doubled(long n)
+{
+    return 2 * n;
+}
+
+} // namespace
+
+TEST_CASE("tls: a work pool needs a member's role, and its workers that or a worker's",
+          "[replicated][asio]")
+{
+    temporary_directory const files;
+    authority members(files.path(), "members");
+    auto const with = [&](std::string const& name, std::string const& role) {
+        return perdure::tls(members.member(name, role.empty() ? "" : "URI:perdure:" + role));
+    };
+    using codec = perdure::archive_command_codec<long>;
+    asio::io_context io(1);
+    auto const run_until = [&](auto reached) {
+        for (int i = 0; i != 24'000 && !reached(); ++i)
+            io.run_for(5ms);
+        REQUIRE(reached());
+    };
+
+    SECTION("the pool checks its workers")
+    {
+        std::string const own = GENERATE("", "member:3");
+        std::string const role = GENERATE("", "member:2", "worker", "client", "operator");
+        perdure::work_pool pool(io, {.listen = "127.0.0.1:0", .security = with("pool", own)});
+        pool.open();
+        perdure::worker worker(io, {.pool = pool.address(), .security = with("worker", role)});
+        worker.add("double", doubled);
+        worker.open();
+        std::optional<long> result;
+        pool.async_run("key", "double", codec::encode(21),
+                       [&](error_code, perdure::workflow_outcome const& o) {
+                           result = codec::decode(o.result);
+                       });
+        run_until([&] { return result || pool.status().refusal.ends_with("perdure:worker"); });
+        CHECK(result.value_or(0) == (role == "client" || role == "operator" ? 0 : 42));
+    }
+    SECTION("a worker checks its pool")
+    {
+        using perdure::detail::pool_security;
+        using enum perdure::detail::peer_rights;
+        CHECK(pool_security::rights_of({"perdure:member:2"}, false) == member);
+        for (auto const* const role : {"perdure:worker", "perdure:client", "perdure:member:x"})
+            CHECK(pool_security::rights_of({role}, false) == none);
+        CHECK(pool_security::rights_of({"perdure:worker", "perdure:client"}, true) == none);
+    }
 }
 
 TEST_CASE("tls: a renewed certificate needs no restart, and half a renewal changes nothing",

@@ -37,7 +37,7 @@ inline void draw(run const& r, cluster& c, perdure::workflow_options& o)
 inline void draw(run const& r, cluster&, perdure::work_pool_options& o)
 {
     // Not drawn: listen, because the service sets it.
-    // Not drawn: security, because the pool only passes it to its peer link.
+    // Not drawn: security, because the keys of TLS do not follow from the seed.
     r.draw("pool.silence_max", o.silence_max, {500ms, 10s});
     if (r.has("pool.name"))
         o.name = "scripts";
@@ -48,7 +48,7 @@ inline void draw(run const& r, cluster&, perdure::work_pool_options& o)
 inline void draw(run const& r, cluster&, perdure::worker_options& o)
 {
     // Not drawn: pool, other_pools, because the service sets them.
-    // Not drawn: security, because the worker only passes it to its peer link.
+    // Not drawn: security, because the keys of TLS do not follow from the seed.
     if (r.has("pool.name"))
         o.name = "scripts";
     r.draw("pool.silence_max", o.silence_max,

@@ -350,7 +350,8 @@ private:
  *
  *  A certificate can name one role, as a URI among its subject's alternative names:
  *
- *  - `perdure:member:3` may be only member 3. It may also act as an operator.
+ *  - `perdure:member:3` may be only member 3. It may also be an operator, a work_pool or a worker.
+ *  - `perdure:worker` may only be a worker of a work_pool.
  *  - `perdure:client` may only send commands and queries to a group.
  *  - `perdure:operator` may also use `perdure-ctl`, if replicated_options::remote_admin allows it.
  *

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORKFLOW_WORK_POOL_HPP
 #define PERDURE_WORKFLOW_WORK_POOL_HPP
 
+#include <perdure/replicated/detail/pool_security.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/workflow/detail/task_board.hpp>
 #include <perdure/workflow/steps.hpp>
@@ -66,7 +67,7 @@ public:
         o.cluster = pool_cluster(options_.name);
         o.welcomes_strangers = true;
         o.silence_max = options_.silence_max;
-        o.security = options_.security;
+        o.security = pool_security::around(options_.security);
         o.on_event = on_loop([this](peer_link_event const& e) {
             if (e.kind == peer_link_event_kind::disconnected && board_) {
                 board_->lose(e.peer);

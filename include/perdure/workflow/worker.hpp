@@ -67,7 +67,7 @@ public:
         o.cluster = pool_cluster(options_.name);
         o.peers = {{pool_member, options_.pool}};
         o.silence_max = options_.silence_max;
-        o.security = options_.security;
+        o.security = pool_security::around(options_.security);
         o.on_event = on_loop([this](peer_link_event const& e) {
             if (e.kind == peer_link_event_kind::connected)
                 run_on(executor_, on_loop([this] {

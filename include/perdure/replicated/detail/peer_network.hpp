@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/detail/peer_connection.hpp>
 #include <perdure/replicated/detail/peer_engine.hpp>
+#include <perdure/replicated/detail/pool_security.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/detail/any_address.hpp>
@@ -415,7 +416,9 @@ private:
         c->boot = g.boot;
         c->identity = g.identity;
         c->message_bytes_max = g.message_bytes_max;
-        c->rights = rights_of(certified_uris_of(c->stream), g.from, g.guest && c->peer == 0);
+        auto const uris = certified_uris_of(c->stream);
+        c->rights = is_of_pool() ? pool_security::rights_of(uris, c->peer == 0)
+                                 : rights_of(uris, g.from, g.guest && c->peer == 0);
         if (c->peer != 0)
             return answered(c, g, ec);
         auto const a = ec                   ? answer::other_version
@@ -438,6 +441,11 @@ private:
         if (a != answer::later && (ec || !g.guest || g.to != 0)) // That guest asks who is here.
             tell_refused(g, where, ec ? ec : error_of(a));
         return false;
+    }
+
+    bool is_of_pool() const
+    {
+        return dynamic_cast<pool_security const*>(options_.security.get()) != nullptr;
     }
 
     bool is_foreign(std::uint64_t identity) const noexcept
@@ -806,6 +814,8 @@ private:
         if (ec == errc::wrong_cluster)
             return g.cluster == options_.cluster ? same_name
                                                  : "it is of '" + std::string(g.cluster) + "'";
+        if (ec == errc::not_authentic && is_of_pool())
+            return std::string("the role in a certificate does not fit; ") + pool_security::rule;
         if (ec == errc::not_authentic)
             return "the role in the certificate of peer " +
                    std::to_string(g.answer == answer::other_role ? g.to : g.from) +
