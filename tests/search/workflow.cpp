@@ -135,9 +135,7 @@ private:
     {
         auto const number = out_.jobs.size();
         auto const set = number % deployed_.sets;
-        // In format 1, equal ids give equal keys.
-        auto const shares_id =
-            deployed_.sets == 2 && !began_in_format_1_ && run_.has("same_ids", 2);
+        auto const shares_id = deployed_.sets == 2 && run_.has("same_ids", 2);
         return out_.jobs.emplace_back(job{.number = static_cast<long>(number),
                                           .set = set,
                                           .id = text("job", shares_id ? number / 2 : number),

@@ -167,7 +167,8 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
     auto const self = is_changed ? changed_program : right_program;
     require(round >= 0, not_parked, j.id, " begins again");
     if (auto const seed = flow.random(); !out.enters(j, round, seed)) {
-        if (!all.empty() && !j.may_have_format_1) // Format 1 repeats the keys of the first one.
+        // In format 1, a member that lags may not know that any id is forgotten.
+        if (!all.empty() && !(j.may_have_format_1 && out.is_group))
             co_await flow(all.front().name, reborn_work, seed);
         co_return -1;
     }

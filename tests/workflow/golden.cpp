@@ -265,7 +265,7 @@ std::vector<workflow_command> commands_2()
     add(kind::rest, "", 1);
     for (auto& c : all) {
         c.format = 2;
-        c.kept = 2;
+        c.kept = c.what == kind::end || c.what == kind::terminate ? 2 : 0;
         c.ids_kept = 10;
         c.entry.type = 5;
         c.outcome.type = 7;
@@ -335,6 +335,26 @@ void write_2()
 TEST_CASE("workflow: commands have the same effect in all versions", "[workflow]")
 {
     CHECK(read(golden / "state") == state_after_commands());
+}
+
+TEST_CASE("workflow: releases read a probe of format 1 as a rest that has no effect", "[workflow]")
+{
+    using kind = workflow_command::kind;
+    using codec = archive_command_codec<workflow_command>;
+    auto const what = GENERATE(kind::probe, kind::present);
+    workflow_command const rest{
+        .what = kind::rest, .epoch = ~std::uint64_t{1}, .round = what == kind::probe ? 11U : 12U};
+    auto const bytes = codec::encode({.what = what, .epoch = 1});
+    CHECK(bytes == codec::encode(rest));
+    auto const probe = codec::decode(bytes).value_or(rest);
+    CHECK(probe.what == what);
+
+    workflow_journals journals;
+    journals.apply({.what = kind::lead});
+    auto const stored = archive_command_codec<workflow_journals>::encode(journals);
+    CHECK(journals.apply(rest).taken == 0);
+    CHECK(journals.apply(probe).taken == 1);
+    CHECK(archive_command_codec<workflow_journals>::encode(journals) == stored);
 }
 
 TEST_CASE("workflow: journals of releases go on", "[workflow][sim]")

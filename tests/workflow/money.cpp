@@ -6,6 +6,7 @@
 #include "support/catch.hpp"
 #include "workflow/shop.hpp"
 #include <perdure/simulation/cluster.hpp>
+#include <perdure/workflow/detail/runner_election.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/worker.hpp>
@@ -161,6 +162,23 @@ workflow<void> twice(steps& run, bool is_first)
     co_await run("note", did);
     if (is_first)
         co_await run.again(twice, false);
+}
+
+struct unsavable {
+    void serialize(auto&, unsigned) { throw std::runtime_error("it cannot be saved"); }
+};
+unsavable make_now()
+{
+    return {};
+}
+asio::awaitable<unsavable> make_later()
+{
+    co_return unsavable{};
+}
+workflow<void> making(steps& run, bool is_coroutine)
+{
+    auto const made = is_coroutine ? run("make", make_later) : run("make", make_now);
+    co_await made.undo_even_if_failed("unmake", did);
 }
 
 asio::awaitable<void> sign_and_wait(step_info info, std::string name)
@@ -547,6 +565,53 @@ TEST_CASE("workflow: objects in one group have their own keys, and run without t
     CHECK(s.leader() == leader);
 }
 
+TEST_CASE("workflow: it resumes if its process dies while the leader has closed its own",
+          "[workflow][sim]")
+{
+    auto const format = static_cast<std::uint8_t>(GENERATE(1, 2));
+    site s(3, {0, format, format, format});
+    auto const leader = s.leader();
+    auto runner = leader % 3 + 1, last = runner % 3 + 1;
+    s.at(leader).async_close([](error_code ec) { CHECK(!ec); });
+    s.start(plan::paying, 1000, "1", runner);
+    s.pass(5s);
+    if (s.at(runner).list().empty())
+        std::swap(runner, last);
+    s.restart(last); // It probes, and the runner answers.
+    s.pass(10s);
+    CHECK(books.paid == 100);
+    s.machines.crash(std::to_string(runner));
+    s.pass(10s);
+    CHECK(s.at(last).list().size() == 1);
+    CHECK(books.paid == 200);
+    CHECK(books.keys.size() == 1);
+    CHECK(s.owner(last).status().leader == leader);
+}
+
+TEST_CASE("workflow: members do not probe under a leader whose release cannot answer", "[workflow]")
+{
+    using election = detail::runner_election;
+    workflow_journals journals;
+    journals.apply({.what = workflow_command::kind::lead});
+    replicated_status const group{.self = 2, .leader = 1};
+    election e;
+    auto const at = [&](std::chrono::seconds time, bool is_recent) {
+        return e.step(group, journals, {.is_leader_recent = is_recent}, time_point() + time);
+    };
+    CHECK(at(0s, false) == election::action::none);
+    CHECK(at(10s, false) == election::action::none);
+    CHECK(at(20s, true) == election::action::probe);
+}
+
+TEST_CASE("workflow: a step whose result cannot be saved fails", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("making", 1, making); });
+    s.now()->async_start("1", making, GENERATE(false, true))(ignore);
+    s.machines.run_for(1s);
+    CHECK(s.result("1").error().starts_with("'make' failed: "));
+    CHECK(out->order == std::vector<std::string>{"unmake"});
+}
+
 TEST_CASE("workflow: a key gets a random part only if its id may have been used", "[workflow][sim]")
 {
     SECTION("by other workflows of the group")
@@ -583,6 +648,36 @@ TEST_CASE("workflow: a key gets a random part only if its id may have been used"
         CHECK(out->effects.size() == 2 * started);
         CHECK(out->effects.contains("1/note/0/1"));
     }
+    SECTION("by other workflows of the group, in format 1")
+    {
+        site s(3, {0, 1, 1, 1});
+        s.start(plan::once);
+        s.done(s.owner(2).async_start("1", order, plan::once, 0));
+        s.pass(1s);
+        CHECK(books.keys.size() == 2);
+    }
+    SECTION("by a workflow that release 0.2 may have forgotten")
+    {
+        site s(GENERATE(1U, 3U), {0, 1, 1, 1});
+        auto const has_plain_key = [&](std::string const& id) {
+            s.start(plan::once, 0, id);
+            s.result(5s, id);
+            return books.keys.contains(id + "/pay/0");
+        };
+        int const ended = GENERATE(3, 5); // The site keeps 4 results.
+        for (int i = 0; i != ended; ++i)
+            CHECK(has_plain_key(std::to_string(i)) == (s.size == 1 && i < 4));
+        for (member_id id = 1; id <= s.size; ++id) {
+            s.formats[id] = 2;
+            s.restart(id);
+        }
+        for (member_id id = 1; id <= s.size; ++id) { // Each member has drawn the same conclusion.
+            if (s.size != 1)
+                s.hand_over();
+            s.pass(3s);
+            CHECK(has_plain_key("new " + std::to_string(id)) == (ended == 3));
+        }
+    }
 }
 
 TEST_CASE("workflow: journals get format 2 when all members have it, and keep their keys",
@@ -590,6 +685,9 @@ TEST_CASE("workflow: journals get format 2 when all members have it, and keep th
 {
     site s(GENERATE(1U, 3U), {0, 1, 1, 1});
     s.start(plan::paying, 1000);
+    s.pass(1s);
+    auto const keys = books.keys;
+    REQUIRE(keys.size() == 1);
     for (member_id id = 1; id <= s.size; ++id) {
         s.done(s.at(1).async_terminate("none", ""));
         CHECK(s.error == errc::unsupported_version);
@@ -600,7 +698,7 @@ TEST_CASE("workflow: journals get format 2 when all members have it, and keep th
     if (s.size != 1)
         s.hand_over();
     s.pass(3s);
-    CHECK(books.keys == std::set<std::string>{"1/pay/0"});
+    CHECK(books.keys == keys);
     CHECK(s.done(s.at().async_terminate("1", "")));
     for (int i = 0; i != 20; ++i) // Until there are snapshots.
         s.start(plan::nightly, 0, "night " + std::to_string(i));

@@ -106,7 +106,9 @@ struct workflow_journal {
     std::int64_t begun = 0;                ///< When it began, in nanoseconds since 1970.
     std::vector<std::byte> arguments{};    ///< An archive of its arguments.
     std::vector<workflow_entry> entries{}; ///< The events since it began.
-    std::uint32_t round = 0; ///< How often it has restarted by continue-as-new; see steps::again.
+    /// Counts its restarts by continue-as-new; see steps::again. A workflow that needs unique keys
+    /// in format 1 counts from a random number, because every release puts the round into its keys.
+    std::uint32_t round = 0;
     /// How many processes have resumed it since one of its steps last ended. Format 2 does not
     /// raise it: see workflow_journals::fruitless.
     std::uint32_t fruitless = 0;
@@ -167,8 +169,8 @@ struct workflow_command {
         attempt = 8,
         change = 9, ///< Changes a state beside the journals. With an id, the step `entry` does it.
         terminate = 10, ///< Format 2: an operator ends the workflow with `outcome`.
-        probe = 11,     ///< Format 2: a member asks whether any process runs the workflows.
-        present = 12,   ///< Format 2: the process that runs them answers.
+        probe = 11,     ///< A member asks whether any process runs the workflows.
+        present = 12,   ///< The process that runs them answers.
         take_over = 13, ///< Format 2: as lead, but only if `epoch` is vacant.
     };
     kind what = kind::add;      ///< Decides which of the fields below are used.
@@ -177,7 +179,9 @@ struct workflow_command {
     workflow_entry entry{};     ///< For add, attempt and change.
     workflow_change change{};   ///< For change.
     workflow_outcome outcome{}; ///< For end.
-    std::uint64_t kept = 0;     ///< For end: how many outcomes to remember.
+    /// For end and terminate: how many outcomes to remember. A command that upgrades the journals
+    /// has it too.
+    std::uint64_t kept = 0;
     /// For again: how many signals of each name the workflow has consumed.
     std::map<std::string, std::uint32_t> heard{};
     /// The epoch of the process that runs the workflows. Commands that only this process may give
@@ -197,22 +201,39 @@ struct workflow_command {
     /// Saves or loads it.
     void serialize(auto& archive, unsigned)
     {
-        constexpr unsigned flag = 0x80; // Marks format 2.
-        auto tag =
-            static_cast<std::uint8_t>(static_cast<unsigned>(what) | (format == 1 ? 0 : flag));
-        archive& tag& id& epoch& round;
+        constexpr unsigned format_flag = 0x80, kept_flag = 0x40;
+        auto const has_outcome = [this] { return what == kind::end || what == kind::terminate; };
+        auto const is_probing = [](std::uint32_t number) {
+            return number == static_cast<unsigned>(kind::probe) ||
+                   number == static_cast<unsigned>(kind::present);
+        };
+        auto tag = static_cast<std::uint8_t>(what);
+        auto stored_epoch = epoch;
+        auto stored_round = round;
+        if (format != 1) {
+            tag |= format_flag;
+            if (kept != 0 && !has_outcome())
+                tag |= kept_flag;
+        } else if (is_probing(tag)) { // Older releases ignore the rest of an impossible epoch.
+            stored_round = std::exchange(tag, static_cast<std::uint8_t>(kind::rest));
+            stored_epoch = ~epoch;
+        }
+        archive& tag& id& stored_epoch& stored_round;
         if constexpr (std::remove_reference_t<decltype(archive)>::is_loading::value) {
-            what = static_cast<kind>(tag & ~flag);
-            format = (tag & flag) == 0 ? 1 : 2;
+            bool const probes =
+                tag == static_cast<unsigned>(kind::rest) && is_probing(stored_round);
+            what = static_cast<kind>(probes ? stored_round : tag & ~(format_flag | kept_flag));
+            format = (tag & format_flag) == 0 ? 1 : 2;
+            epoch = probes ? ~stored_epoch : stored_epoch;
+            round = probes ? 0 : stored_round;
         }
         bool const has_journal = what == kind::begin || what == kind::again;
         bool const has_entry = what == kind::add || what == kind::attempt || what == kind::change;
-        bool const has_outcome = what == kind::end || what == kind::terminate;
         if (has_journal)
             archive& journal;
         if (has_entry)
             archive& entry;
-        if (has_outcome)
+        if (has_outcome())
             archive& outcome& kept;
         if (what == kind::again)
             archive& heard;
@@ -226,8 +247,10 @@ struct workflow_command {
             journal.serialize_format_2(archive);
         if (has_entry)
             archive& entry.type;
-        if (has_outcome)
+        if (has_outcome())
             archive& outcome.type& ids_kept& received;
+        if ((tag & kept_flag) != 0)
+            archive& kept;
     }
 };
 
@@ -249,7 +272,7 @@ public:
     {
         using kind = workflow_command::kind;
         if (c.format > format_)
-            upgrade();
+            upgrade(c.kept);
         auto const at = living_.find(c.id);
         if (!takes(c, at))
             return {};
@@ -300,7 +323,15 @@ public:
     {
         return living_.contains(id) || ended_.contains(id) || ended_ids_.may_have_forgotten() ||
                ended_ids_.contains(hash(id)) ||
-               living_.contains(std::string(detail::ended_ids_journal));
+               living_.contains(std::string(detail::ended_ids_journal)) || may_have_lost_ids(0);
+    }
+    /// Whether journals of format 1 may have forgotten an id with its result, as release 0.2 did.
+    /// That happens only once they hold all the results that they may.
+    /// @param results_kept  see workflow_options; 0: it is not known
+    bool may_have_lost_ids(std::uint64_t results_kept) const noexcept
+    {
+        return format_ == 1 && (order_.size() >= usual_results_kept ||
+                                (results_kept != 0 && order_.size() >= results_kept));
     }
 
     /// The journals of live workflows, by id.
@@ -325,7 +356,7 @@ public:
     std::uint8_t format() const noexcept { return format_; }
     /// Whether the process that ran the workflows has stopped, or has not answered a probe.
     bool is_vacant() const noexcept { return rested_ || probed_; }
-    /// Whether a member waits for the answer to a probe.
+    /// Whether a member waits for the answer to a probe. A snapshot of format 1 forgets that.
     bool is_probed() const noexcept { return probed_; }
     /// The epochs whose processes may still run attempts. Format 1 does not record them.
     std::set<std::uint64_t> const& active_epochs() const noexcept { return active_; }
@@ -366,6 +397,7 @@ private:
     static constexpr std::size_t changes_kept = 65'536;
     static constexpr std::size_t deaths_kept = 16;
     static constexpr std::uint64_t signal_keys_kept = 1'000'000;
+    static constexpr std::size_t usual_results_kept = 10'000; ///< The default of older releases.
 
     static std::uint64_t hash(std::string const& text) { return xxh3_64(text.data(), text.size()); }
     static std::uint64_t hash_of_key(workflow_journal const& j, workflow_entry const& signal)
@@ -374,9 +406,12 @@ private:
                     signal.name + signal.error);
     }
 
-    void upgrade()
+    void upgrade(std::uint64_t results_kept)
     {
+        if (may_have_lost_ids(results_kept))
+            ended_ids_.forget_old();
         format_ = 2;
+        probed_ = false; // Format 1 does not store it, so members may differ.
         if (!rested_)
             active_.insert(epoch_);
         auto const ids = living_.extract(std::string(detail::ended_ids_journal));
@@ -405,6 +440,8 @@ private:
             j.unique_keys = false;
             for (auto& e : j.entries)
                 e.type = 0;
+        } else {
+            j.round = 0; // Its sender may have expected format 1.
         }
         j.unique_keys |= needs_unique_keys && format_ != 1;
         return j;

@@ -81,7 +81,7 @@ struct workflow_options {
     std::chrono::milliseconds stop_timeout{30'000};
     /// Adds a random number of each new workflow to the keys of its steps. Set it if several
     /// directories or groups use the same ids with one service. Without it, only a workflow whose
-    /// id may have been used before in this directory or group gets the number.
+    /// id may also be that of another one in this directory or group gets the number.
     bool unique_keys = false;
     /// The newest format of journals that this program reads and writes: 1 or 2. Keep 1 while you
     /// may go back to an older release. A group uses 2 once all its members do.

@@ -295,10 +295,15 @@ void spawn_step(asio::any_io_executor const& on, Made made, attempt_ptr const& a
     auto const end = [a](std::exception_ptr const& e, auto const&... r) {
         if (e)
             return end_failed(a, e);
-        if constexpr (sizeof...(r) == 0)
-            a->end({});
-        else
-            a->end({.result = to_archive(r...)});
+        workflow_entry done;
+        if constexpr (sizeof...(r) != 0) {
+            try {
+                done.result = to_archive(r...);
+            } catch (...) { // The user's `serialize` may throw.
+                return end_failed(a, std::current_exception());
+            }
+        }
+        a->end(std::move(done));
     };
     asio::co_spawn(on, std::move(made), asio::bind_cancellation_slot(a->stop.slot(), end));
 }

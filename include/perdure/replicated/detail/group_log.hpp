@@ -186,6 +186,8 @@ public:
         return s;
     }
 
+    bool is_recent(member_id who) const override { return forms_.is_recent(who); }
+
     // -- opening
 
     void open(durable_report& report, done_function done) override

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -77,6 +78,8 @@ public:
         if (!reads || !uses)
             return;
         connected_[from] = std::move(*reads);
+        if (in.remaining() != 0) // Its group follows.
+            recent_.insert(from);
         if (silent_member_)
             return;
         // A member uses an apply_version only once all members know it. So one witness is enough.
@@ -106,7 +109,13 @@ public:
         silent_member_ = true;
         use(first_forms());
     }
-    void disconnected(member_id who) { connected_.erase(who); }
+    void disconnected(member_id who)
+    {
+        connected_.erase(who);
+        recent_.erase(who);
+    }
+    /// Whether a connected member runs a release after 0.3.
+    bool is_recent(member_id who) const { return recent_.contains(who); }
 
     /// Negotiates with `members`, which is the whole group. @returns whether the file is outdated.
     bool look(std::vector<configured_member> const& members)
@@ -211,6 +220,7 @@ private:
     bool written_ = true;
     bool silent_member_ = false;                   ///< See hear_nothing().
     std::map<member_id, command_forms> connected_; ///< The versions that each member reads.
+    std::set<member_id> recent_;
 };
 
 } // namespace perdure::detail

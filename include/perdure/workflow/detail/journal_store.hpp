@@ -44,6 +44,7 @@ public:
     void on_change(std::function<void(error_code)> f) { engine_->on_change(std::move(f)); }
     void when_current(std::function<void(error_code)> f) { engine_->when_current(std::move(f)); }
     replicated_status status() const { return group_->status(); }
+    bool is_recent(member_id who) const { return group_->is_recent(who); }
     /// Whether the group continues without these journals.
     bool is_beside() const noexcept { return is_beside_; }
 

@@ -20,18 +20,25 @@ namespace perdure::detail {
  * leader may not have them open, so another member takes them if they stay vacant.
  *
  * A process that dies leaves no notice. So members probe when the leader or the reachable members
- * have changed.
+ * have changed. Releases up to 0.3 answer no probe, but they run the workflows only while they lead.
+ * So members do not probe under such a leader.
  */
 class runner_election {
 public:
     enum class action : std::uint8_t { none, resign, lead, probe, take_over };
 
-    /// `runs`: this member runs the workflows.
-    action step(replicated_status const& group, workflow_journals const& journals, bool runs,
-                time_point now)
+    struct local_view {
+        bool runs = false;              ///< This member runs the workflows.
+        bool is_leader_recent = false;  ///< Another member leads, with a release after 0.3.
+        std::uint64_t replacements = 0; ///< See workflow_state.
+    };
+
+    action step(replicated_status const& group, workflow_journals const& journals,
+                local_view const& here, time_point now)
     {
         bool const leads = group.leader == group.self;
-        std::vector<member_id> view{group.leader};
+        // Journals of format 1 forget a probe when they are upgraded or replaced.
+        std::vector<std::uint64_t> view{journals.format(), here.replacements, group.leader};
         auto patience = std::chrono::milliseconds(2000);
         for (auto const& m : group.members) {
             if (m.reachable)
@@ -41,11 +48,13 @@ public:
         }
         if (std::exchange(view_, view) != view)
             probe_at_ = now + patience;
-        if (std::exchange(epoch_, journals.epoch()) != journals.epoch() || !journals.is_vacant())
+        // Without a leader, this member may have missed the answer to a probe.
+        if (std::exchange(epoch_, journals.epoch()) != journals.epoch() || !journals.is_vacant() ||
+            group.leader == 0)
             vacant_since_ = now;
 
         bool const led = std::exchange(has_led_, leads);
-        if (runs)
+        if (here.runs)
             return group.leader == 0 || (led && !leads) ? action::resign : action::none;
         if (leads)
             return action::lead;
@@ -56,7 +65,7 @@ public:
             return journals.format() == 1 ? action::lead : action::take_over;
         }
         vacant_since_ = vacant_since_.value_or(now);
-        if (now < probe_at_ || journals.format() == 1)
+        if (now < probe_at_ || (journals.format() == 1 && !here.is_leader_recent))
             return action::none;
         probe_at_ = (time_point::max)();
         return action::probe;
@@ -66,7 +75,7 @@ public:
     void probe_again(time_point now) { probe_at_ = now + std::chrono::seconds(2); }
 
 private:
-    std::vector<member_id> view_; ///< The leader, and the reachable members.
+    std::vector<std::uint64_t> view_; ///< Each change of it causes a probe.
     std::uint64_t epoch_ = 0;
     std::optional<time_point> vacant_since_;
     time_point probe_at_ = (time_point::max)();

@@ -52,6 +52,7 @@ public:
         program_->home->executor = executor_;
         program_->format = options_.format;
         program_->unique_keys = options_.unique_keys;
+        program_->results_kept = options_.results_kept;
         journals_ = make_journals(types_of_workflows(program_));
     }
 
@@ -156,6 +157,9 @@ public:
                                      false);
         if (!refusal() && state().format() == 1 && old_ids_.updated(state()).contains(id))
             return who->complete_all({}, false);
+        if (!refusal() &&
+            journals_->state().needs_unique_round()) // It leaves room for 2^30 rounds.
+            journal->round = static_cast<std::uint32_t>(world_.entropy() >> 33) + (1U << 30);
         request({.what = kind::begin, .id = std::move(id), .journal = std::move(*journal)},
                 [this, who](error_code ec, workflow_applied const& a) {
                     if (a.taken != 0)
@@ -374,8 +378,12 @@ private:
         if (!has_core())
             return;
         using action = runner_election::action;
-        auto const next =
-            election_.step(journals_->status(), state(), core_->runs_workflows(), world_.now());
+        auto const group = journals_->status();
+        auto const next = election_.step(group, state(),
+                                         {.runs = core_->runs_workflows(),
+                                          .is_leader_recent = journals_->is_recent(group.leader),
+                                          .replacements = journals_->state().replacements()},
+                                         world_.now());
         if (next == action::resign) {
             input([](workflow_core& core) { core.resign(); });
             run_later();
@@ -476,9 +484,9 @@ private:
     void submit(workflow_command&& c, write_handler f)
     {
         c.format = state().format();
-        c.kept = options_.results_kept;
-        c.ids_kept = options_.ids_kept;
         bool const is_end = c.what == kind::end;
+        c.kept = is_end || c.what == kind::terminate ? options_.results_kept : 0;
+        c.ids_kept = options_.ids_kept;
         ending_ += is_end;
         if (is_end && c.format == 1) // It may forget only the results whose ids are written.
             c.kept = state().order().size() + ending_ -

@@ -47,6 +47,15 @@ public:
     std::uint64_t replacements() const noexcept { return replacements_; }
     workflow_program const& program() const noexcept { return *program_; }
 
+    /// Whether a new workflow of format 1 needs unique keys. Its sender decides, because members
+    /// with older releases cannot. It may not have seen the latest ids, so it does not compare them.
+    bool needs_unique_round() const
+    {
+        return journals.format() == 1 &&
+               (program_->unique_keys || journals.may_have_lost_ids(program_->results_kept) ||
+                any_other([](workflow_journals const&) { return true; }));
+    }
+
     /// `digest`: of the result, if it is a change.
     workflow_applied apply(workflow_command const& c, std::uint64_t& digest)
     {
@@ -139,13 +148,20 @@ private:
     /// log, so all members give the same answer.
     bool is_shared(std::string const& id) const
     {
-        auto const may_have_had = [&](any_state const& state) {
+        return any_other([&](workflow_journals const& other) { return other.may_have_had(id); });
+    }
+
+    /// Whether `f` is true for other journals of the group.
+    template <class F>
+    bool any_other(F const& f) const
+    {
+        auto const fits = [&](any_state const& state) {
             auto const* const other = dynamic_cast<workflow_state const*>(&state);
-            return other && other != this && other->journals.may_have_had(id);
+            return other && other != this && f(other->journals);
         };
         any_state const& first = host ? *host : *this;
-        return may_have_had(first) || std::ranges::any_of(first.beside, [&](auto const& named) {
-                   return may_have_had(*named.second);
+        return fits(first) || std::ranges::any_of(first.beside, [&](auto const& named) {
+                   return fits(*named.second);
                });
     }
 
@@ -189,14 +205,15 @@ public:
     {
         using kind = workflow_command::kind;
         format_ = (std::max)(this->command->format, readers ? readers->apply : program->format);
-        if (format_ == 1 && this->command->what >= kind::terminate)
+        if (format_ == 1 &&
+            (this->command->what == kind::terminate || this->command->what == kind::take_over))
             throw boost::system::system_error(make_error_code(errc::unsupported_version),
                                               "the journals have format 1");
         bool const converts = readers && this->command->what == kind::change;
         if (format_ == this->command->format && !converts)
             return Command::append_to(record, readers, version);
         auto written = *this->command;
-        written.format = format_;
+        set_format(written, format_, *program);
         if (converts)
             program->write_for(written.change, *readers);
         auto const bytes = workflow_codec::encode(written);
@@ -205,9 +222,10 @@ public:
     void apply(any_state& s, std::uint8_t /*version*/) override
     {
         digest_ = 0;
+        auto& state = static_cast<workflow_state&>(s);
         if (auto const written = std::exchange(format_, std::uint8_t{0}); written != 0)
-            this->command->format = written;
-        std::get<1>(this->result) = static_cast<workflow_state&>(s).apply(*this->command, digest_);
+            set_format(*this->command, written, state.program());
+        std::get<1>(this->result) = state.apply(*this->command, digest_);
     }
     plain_result plain() const override { return {.number = digest_}; }
 
@@ -215,6 +233,12 @@ public:
     workflow_program const* program = nullptr;
 
 private:
+    static void set_format(workflow_command& c, std::uint8_t format, workflow_program const& sender)
+    {
+        if (std::exchange(c.format, format) != format) // It may upgrade the journals.
+            c.kept = sender.results_kept;
+    }
+
     std::uint64_t digest_ = 0;
     mutable std::uint8_t format_ = 0; ///< The format that append_to() chose; 0 if it was decoded.
 };
