@@ -202,6 +202,7 @@ void durable_operations(durable<account, long>& state)
     TRY(state.async_execute(1L, token));
     TRY(state.async_execute_once("key", 1L, token));
     TRY(state.async_query(&account::balance, token));
+    TRY(state.async_changed(1, token));
 }
 
 // Tries replicated/replicated.hpp replicated/group_member.hpp replicated/found_group.hpp
@@ -261,6 +262,7 @@ void standby_operations(standby<account, long>& second)
     TRY(second.async_open(token));
     TRY(second.async_promote(token));
     TRY(second.async_reach(1, token));
+    TRY(second.async_changed(1, token));
     TRY(second.async_close(token));
 }
 

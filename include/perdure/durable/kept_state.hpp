@@ -5,10 +5,12 @@
 #define PERDURE_DURABLE_KEPT_STATE_HPP
 
 #include <perdure/durable/commands.hpp>
+#include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_query.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/options.hpp>
+#include <perdure/wal/position.hpp>
 #include <perdure/world/detail/initiation.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -72,6 +74,33 @@ public:
                                                      std::forward<Token>(token)))>();
         return detail::query(this->engine(), &value_of, std::forward<F>(f),
                              std::forward<Token>(token));
+    }
+
+    /** Watches the state: waits until it has changed after the position `since`, and gives its
+     *  position. Pass the last result, or 0 at first.
+     *
+     *      for (perdure::position seen = 0;;) {
+     *          seen = co_await shop.async_changed(seen);
+     *          show(shop.state());
+     *      }
+     *
+     *  You miss no change, but one completion stands for all changes so far. So a slow caller costs
+     *  no memory and delays no command. Each applied command of this state is a change, even if
+     *  `apply` did nothing, and so is a loaded snapshot. Positions are those of basic_durable::applied
+     *  and replicated_status::applied. They mean the same after a restart, and on all members.
+     *
+     *  It waits while the state opens or takes in a snapshot. A close reports the last changes first.
+     *
+     *  @par Completion signature        void(error_code, position)
+     *  @par Errors                      closed: not open. log_failed, apply_threw, or the error that
+     *                                   has stopped this member.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and loses nothing.
+     *  @par Complexity                  a batch of commands is linear in the callers that wait.
+     */
+    template <asio::completion_token_for<void(error_code, position)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_changed(position since, Token&& token = {})
+    {
+        return detail::wait_for_change(this->engine(), since, std::forward<Token>(token));
     }
 
     /** Waits for the operations in flight, and closes the log, so that the next opening is quick.

@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_STANDBY_HPP
 #define PERDURE_STANDBY_STANDBY_HPP
 
+#include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/replicated/coordination_lease.hpp>
@@ -140,6 +141,24 @@ public:
         return detail::ask<>(
             engine_, [at](engine& e, auto who) { e.reach(at, std::move(who)); },
             std::forward<Token>(token));
+    }
+
+    /** Watches the copy, as basic_kept_state::async_changed does. Pass the last result, or 0 at
+     *  first.
+     *
+     *  Unlike `copy->async_changed`, it continues when the standby replaces its copy, which counts as
+     *  a change. It continues after a promotion too. A new copy may have fewer commands, but the
+     *  result always grows. So it may exceed the copy's position, and is valid only for this object.
+     *
+     *  @par Completion signature        void(error_code, position)
+     *  @par Errors                      closed, or the error that has stopped this standby. After a
+     *                                   promotion, as basic_kept_state::async_changed.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and loses nothing.
+     */
+    template <asio::completion_token_for<void(error_code, position)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_changed(position since, Token&& token = {})
+    {
+        return detail::wait_for_change(engine_.shared(), since, std::forward<Token>(token));
     }
 
     /** Stops following, and closes its log, so that the next opening is quick.

@@ -126,6 +126,23 @@ public:
         detail::post_waiters(std::move(waiters));
     }
 
+    /// Completes those for which is_due(data) is true. The others keep their order. Linear in the queue's size.
+    template <std::predicate<Data&> IsDue>
+    void complete_if(IsDue is_due, error_code ec, Results const&... results)
+    {
+        auto& all = state_->waiters;
+        detail::waiting_list due;
+        for (auto* next = all.front(); next;) {
+            waiter& w = *typed(std::exchange(next, all.next(*next)));
+            if (!is_due(w.data))
+                continue;
+            w.result = {ec, results...};
+            all.remove(w);
+            due.push_back(w);
+        }
+        detail::post_waiters(std::move(due));
+    }
+
     /// All complete with operation_aborted.
     void cancel_all() { state_->abort_all(); }
 

@@ -87,10 +87,10 @@ public:
     /// The state before the first command.
     void clear()
     {
+        reached_ = complete_ = 0;
         take(*new_states(types_));
         coming_ = nullptr;
         sessions_ = {};
-        reached_ = complete_ = 0;
     }
 
     /// Loads a snapshot's contents, which end before `next`.
@@ -206,6 +206,7 @@ private:
         any_state& all = coming_ ? *coming_ : *value_;
         any_state& state = command.state ? *all.beside.at(command.state->first) : all;
         state.used = true;
+        state.changed_at = reached_;
         return state;
     }
 
@@ -214,9 +215,11 @@ private:
     {
         BOOST_ASSERT(&others != value_.get());
         value_->take(others);
+        value_->changed_at = reached_;
         for (auto& [name, state] : value_->beside) {
             state->take(*others.beside.at(name));
             state->used = others.beside.at(name)->used;
+            state->changed_at = reached_;
         }
     }
 

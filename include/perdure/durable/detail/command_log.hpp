@@ -136,6 +136,8 @@ public:
     virtual wal_counters counters() const = 0;
     /// Whether it waits for space on this disk.
     virtual bool is_full() const = 0;
+    /// Whether it takes no more records, although it has not called stopped().
+    virtual bool has_failed() const { return false; }
 };
 
 } // namespace perdure::detail

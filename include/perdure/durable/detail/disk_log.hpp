@@ -87,6 +87,7 @@ public:
     wal_format::log_id id() const override { return records_->id(); }
     wal_counters counters() const override { return records_->counters(); }
     bool is_full() const override { return records_->is_full(); }
+    bool has_failed() const override { return records_->has_failed(); }
 
     // -- opening
 

@@ -53,6 +53,8 @@ public:
     virtual void stop_waiting_for_space() {}
     /// Whether it waits for space.
     virtual bool is_full() const { return false; }
+    /// Whether it has failed for good.
+    virtual bool has_failed() const { return false; }
 
     /// Null for a log of the program's own.
     virtual basic_wal<any_world>* wal() noexcept { return nullptr; }
@@ -160,6 +162,7 @@ public:
     void close(done_function f) override { engine().close(std::move(f), engine().executor()); }
     void stop_waiting_for_space() override { engine().stop_waiting_for_space(); }
     bool is_full() const override { return engine().is_full(); }
+    bool has_failed() const override { return engine().failure().failed(); }
 
     basic_wal<World>& log() noexcept { return log_; }
     basic_wal<any_world>* wal() noexcept override

@@ -8,6 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
+#include <perdure/wal/position.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -50,6 +51,8 @@ public:
     /// For a named state: it has received a command. Until then it is not saved, so a program
     /// without it can still load the snapshot.
     bool used = false;
+    /// The position of its last command, or of the snapshot that has replaced it since.
+    position changed_at = 0;
 
     virtual void save(portable_oarchive&) const = 0; ///< As a whole. May throw.
     /// Replaces the state with the contents of an archive of this or an older version. May throw.

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_ENGINE_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_ENGINE_HPP
 
+#include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/record.hpp>
@@ -37,7 +38,7 @@ class durable_snapshots;
  * document these. Its log is a disk, a disk with standbys, or a group. It takes ownership of the
  * handlers, which arrive as waiters.
  */
-class state_engine {
+class state_engine : public change_source {
 public:
     virtual ~state_engine() = default;
 
@@ -58,7 +59,6 @@ public:
                 other->tell_change(ec);
     }
 
-    virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual void open(arriving<durable_report>&) = 0;
     /// The waiter and the command are the same object.
     virtual void execute(waiting_operation&, any_command&, client_command const* from) = 0;

@@ -95,6 +95,22 @@ public:
             parts_.snapshots->share_nothing();
     }
 
+    state_news news() override
+    {
+        if (has_ended())
+            return {.end = asio::error::operation_aborted};
+        auto const& life = core_.life();
+        if (life.is(phase::opening))
+            return {};
+        // After a failure the state may be half changed, or differ from that of the group.
+        if (!has_opened_ || (life.failure() && life.failure() != errc::closed))
+            return {.end = life.refusal()};
+        auto end = core_.is_running() ? core_.halted() : life.refusal();
+        if (!end && core_.requests() == 0 && log()->has_failed())
+            end = errc::log_failed;
+        return {whole(), state().changed_at, shown(), end};
+    }
+
     // -- the life cycle
 
     void open(arriving<durable_report>& who) override
@@ -146,6 +162,7 @@ public:
         for (auto const& f : std::exchange(flushes_, {}))
             f({});
         tell_beside(asio::error::operation_aborted);
+        tell_watchers();
     }
 
     // -- named states
@@ -218,8 +235,10 @@ public:
         if (request.refused) {
             command.conclude(ec);
             // Callers complete in order, unless earlier ones wait for other machines.
-            if (core_.requests() == 0 || log()->waits_for_others())
-                return post_waiter(who);
+            if (core_.requests() == 0 || log()->waits_for_others()) {
+                post_waiter(who);
+                return tell_watchers(); // The log may have failed while it was idle.
+            }
         }
         callers_->waiters.push_back(who);
         core_.submit(request);
@@ -296,6 +315,7 @@ private:
     {
         auto const& report = opening_.report();
         core_.on_opened(applied(), whole());
+        has_opened_ = true;
         openers_.complete_all({}, report);
         // The next opening would meet a skipped command again, and a fallback would meet the gap.
         if (core_.may_save() && (saver_.schedule().log_is_long() || report.commands_skipped != 0 ||
@@ -315,6 +335,7 @@ private:
             core_.life().not_opened();
             openers_.complete_all(opening_error(ec, options().directory, report.log, report.detail),
                                   report);
+            tell_watchers();
             closers_.complete_all(errc::closed);
             tell_change(errc::closed);
         });
@@ -419,6 +440,7 @@ private:
             }
         }
         post(completed);
+        tell_watchers();
         PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);
         return false;
     }
@@ -544,6 +566,7 @@ private:
         case kind::close:
             return release([this](error_code ec) {
                 core_.life().closed();
+                tell_watchers();
                 closers_.complete_all(ec);
             });
         default:
@@ -584,6 +607,7 @@ private:
     state_opening<World> opening_{world_, parts_, *this};
     state_saver<state_runner, World> saver_{world_, parts_, core_};
     bool asked_to_open_ = false; ///< By open(). Named states only join.
+    bool has_opened_ = false;
     bool following_ = false;
 
     std::shared_ptr<waiting_state> callers_;

@@ -76,6 +76,22 @@ public:
     }
     void snapshot(arriving<snapshot_info>& who) override { group_->snapshot(who); }
 
+    state_news news() override
+    {
+        if (is_abandoned_)
+            return {.end = asio::error::operation_aborted};
+        auto all = group_->news();
+        all.changed_at = last_change_.value_or(state().changed_at);
+        if (last_change_)
+            all.end = errc::closed;
+        return all;
+    }
+    void watch(std::function<void()> look) override
+    {
+        group_->watch(look);
+        state_engine::watch(std::move(look));
+    }
+
     /// Closes only this state. The group continues.
     void close(arriving<>& who) override
     {
@@ -84,9 +100,14 @@ public:
             return waits->complete_all(errc::closed);
         tell_change(errc::closed);                  // A listener may submit a last command.
         auto const both = std::make_shared<int>(2); // One for the commands, one for the reads.
-        auto const done = [waits, both](error_code) {
-            if (--*both == 0)
-                waits->complete_all({});
+        auto const done = [weak = weak_from_this(), waits, both](error_code) {
+            if (--*both != 0)
+                return;
+            if (auto const self = weak.lock()) {
+                self->last_change_ = self->state().changed_at;
+                self->tell_watchers();
+            }
+            waits->complete_all({});
         };
         when_answered(done);
         questions_.empty() ? done({}) : when_current(done);
@@ -96,7 +117,8 @@ public:
     void abandon() override
     {
         changed_ = nullptr;
-        closed_ = true;
+        closed_ = is_abandoned_ = true;
+        tell_watchers();
         group_->leave(*type_);
         for (auto const& [number, f] : std::exchange(questions_, {}))
             f(asio::error::operation_aborted);
@@ -141,6 +163,8 @@ private:
     std::shared_ptr<state_engine> group_;
     named_types const* type_ = nullptr;
     bool closed_ = false;
+    bool is_abandoned_ = false;
+    std::optional<position> last_change_; ///< Before its close ended. The group continues to change it.
     std::uint64_t last_question_ = 0;
     question_map questions_; ///< They may refer to the owner, so they end with it.
 };

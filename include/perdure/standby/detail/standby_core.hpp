@@ -146,6 +146,8 @@ public:
 
     // -- status
 
+    life_cycle const& life() const noexcept { return life_; }
+    bool is_promoted() const noexcept { return role_ == role::primary; }
     /// Whether it was opened, and has not begun to close.
     bool is_active() const noexcept { return !life_.is(phase::initial) && !stopped_by_; }
     /// The error for callers that still wait when it closes.

@@ -16,11 +16,10 @@
 namespace perdure::detail {
 
 /// The engine of basic_standby, whose functions have the same names and document these.
-class standby_engine {
+class standby_engine : public change_source {
 public:
     virtual ~standby_engine() = default;
 
-    virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual void open(waiting<standby_report>) = 0;
     /// 0: one more than the highest that is known.
     virtual void promote(std::uint64_t number, waiting<primary_epoch>) = 0;

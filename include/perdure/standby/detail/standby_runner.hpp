@@ -4,6 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_STANDBY_RUNNER_HPP
 #define PERDURE_STANDBY_DETAIL_STANDBY_RUNNER_HPP
 
+#include <perdure/detail/life_cycle.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -92,6 +93,30 @@ public:
             reaching_.emplace(at, std::move(who));
     }
 
+    state_news news() override
+    {
+        auto const& life = core_.life();
+        if (life.is(life_cycle::phase::initial))
+            return {.end = errc::closed};
+        auto const now = state_->news();
+        // A follower reopens its copy after an error, so that is no end.
+        auto const end = has_ended_            ? ended_by_
+                         : core_.is_promoted() ? now.end
+                                               : life.failure();
+        // Before the opening has ended, the copy may have commands that are about to be put aside.
+        if (!now.is_safe || life.is(life_cycle::phase::opening) ||
+            end == asio::error::operation_aborted || (core_.is_active() && !is_state_open_))
+            return {.end = end};
+        if (std::exchange(numbered_, now.changed_at) != now.changed_at)
+            number_ = (std::max)(number_ + 1, now.shown);
+        return {true, number_, number_, end};
+    }
+    void watch(std::function<void()> look) override
+    {
+        state_->watch(look);
+        standby_engine::watch(std::move(look));
+    }
+
     void close(waiting<> who) override
     {
         if (auto const ec = core_.close())
@@ -163,6 +188,7 @@ private:
             std::visit([this](auto& e) { this->perform(std::move(e)); }, effect);
         while (!reaching_.empty() && core_.has_reached(reaching_.begin()->first))
             reaching_.extract(reaching_.begin()).mapped()->complete_all({});
+        tell_watchers();
         if (auto const next = core_.deadline(); next == (time_point::max)())
             this->cancel_alarm();
         else
@@ -228,6 +254,10 @@ private:
             std::exchange(state_, make_durable_engine(world_, storage, types_, nullptr));
         state_->follow(true);
         is_state_used_ = false;
+        if (number_ != 0)
+            numbered_.reset(); // The next copy may have other commands at the same positions.
+        for (auto const& look : watchers_)
+            state_->watch(look);
         if (old)
             old->abandon();
     }
@@ -513,6 +543,8 @@ private:
     void end(error_code closed, error_code not_reached)
     {
         has_ended_ = true;
+        ended_by_ = not_reached;
+        tell_watchers();
         for (auto const& [at, who] : std::exchange(reaching_, {}))
             who->complete_all(not_reached);
         for (auto const& who : std::exchange(closing_, {}))
@@ -524,6 +556,10 @@ private:
     state_directory directory_;
     standby_core core_;
     bool has_ended_ = false;
+    error_code ended_by_;
+    /// The result of async_changed. Unlike the copy's position, it never goes back.
+    position number_ = 0;
+    std::optional<position> numbered_ = 0; ///< The change of this copy that number_ stands for.
 
     std::shared_ptr<state_engine> state_;
     bool is_state_used_ = false, is_state_open_ = false;
