@@ -27,12 +27,14 @@ void collect_state(metric_set& m, auto const& e, std::string const& name)
 {
     if (!e.log() || !m.first_time(e.log().get()))
         return;
-    collect_log(m, e.log_counters(), name);
+    collect_log(m, e.log_counters(), e.sync_times(), name);
     metric_set::labels const l{{"name", name}};
     m.gauge("perdure_state_applied_position", "The position of the last applied command.",
             e.applied(), l);
     m.gauge("perdure_state_pending_commands", "Commands that wait to be applied.", e.under_way(),
             l);
+    collect_latency(m, "perdure_state_command_duration_seconds",
+                    "The time from the submission of a command to its result.", e.command_latency(), l);
     m.gauge("perdure_state_clients", "Remembered clients of async_execute_once.", e.clients(), l);
     m.gauge("perdure_state_snapshot_failed", "1 if the last background snapshot failed.",
             e.snapshot_error().failed(), l);

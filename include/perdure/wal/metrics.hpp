@@ -4,10 +4,14 @@
 #ifndef PERDURE_WAL_METRICS_HPP
 #define PERDURE_WAL_METRICS_HPP
 
+#include <perdure/detail/latency_histogram.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/world/metrics.hpp>
 
+#include <iterator>
 #include <string>
+#include <string_view>
+#include <vector>
 
 namespace perdure {
 
@@ -23,8 +27,24 @@ std::string const& directory_of_log(auto const& log)
     return Access::engine(log)->directory();
 }
 
+template <class Access = log_access>
+latency_histogram sync_times_of(auto const& log)
+{
+    return Access::engine(log)->sync_times();
+}
+
+/// @param h  latency_histogram
+void collect_latency(metric_set& m, std::string_view metric, std::string_view help, auto const& h,
+                     metric_set::labels const& l)
+{
+    std::vector<double> bounds;
+    for (auto const microseconds : h.bounds)
+        bounds.push_back(static_cast<double>(microseconds) / 1e6);
+    m.histogram(metric, help, bounds, {std::begin(h.counts), std::end(h.counts)}, h.seconds, l);
+}
+
 /// @param c  wal_counters
-void collect_log(metric_set& m, auto const& c, std::string const& name)
+void collect_log(metric_set& m, auto const& c, auto const& sync_times, std::string const& name)
 {
     metric_set::labels const l{{"name", name}};
     m.counter("perdure_log_records_total", "Records written to the log.", c.records, l);
@@ -32,6 +52,8 @@ void collect_log(metric_set& m, auto const& c, std::string const& name)
     m.counter("perdure_log_appended_bytes_total", "Bytes written to the log, with all overhead.",
               c.bytes, l);
     m.counter("perdure_log_syncs_total", "Syncs of segments with records.", c.syncs, l);
+    collect_latency(m, "perdure_log_sync_duration_seconds",
+                    "The time to write and sync a group of records.", sync_times, l);
     m.counter("perdure_log_segments_total", "Segment files that were started.", c.segments, l);
     m.counter("perdure_log_failures_total", "Failed writes and syncs that the log survived.",
               c.failures, l);
@@ -44,7 +66,7 @@ template <class World>
 void collect_metrics(metric_set& m, basic_wal<World> const& log, std::string const& given)
 {
     auto const name = detail::name_or_directory(given, detail::directory_of_log(log));
-    detail::collect_log(m, log.counters(), name);
+    detail::collect_log(m, log.counters(), detail::sync_times_of(log), name);
     m.gauge("perdure_log_failed", "1 if the log has failed and must be opened again.",
             log.failure().failed(), {{"name", name}});
 }

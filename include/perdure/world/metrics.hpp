@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cmath>
 #include <concepts>
+#include <cstddef>
 #include <cstdint>
 #include <ios>
 #include <locale>
@@ -71,7 +72,7 @@ private:
     std::string text_;
 };
 
-/** Collects counters and gauges, and prints them in Prometheus's text format. Use a new one for each scrape.
+/** Collects counters, gauges and histograms, and prints them in Prometheus's text format. Use a new one for each scrape.
  *
  *      perdure::metric_set m;
  *      m.add(shop).add(bank, "bank");
@@ -103,6 +104,41 @@ public:
                labels const& l = {})
     {
         sample(name, "gauge", help, value, l);
+    }
+
+    /** Adds a histogram: the samples `name_bucket`, `name_sum` and `name_count`.
+     *
+     *      m.histogram("shop_order_items", "Items in an order.", {1, 5}, {70, 25, 5}, 190);
+     *
+     *  @param bounds  the inclusive upper bounds of the buckets; finite and rising
+     *  @param counts  the observations in each bucket, not cumulative, and at last those above all bounds
+     *  @param sum     of all observations
+     *  @throws std::invalid_argument, without effect, as counter() does, if a label is called `le`, or if the bounds or the number of counts
+     *          are wrong.
+     */
+    void histogram(std::string_view name, std::string_view help, std::vector<double> const& bounds,
+                   std::vector<std::uint64_t> const& counts, metric_value const& sum,
+                   labels const& l = {})
+    {
+        std::string const n(name);
+        bool rise = counts.size() == bounds.size() + 1;
+        for (std::size_t i = 0; i != bounds.size(); ++i)
+            rise = rise && std::isfinite(bounds[i]) && (i == 0 || bounds[i - 1] < bounds[i]);
+        if (!rise)
+            throw std::invalid_argument(
+                "the histogram " + n + " needs finite bounds that rise, and one count more than bounds");
+        std::string lines;
+        std::uint64_t total = 0;
+        auto with_bound = l;
+        with_bound.push_back({"le"});
+        for (std::size_t i = 0; i != counts.size(); ++i) {
+            with_bound.back().value = i == bounds.size() ? "+Inf" : metric_value(bounds[i]).text();
+            total += counts[i];
+            lines += series_of(n + "_bucket", with_bound).text + ' ' + std::to_string(total) + '\n';
+        }
+        lines += series_of(n + "_sum", l).text + ' ' + sum.text() + '\n';
+        lines += series_of(n + "_count", l).text + ' ' + std::to_string(total) + '\n';
+        claim(name, "histogram", help, series_of(name, l)).text += lines;
     }
 
     /** Adds the metrics of one of perdure's objects. Call it from that object's executor.
@@ -141,8 +177,19 @@ private:
         std::string text;
     };
 
+    struct labelled_name {
+        std::string text;
+        std::string identity;
+    };
+
     void sample(std::string_view name, std::string_view type, std::string_view help,
                 metric_value const& value, labels const& all)
+    {
+        auto const series = series_of(name, all);
+        claim(name, type, help, series).text += series.text + ' ' + value.text() + '\n';
+    }
+
+    static labelled_name series_of(std::string_view name, labels const& all)
     {
         auto series = checked(name);
         char separator = '{';
@@ -162,13 +209,32 @@ private:
         std::string identity(name); // Prometheus ignores the order of labels.
         for (auto const& label : sorted)
             identity += ',' + label.second;
+        return {std::move(series), std::move(identity)};
+    }
 
+    /// Whether `name` is that of a histogram's sample.
+    static bool is_part_of(std::string_view histogram, std::string_view name)
+    {
+        auto const rest = name.starts_with(histogram) ? name.substr(histogram.size()) : "";
+        return rest == "_bucket" || rest == "_sum" || rest == "_count";
+    }
+
+    /// Returns the family of a new series.
+    family& claim(std::string_view name, std::string_view type, std::string_view help,
+                  labelled_name const& series)
+    {
+        for (auto const& other : families_)
+            if ((other.type == "histogram" && is_part_of(other.name, name)) ||
+                (type == "histogram" && is_part_of(name, other.name)))
+                throw std::invalid_argument("the metrics " + other.name + " and " +
+                                            std::string(name) +
+                                            " have samples of one name; rename one of them");
         auto f = std::ranges::find(families_, name, &family::name);
         if (f != families_.end() && f->type != type)
-            throw std::invalid_argument("the metric " + f->name + " is both a counter and a gauge");
-        if (!series_.insert(std::move(identity)).second)
+            throw std::invalid_argument("the metric " + f->name + " is both a " + std::string(f->type) + " and a " + std::string(type));
+        if (!series_.insert(series.identity).second)
             throw std::invalid_argument(
-                "two samples are called " + series +
+                "two samples are called " + series.text +
                 "; give each object its own name with perdure::with_name(\"name\", object)");
         if (f == families_.end()) {
             std::string const n(name);
@@ -176,7 +242,7 @@ private:
                                      "# HELP " + n + ' ' + escaped(help, false) + "\n# TYPE " + n +
                                          ' ' + std::string(type) + '\n'});
         }
-        f->text += series + ' ' + value.text() + '\n';
+        return *f;
     }
 
     static std::string checked(std::string_view name)
@@ -242,7 +308,7 @@ detail::part_with_name<Part> with_name(std::string name, Part const& part)
  *
  *      perdure::write_metrics(out, shop, flows, perdure::with_name("bank", bank), nodes);
  *
- *  Include `perdure/metrics.hpp`, or `perdure/<part>/metrics.hpp` for each part. To add your own counters and gauges, use a metric_set.
+ *  Include `perdure/metrics.hpp`, or `perdure/<part>/metrics.hpp` for each part. To add your own metrics, use a metric_set.
  *
  *  @throws std::invalid_argument if two objects of one kind have the same name. It writes nothing then.
  *  @par Thread safety  Call it from the executor that the objects share.

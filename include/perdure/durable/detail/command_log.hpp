@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMAND_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_COMMAND_LOG_HPP
 
+#include <perdure/detail/latency_histogram.hpp>
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/manifest.hpp>
@@ -134,6 +135,7 @@ public:
     /// The log that snapshots name; zero if they name none.
     virtual wal_format::log_id id() const = 0;
     virtual wal_counters counters() const = 0;
+    virtual latency_histogram sync_times() const = 0;
     /// Whether it waits for space on this disk.
     virtual bool is_full() const = 0;
     /// Whether it takes no more records, although it has not called stopped().

@@ -86,6 +86,7 @@ public:
     disk_log<any_world>* disk() noexcept override { return this; }
     wal_format::log_id id() const override { return records_->id(); }
     wal_counters counters() const override { return records_->counters(); }
+    latency_histogram sync_times() const override { return records_->sync_times(); }
     bool is_full() const override { return records_->is_full(); }
     bool has_failed() const override { return records_->has_failed(); }
 

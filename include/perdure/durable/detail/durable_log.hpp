@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_DURABLE_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_DURABLE_LOG_HPP
 
+#include <perdure/detail/latency_histogram.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
@@ -62,6 +63,8 @@ public:
     virtual position first_position() const = 0;
     virtual position next_position() const = 0;
     virtual wal_counters counters() const = 0;
+    /// Empty for a log of the program's own.
+    virtual latency_histogram sync_times() const { return {}; }
 
     /// Receives the error of each trim that fails, while the log exists.
     done_function on_trim_failure;
@@ -163,6 +166,7 @@ public:
     void stop_waiting_for_space() override { engine().stop_waiting_for_space(); }
     bool is_full() const override { return engine().is_full(); }
     bool has_failed() const override { return engine().failure().failed(); }
+    latency_histogram sync_times() const override { return engine().sync_times(); }
 
     basic_wal<World>& log() noexcept { return log_; }
     basic_wal<any_world>* wal() noexcept override

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_ENGINE_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_ENGINE_HPP
 
+#include <perdure/detail/latency_histogram.hpp>
 #include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/options.hpp>
@@ -77,6 +78,9 @@ public:
     virtual error_code snapshot_error() const noexcept = 0;
     virtual std::optional<std::chrono::duration<double>> snapshot_interval() const = 0;
     virtual wal_counters log_counters() const = 0;
+    virtual latency_histogram sync_times() const = 0;
+    /// See command_times.
+    virtual latency_histogram const& command_latency() const = 0;
     /// Whether its log waits for disk space.
     virtual bool log_is_full() const = 0;
 

@@ -9,6 +9,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/command_times.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_opening.hpp>
@@ -83,6 +84,11 @@ public:
     {
         return log() ? log()->counters() : wal_counters();
     }
+    latency_histogram sync_times() const override
+    {
+        return log() ? log()->sync_times() : latency_histogram();
+    }
+    latency_histogram const& command_latency() const override { return times_.histogram(); }
     bool log_is_full() const override { return log() && log()->is_full(); }
     std::optional<std::chrono::duration<double>> snapshot_interval() const override
     {
@@ -242,6 +248,7 @@ public:
         }
         callers_->waiters.push_back(who);
         core_.submit(request);
+        times_.submitted(world_);
     }
 
     void when_current(callback f) override
@@ -440,6 +447,7 @@ private:
             }
         }
         post(completed);
+        times_.completed(core_.requests(), world_);
         tell_watchers();
         PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);
         return false;
@@ -606,6 +614,7 @@ private:
     state_parts<durable_types> parts_;
     state_opening<World> opening_{world_, parts_, *this};
     state_saver<state_runner, World> saver_{world_, parts_, core_};
+    command_times times_;
     bool asked_to_open_ = false; ///< By open(). Named states only join.
     bool has_opened_ = false;
     bool following_ = false;

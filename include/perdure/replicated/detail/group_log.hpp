@@ -109,6 +109,7 @@ public:
     /// Empty, because snapshots belong to the group, not to one member's log.
     wal_format::log_id id() const override { return {}; }
     wal_counters counters() const override { return log_->counters(); }
+    latency_histogram sync_times() const override { return log_->sync_times(); }
     bool is_full() const override { return log_ && log_->is_full(); }
 
     // -- requests of members and operators

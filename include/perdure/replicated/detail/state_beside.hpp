@@ -133,6 +133,8 @@ public:
         return group_->snapshot_interval();
     }
     wal_counters log_counters() const override { return group_->log_counters(); }
+    latency_histogram sync_times() const override { return group_->sync_times(); }
+    latency_histogram const& command_latency() const override { return group_->command_latency(); }
     bool log_is_full() const override { return group_->log_is_full(); }
     durable_options const& options() const noexcept override { return group_->options(); }
     durable_types const& types() const noexcept override { return group_->types(); }

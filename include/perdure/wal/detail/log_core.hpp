@@ -5,6 +5,7 @@
 #define PERDURE_WAL_DETAIL_LOG_CORE_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/latency_histogram.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/shortage.hpp>
 #include <perdure/error.hpp>
@@ -54,6 +55,8 @@ public:
 
     log_writing const& writing() const noexcept { return writing_; }
     log_keeping const& keeping() const noexcept { return keeping_; }
+    /// Of the groups that were synced, from plan() to written().
+    latency_histogram const& sync_times() const noexcept { return sync_times_; }
     bool is(status s) const noexcept { return life_.is(s); }
     /// Whether the log was opened and is not closing. It may have failed.
     bool is_open() const noexcept { return is(status::open) || is(status::failed); }
@@ -189,6 +192,8 @@ public:
             writing_.drop_front(static_cast<std::ptrdiff_t>(removable_without_seal()));
         if (!ec && !begun && may_acknowledge(r.synced)) {
             writing_.accept(r.synced);
+            if (r.synced)
+                sync_times_.add(now - began_);
             if (flight().continues)
                 add_event(wal_event_kind::continued, flight().cause, {}, segment_directory());
             return outcome::written;
@@ -467,6 +472,7 @@ private:
     bool stalled_ = false;
     time_point began_; ///< The job that is under way, or the last one.
     time_point ended_;
+    latency_histogram sync_times_;
     std::vector<wal_event> events_;
 };
 

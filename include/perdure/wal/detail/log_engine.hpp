@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_ENGINE_HPP
 #define PERDURE_WAL_DETAIL_LOG_ENGINE_HPP
 
+#include <perdure/detail/latency_histogram.hpp>
 #include <perdure/wal/detail/waiters.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/log_holds.hpp>
@@ -126,6 +127,7 @@ public:
     virtual position next() const = 0;
     virtual position durable() const = 0;
     virtual wal_counters counters() const = 0;
+    virtual latency_histogram sync_times() const = 0;
     virtual error_code failure() const = 0;
 };
 

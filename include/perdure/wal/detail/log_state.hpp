@@ -176,6 +176,7 @@ public:
     position next() const override { return collector.next(); }
     position durable() const override { return locked()->writing().durable(); }
     wal_counters counters() const override { return locked()->writing().counters(); }
+    latency_histogram sync_times() const override { return locked()->sync_times(); }
     error_code failure() const override { return locked()->cause(); }
     position trim_wanted() const override { return locked()->keeping().wanted(); }
     bool is_full() const override
