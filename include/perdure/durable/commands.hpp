@@ -107,7 +107,7 @@ public:
      *
      *  **A key** is a text of 1 to 255 bytes, remembered for session_options::keys_for. It alone
      *  decides: another command with the same key gets the result of the first one, and has no
-     *  effect.
+     *  effect. If State::compares_commands is true, it gets errc::key_reused instead.
      *
      *  **A client** numbers its commands from 1, one more each, and never uses an id again. Give
      *  its commands in the order of their numbers, because one that arrives after a higher number
@@ -115,7 +115,7 @@ public:
      *
      *  @par Errors  As async_execute. It had no effect: asio::error::invalid_argument: the key is
      *               empty or too long, or the number is 0; overloaded: see session_options::keys;
-     *               session_expired: the client is not known (any more), and this is not its first
+     *               key_reused; session_expired: the client is not known (any more), and this is not its first
      *               command. result_forgotten: it or a later command of the client was applied, and
      *               the result is not kept any more, or as another type. If an error leaves the
      *               outcome unknown, calling again settles it.

@@ -34,6 +34,8 @@ struct command_key {
     std::uint64_t time = 0;     ///< When it was given, in milliseconds since 1970.
     std::uint64_t kept_for = 0; ///< In milliseconds; see session_options::keys_for.
     std::uint32_t kept_max = 0; ///< See session_options::keys.
+    /// Tells its command from others with this key; 0: they are not compared. Its upper half is 0 only then.
+    std::uint64_t fingerprint = 0;
 };
 
 /// A command's record, without its own bytes' meaning.
@@ -54,7 +56,7 @@ struct durable_record {
     bool opens_session = false;
 };
 
-/// The most bytes of a record before its command, or before its key and the name of its state.
+/// The most bytes of a record before its command, or before its fingerprint, its key and the name of its state.
 inline constexpr std::size_t durable_record_header_max = 24;
 
 namespace detail {
@@ -67,15 +69,17 @@ inline void assign_record_header(std::vector<std::byte>& bytes, durable_record c
         store_little(bytes.data(), std::uint32_t{1} | std::uint32_t{r.version} << 16);
         return;
     }
-    bytes.resize(durable_record_header_max + 2 + r.key.text.size() + r.state.size());
+    bytes.resize(durable_record_header_max + 10 + r.key.text.size() + r.state.size());
     span_writer w(bytes);
     if (!r.key.text.empty()) {
-        w.u8(13);
+        w.u8(r.key.fingerprint == 0 ? 13 : 14);
         w.u8(r.apply);
         w.u16(r.version);
         w.u64(r.key.time);
         w.u64(r.key.kept_for);
         w.u32(r.key.kept_max);
+        if (r.key.fingerprint != 0)
+            w.u64(r.key.fingerprint);
         for (auto const text : {r.key.text, r.state}) {
             w.u8(static_cast<std::uint8_t>(text.size()));
             w.bytes(as_bytes(text));
@@ -122,15 +126,17 @@ inline std::optional<durable_record> decode_durable_record(std::span<std::byte c
     auto const apply = r.u8();
     durable_record result;
     result.version = r.u16();
-    if (kind == 13) {
+    if (kind == 13 || kind == 14) {
         result.apply = apply;
         result.key.time = r.u64();
         result.key.kept_for = r.u64();
         result.key.kept_max = r.u32();
+        result.key.fingerprint = kind == 14 ? r.u64() : 0;
         result.key.text = as_text(r.bytes(r.u8()));
         result.state = as_text(r.bytes(r.u8()));
         result.command = r.bytes(r.remaining());
-        if (!r.ok() || result.version == 0 || apply == 0 || result.key.text.empty())
+        if (!r.ok() || result.version == 0 || apply == 0 || result.key.text.empty() ||
+            (kind == 14 && result.key.fingerprint >> 32 == 0))
             return std::nullopt;
         return result;
     }

@@ -41,6 +41,8 @@ namespace perdure {
  *  | `s.view()`, `s.load_slices(ar)`    | a slice_generator that owns an immutable view: snapshots are encoded elsewhere |
  *  | `S::apply_is_strong`               | true: an `apply` that throws has changed nothing              |
  *  | `S::exactly_once`                  | true: `async_execute_once` remembers results, which are then serializable too |
+ *  | `S::compares_commands`             | true, with `exactly_once`: a command whose idempotency key came with other bytes before fails with errc::key_reused |
+ *  | `S::fingerprint(c)`                | with `compares_commands`: a static function that returns the `std::string` to compare instead. Write one if a retry may have other bytes, because commands hold a time, a new id or an unordered container. Keep its results the same in upgrades |
  *  | `S::queries`                       | what clients in other processes may ask: see has_queries      |
  *  | `S::previous_version`              | the type before this one: see has_previous_version             |
  *  | `s.state_digest()`                 | a `std::uint64_t` that is equal where states are, kept up to date by `apply`: members of a group compare it after each command |

@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/command_fingerprint.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -283,7 +284,11 @@ private:
         } else if (!how.key.text.empty()) {
             auto& keys = sessions_.keys();
             keys.expire(how.key);
-            if (auto const* const known = keys.find(key_of(command, how)))
+            auto const key = key_of(command, how);
+            auto const* const known = keys.find(key);
+            if (known && fingerprints_differ(keys.fingerprint_of(key), how.key.fingerprint))
+                ec = errc::key_reused;
+            else if (known)
                 result = *known;
             else if (keys.size() < how.key.kept_max)
                 return true;
@@ -317,7 +322,7 @@ private:
                 limits.clients = how.clients;
             sessions_.applied(*how.from, reached_, std::string(result), limits);
         } else if (!how.key.text.empty()) {
-            sessions_.keys().add(key_of(command, how), how.key.time, result);
+            sessions_.keys().add(key_of(command, how), how.key.time, result, how.key.fingerprint);
         }
     }
 

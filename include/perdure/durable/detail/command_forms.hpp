@@ -38,6 +38,7 @@ struct command_forms {
     bool keys = false; ///< Commands may come with an idempotency key.
     /// Commands may come with a client's number. Members conclude it from `keys`, and do not send it.
     bool numbers = true;
+    bool fingerprints = false; ///< Only with `keys`: they may come with a fingerprint.
 
     friend bool operator==(command_forms const&, command_forms const&) = default;
 };
@@ -75,6 +76,7 @@ inline void restrict_to(command_forms& common, command_forms const& other)
 {
     common.apply = (std::min)(common.apply, other.apply);
     common.keys = common.keys && other.keys;
+    common.fingerprints = common.fingerprints && other.fingerprints;
     if (other.version < common.version) {
         common.version = other.version;
         common.alternatives = other.alternatives;
@@ -109,6 +111,7 @@ inline void raise_to(command_forms& forms, command_forms const& other)
 {
     forms.apply = (std::max)(forms.apply, other.apply);
     forms.keys = forms.keys || other.keys;
+    forms.fingerprints = forms.fingerprints || other.fingerprints;
     if (other.version > forms.version) {
         forms.version = other.version;
         forms.alternatives = other.alternatives;
@@ -130,8 +133,8 @@ inline void raise_to(command_forms& forms, command_forms const& other)
 /* Its bytes: 1 apply, 2 version, 4 alternatives, 4 number of names, and these, 4 number of
  *  classes, and of each its name and 4 version. Then, unless all of it would be 0: for the forms
  *  beside it and for those inside it 4 their number, and of each its name, 4 size of its forms, and
- *  these; and a byte 1 if it reads keys. A name is 4 size and as many bytes. Bytes that a newer
- *  program appends are skipped.
+ *  these; a byte 1 if it reads keys; and then a byte 1 if it compares commands. A name is 4 size and
+ *  as many bytes. Bytes that a newer program appends are skipped.
  */
 inline std::vector<std::byte> encode(command_forms const& f)
 {
@@ -158,6 +161,8 @@ inline std::vector<std::byte> encode(command_forms const& f)
         }
     }
     if (f.keys)
+        out.u8(1);
+    if (f.keys && f.fingerprints)
         out.u8(1);
     return bytes;
 }
@@ -188,6 +193,7 @@ inline std::optional<command_forms> decode_command_forms(std::span<std::byte con
                 some->emplace_back(std::move(*forms)).name = std::move(name);
             }
         f.keys = in.remaining() != 0 && in.u8() != 0;
+        f.fingerprints = f.keys && in.remaining() != 0 && in.u8() != 0;
     }
     return in.ok() && f.apply != 0 && f.version != 0 ? std::optional(std::move(f)) : std::nullopt;
 }

@@ -132,6 +132,10 @@ struct durable_types {
     /// See durable_record::opens_session. Groups do without, because all members would have to agree.
     bool opens_sessions_late = false;
 
+    bool compares_commands = false; ///< See state_machine.
+    /// Calls State::fingerprint. May throw. Null: there is none.
+    std::string (*fingerprint)(any_command const&) = nullptr;
+
     /// Answers a client's query, or returns false if there is none of this number. May throw. Null: there are none. See has_queries.
     bool (*query)(any_state const&, std::uint32_t number, byte_source& arguments,
                   byte_sink& result) = nullptr;

@@ -277,6 +277,9 @@ struct alternatives_of<std::variant<Alternatives...>> {
     static std::vector<std::string> names() { return {typeid(Alternatives).name()...}; }
 };
 
+template <class State>
+concept compares_commands = exactly_once_state<State> && requires { requires State::compares_commands; };
+
 template <class State, class Command, class Codec>
 command_forms forms_of()
 {
@@ -284,6 +287,7 @@ command_forms forms_of()
                     .version = codec_version<Codec>(),
                     .names = alternatives_of<Command>::names()};
     f.keys = exactly_once_state<State>;
+    f.fingerprints = compares_commands<State>;
     f.alternatives = static_cast<std::uint32_t>(f.names.size());
     // Classes in unnamed namespaces of several files may share a name.
     for (auto const* c = versioned_class::newest; c; c = c->next) {
@@ -338,6 +342,11 @@ durable_types types_of()
     t.snapshots_may_be_ahead = fuzzy_state<State> && !viewable_state<State>;
     t.state_version = version_of<State>();
     t.strong_apply = strong_apply<State>;
+    t.compares_commands = compares_commands<State>;
+    if constexpr (compares_commands<State> && requires { &State::fingerprint; })
+        t.fingerprint = [](any_command const& c) -> std::string {
+            return State::fingerprint(*static_cast<command_of<State, Command, Codec> const&>(c).command);
+        };
     if constexpr (has_queries<State>)
         t.query = [](any_state const& s, std::uint32_t number, byte_source& in, byte_sink& out) {
             return answer_query(static_cast<state_of<State> const&>(s).value, number, in, out);

@@ -29,6 +29,7 @@ namespace perdure::detail {
  * There may be millions, and each snapshot copies them on the loop. So they stand in blocks, oldest first, and a copy shares the blocks:
  *
  *     8 time | 4 size, key | 4 size, result
+ *     8 time | 4 has_fingerprint | 8 fingerprint | 4 size, key | 4 size, result
  *
  * Invariants:
  *   1. the blocks hold size() whole entries, and no block is empty;
@@ -81,15 +82,18 @@ public:
     {
         index();
         auto const at = results_.find(key);
-        return at == results_.end() ? nullptr : &at->second;
+        return at == results_.end() ? nullptr : &at->second.result;
     }
+    /// For a key that find() knows. See command_key::fingerprint.
+    std::uint64_t fingerprint_of(std::string_view key) const { return results_.at(key).fingerprint; }
 
     /// For a key that find() does not know.
-    void add(std::string_view key, std::uint64_t time, std::string_view result)
+    void add(std::string_view key, std::uint64_t time, std::string_view result,
+             std::uint64_t fingerprint = 0)
     {
         PERDURE_COSTLY_ASSERT(!results_.contains(key));
         constexpr std::size_t block_bytes = 65536;
-        auto const bytes = 16 + key.size() + result.size();
+        auto const bytes = (fingerprint == 0 ? 16U : 28U) + key.size() + result.size();
         if (blocks_.empty() || bytes > room_) {
             room_ = (std::max)(bytes, block_bytes);
             blocks_.push_back({std::make_shared<std::string>(room_, '\0'), 0, 0});
@@ -98,12 +102,16 @@ public:
         BOOST_ASSERT(last.end + room_ == last.bytes->size());
         span_writer out(std::as_writable_bytes(std::span(*last.bytes)).subspan(last.end, bytes));
         out.u64(time);
+        if (fingerprint != 0) {
+            out.u32(has_fingerprint);
+            out.u64(fingerprint);
+        }
         out.sized_text(key);
         out.sized_text(result);
         byte_reader in(out.written());
         auto const added = read(in);
         BOOST_ASSERT(in.ok() && in.remaining() == 0);
-        results_.emplace(added.key, added.result);
+        results_.emplace(added.key, added.kept);
         last.end += bytes;
         room_ -= bytes;
         ++size_;
@@ -130,7 +138,7 @@ public:
             auto in = blocks_.back().reader();
             do {
                 auto const e = read(in);
-                if (!in.ok() || !results_.emplace(e.key, e.result).second)
+                if (!in.ok() || !results_.emplace(e.key, e.kept).second)
                     throw boost::system::system_error(make_error_code(errc::malformed),
                                                       "the idempotency keys");
             } while (in.remaining() != 0);
@@ -148,17 +156,29 @@ private:
             return byte_reader(as_bytes(std::string_view(bytes->data() + begin, end - begin)));
         }
     };
+    struct outcome {
+        std::string_view result;
+        std::uint64_t fingerprint = 0;
+    };
     struct entry {
         std::uint64_t time = 0;
-        std::string_view key, result;
+        std::string_view key;
+        outcome kept;
     };
+    /// No key has this size, so perdure 0.3 refuses the entry instead of misreading it.
+    static constexpr std::uint32_t has_fingerprint = 0xffff'ffff;
 
     static entry read(byte_reader& in)
     {
         entry e;
         e.time = in.u64();
-        e.key = in.sized_text(in.remaining());
-        e.result = in.sized_text(in.remaining());
+        auto key_bytes = in.u32();
+        if (key_bytes == has_fingerprint) {
+            e.kept.fingerprint = in.u64();
+            key_bytes = in.u32();
+        }
+        e.key = as_text(in.bytes(key_bytes));
+        e.kept.result = in.sized_text(in.remaining());
         return e;
     }
 
@@ -170,13 +190,13 @@ private:
         for (auto const& b : blocks_)
             for (auto in = b.reader(); in.remaining() != 0;) {
                 auto const e = read(in);
-                results_.emplace(e.key, e.result);
+                results_.emplace(e.key, e.kept);
             }
         BOOST_ASSERT(results_.size() == size_);
     }
 
     std::vector<block> blocks_;
-    std::map<std::string_view, std::string_view> results_;
+    std::map<std::string_view, outcome> results_;
     std::size_t size_ = 0;
     /// Free bytes in the last block. A copy has none, because it does not own that block.
     std::size_t room_ = 0;

@@ -5,6 +5,8 @@
 #define PERDURE_DURABLE_DETAIL_STATE_PARTS_HPP
 
 #include <perdure/durable/detail/applied_state.hpp>
+#include <perdure/durable/detail/command_fingerprint.hpp>
+#include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
@@ -24,6 +26,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -71,6 +74,8 @@ struct state_parts {
         }
         auto const* const readers = log->readers();
         encode_command(buffer, codec.types, command, header, readers, ec);
+        if (!command.key.text.empty() && !ec && is_compared(command, readers))
+            translate_encode([&] { add_fingerprint(command, readers); }, ec);
         request.bytes = buffer.size();
         if (!ec)
             log->propose(buffer, ec);
@@ -79,6 +84,33 @@ struct state_parts {
                                "cannot read this command; upgrade and start all members");
         if (buffer.capacity() > buffer_bytes_max)
             buffer = std::vector<std::byte>();
+    }
+
+    /// A group compares commands only once all its members do, so that all give the same answers.
+    bool is_compared(any_command const& command, command_forms const* readers) const
+    {
+        if (!types_for(codec.types, command).compares_commands)
+            return false;
+        if (!readers)
+            return true;
+        auto const* const its = command.state ? find_forms(readers->beside, command.state->first) : readers;
+        return its && its->fingerprints;
+    }
+
+    /// Adds it to the command, and to its record in `buffer`. May throw.
+    void add_fingerprint(any_command& command, command_forms const* readers)
+    {
+        auto record = decode_durable_record(buffer).value();
+        if (auto const own = types_for(codec.types, command).fingerprint) {
+            record.key.fingerprint = make_fingerprint(own_scheme, as_bytes(own(command)));
+        } else {
+            if (!own_versions)
+                own_versions = sum_of_versions(codec.types.forms().classes);
+            auto const classes = readers ? sum_of_versions(readers->classes) : *own_versions;
+            record.key.fingerprint = make_fingerprint(scheme_of(record.version, classes), record.command);
+        }
+        command.key.fingerprint = record.key.fingerprint;
+        buffer = encode_durable_record(record);
     }
 
     command_key stamped(std::string_view key) const
@@ -104,6 +136,7 @@ struct state_parts {
     static constexpr std::size_t buffer_bytes_max = 1 << 17;
     std::vector<std::byte> buffer; ///< For the record that is being proposed.
     detail::manifest manifest;
+    std::optional<std::uint32_t> own_versions; ///< sum_of_versions of this program, once it is needed.
 };
 
 } // namespace perdure::detail

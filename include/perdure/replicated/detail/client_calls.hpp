@@ -184,7 +184,8 @@ private:
             c.session.reset();
             return false;
         }
-        if (ec != errc::result_forgotten && in_doubt(c))
+        // These two errors hold for all attempts.
+        if (ec != errc::result_forgotten && ec != errc::key_reused && in_doubt(c))
             ec = errc::timed_out;
         return true;
     }

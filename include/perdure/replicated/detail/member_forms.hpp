@@ -55,6 +55,7 @@ public:
         auto all = used_;
         all.beside = own_.beside;
         all.keys = own_.keys;
+        all.fingerprints = own_.fingerprints;
         if (!kept_)
             use(std::move(all));
     }
@@ -90,6 +91,7 @@ public:
             return use(std::move(common));
         }
         common.keys = own_.keys;
+        common.fingerprints = own_.fingerprints;
         for (auto const& state : own_.beside)
             if (!find_forms(common.beside, state.name))
                 common.beside.push_back(state); // Kept below only if the sender uses it.
@@ -185,7 +187,7 @@ private:
     {
         auto first = own_;
         first.apply = 1;
-        first.keys = false;
+        first.keys = first.fingerprints = false;
         first.beside.clear();
         return first;
     }
