@@ -4,6 +4,8 @@
 #include "support/catch.hpp"
 #include "support/hex.hpp"
 #include "support/seeds.hpp"
+#include <perdure/durable/detail/command_fingerprint.hpp>
+#include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/random.hpp>
@@ -44,6 +46,18 @@ struct slots {
     void serialize(auto& archive, unsigned) { archive& all; }
     auto slices() const { return ordered_slices(all, 2); }
     void load_slices(portable_iarchive& ar) { load_slices_of(ar, all); }
+};
+
+/// The same program, after it has opted in.
+struct compared_slots : slots {
+    static constexpr bool compares_commands = true;
+};
+/// Retries may have another value.
+struct fingerprinted_slots : compared_slots {
+    static std::string fingerprint(put const& p)
+    {
+        return p.slot < 0 ? throw std::domain_error("no slot") : std::to_string(p.slot);
+    }
 };
 
 using keyed_state = basic_durable<slots, put, simulation::world>;
@@ -141,6 +155,87 @@ TEST_CASE("keys: a command takes effect once for as long as its key is remembere
     k.sessions.keys_for = 100h;
     k.restart();
     CHECK(k.state->state().all.at(1) == 12);
+}
+
+TEST_CASE("keys: a state that compares commands refuses a key that comes with another one",
+          "[durable][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("a", [](simulation::world const&) { return std::make_shared<int>(); });
+    bool const takes_snapshots = GENERATE(false, true);
+    // Runs one life of a program. `f` gets a function that executes a command.
+    auto const run = [&]<class State>(State const&, auto f) {
+        basic_durable<State, put, simulation::world> state(machines.world_of("a"),
+                                                           {.directory = "state"});
+        state.async_open([](error_code ec, durable_report const&) { CHECK(!ec); });
+        machines.run_for(1s);
+        f([&](std::string const& key, long slot, long value) {
+            answer got{errc::timed_out};
+            state.async_execute_once(key, slot, value)([&](error_code ec, long r) {
+                got = {ec, r};
+            });
+            machines.run_for(1s);
+            return got;
+        });
+        if (takes_snapshots)
+            state.async_snapshot([](error_code ec, snapshot_info const&) { CHECK(!ec); });
+        machines.run_for(1s);
+        return state.state().all;
+    };
+
+    run(slots(), [](auto once) { CHECK(!once("old", 1, 10).ec); });
+    for (int life = 0; life != 2; ++life)
+        run(compared_slots(), [](auto once) {
+            CHECK(once("new", 1, 11).result == 10);
+            CHECK(once("new", 1, 12).ec == errc::key_reused);
+            CHECK(once("new", 2, 11).ec == errc::key_reused);
+            CHECK(once("new", 1, 11).result == 10);
+            CHECK(!once("old", 1, 13).ec); // It has no fingerprint.
+        });
+    run(fingerprinted_slots(), [](auto once) {
+        CHECK(once("new", 1, 11).result == 10); // Its fingerprint is of another scheme.
+        CHECK(once("own", 1, 14).result == 11);
+        CHECK(once("own", 1, 15).result == 11);
+        CHECK(once("own", 2, 14).ec == errc::key_reused);
+        CHECK(once("throws", -1, 0).ec == errc::cannot_encode);
+    });
+    // A replay follows the records, whatever the program declares now.
+    auto const all = run(slots(), [](auto once) { CHECK(once("new", 1, 12).result == 10); });
+    CHECK(all == std::map<long, long>{{1, 14}});
+}
+
+TEST_CASE("keys: the bytes of fingerprints", "[durable][core][format]")
+{
+    using namespace perdure::detail;
+    auto const fingerprint = make_fingerprint(scheme_of(2, 0), as_bytes("123456789"));
+    CHECK(fingerprint == 0x8000'0002'e306'9283);
+    auto const record = encode_durable_record({.version = 2,
+                                               .command = as_bytes("xy"),
+                                               .state = "s",
+                                               .key = {"k", 0x102, 1000, 9, fingerprint}});
+    CHECK(hex(record) ==
+          "0e0102000201000000000000e80300000000000009000000839206e302000080016b01737879");
+    CHECK(encode_durable_record(*decode_durable_record(record)) == record);
+    for (std::size_t n = 0; n != record.size() - 2; ++n)
+        CHECK(!decode_durable_record(std::span(record).first(n)));
+    CHECK(!decode_durable_record(encode_durable_record({.key = {"k", 0, 0, 0, 1}})));
+
+    client_sessions sessions;
+    sessions.keys().add("k", 0x102, "r", fingerprint);
+    memory_sink sink;
+    portable_oarchive out(sink);
+    sessions.save(out);
+    out.flush();
+    CHECK_THAT(hex(sink.release()),
+               Catch::EndsWith("0201000000000000ffffffff839206e302000080010000006b0100000072"));
+
+    CHECK(hex(encode(command_forms{.keys = true, .fingerprints = true})) ==
+          hex(encode(command_forms{.keys = true})) + "01");
+
+    // Only a raised version changes the scheme.
+    CHECK(sum_of_versions({{"a", 1}, {"b", 0}}) == sum_of_versions({{"c", 0}, {"a", 1}}));
+    CHECK(sum_of_versions({{"a", 1}, {"b", 0}}) != sum_of_versions({{"a", 1}, {"b", 1}}));
+    CHECK(sum_of_versions({{"a", 1}, {"b", 0}}) != sum_of_versions({{"a", 0}, {"b", 1}}));
 }
 
 TEST_CASE("keys: beyond the limits a command is refused, and has no effect", "[durable][sim]")

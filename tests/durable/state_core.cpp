@@ -2,12 +2,15 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include <perdure/durable/detail/command_times.hpp>
 #include <perdure/durable/detail/recoverable.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <random>
 #include <span>
 #include <string>
@@ -187,4 +190,48 @@ TEST_CASE("recoverable: the log reaches back to every kept snapshot", "[durable]
     CHECK(!first_needed(30, 20, kept, {1, 29}));
     CHECK(!first_needed(30, 20, kept, {31, 40}));
     CHECK(!first_needed(20, 30, kept, {1, 40}));
+}
+
+TEST_CASE("command_times: it counts each command with few readings of the clock", "[durable][core]")
+{
+    using namespace std::chrono_literals;
+    struct counting_clock {
+        perdure::time_point time{};
+        mutable int readings = 0;
+        perdure::time_point now() const
+        {
+            ++readings;
+            return time;
+        }
+    } clock;
+    perdure::detail::command_times times;
+    perdure::detail::latency_histogram exact;
+    std::deque<perdure::time_point> in_flight;
+    auto const batch = [&](int submitted, int completed) {
+        for (; submitted != 0; --submitted, clock.time += 10us) {
+            times.submitted(clock);
+            in_flight.push_back(clock.time);
+        }
+        for (clock.time += 1ms; completed != 0; --completed, in_flight.pop_front())
+            exact.add(clock.time - in_flight.front());
+        times.completed(in_flight.size(), clock);
+    };
+
+    batch(1, 1);
+    batch(0, 0);
+    CHECK(clock.readings == 2);
+    CHECK(times.histogram().counts[4] == 1); // Above 1 ms.
+    CHECK(times.histogram().seconds == Approx(0.00101));
+    for (int i = 0; i != 10; ++i) {
+        batch(1000, 300);
+        batch(7, 707);
+        clock.time += 1h; // A later command must not share an earlier reading.
+    }
+    CHECK(clock.readings < 250);
+    std::uint64_t counted = 0;
+    for (auto const n : times.histogram().counts)
+        counted += n;
+    CHECK(counted == 10'071);
+    CHECK(times.histogram().seconds >= exact.seconds);
+    CHECK(times.histogram().seconds < 1.5 * exact.seconds);
 }

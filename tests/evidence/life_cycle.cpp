@@ -50,6 +50,7 @@ struct subject {
     std::function<void(handler)> open, close;
     bool is_on_state =
         false; ///< It has no close of its own, and keeps its port until it is destroyed.
+    std::function<void(handler)> watch{}; ///< Waits for a change that never comes.
 };
 
 auto only_error(handler h)
@@ -61,8 +62,13 @@ template <class T, class Options>
 subject make(world const& w, Options const& options)
 {
     auto const object = std::make_shared<T>(w, options);
-    return {[object](handler h) { object->async_open(only_error(std::move(h))); },
-            [object](handler h) { object->async_close(only_error(std::move(h))); }};
+    subject s{[object](handler h) { object->async_open(only_error(std::move(h))); },
+              [object](handler h) { object->async_close(only_error(std::move(h))); }};
+    if constexpr (requires { object->async_changed(0, only_error({})); })
+        s.watch = [object](handler h) {
+            object->async_changed(1'000'000, only_error(std::move(h)));
+        };
+    return s;
 }
 
 /// A primary or a backup. It ends with its state.
@@ -152,6 +158,8 @@ public:
             if (!ec && object)
                 object->close(counted([&](error_code) { closed = true; }));
         }));
+        if (object->watch)
+            object->watch(counted([](error_code ec) { CHECK(ec); }));
         REQUIRE(cluster_.run_until([&] { return closed || steps-- == 0; }, 10s));
         bool const in_time = !closed;
         if (how == interruption::close)

@@ -141,3 +141,35 @@ TEST_CASE("valid_text: JSON and SVG are valid, whatever a name contains", "[metr
     out("%.1f%% %s %zu %g", 1.25e1, name.c_str(), name.size(), 1e-20);
     CHECK(out.take() == "12.5% " + name + " 600 1e-20");
 }
+
+TEST_CASE("metric_set: histograms", "[metrics]")
+{
+    metric_set m;
+    m.histogram("h", "Sizes.", {0.00025, 5}, {3, 0, 1}, 9.5, {{"a", "b"}});
+    m.gauge("g_count", "", 1);
+    m.histogram("h", "Sizes.", {}, {2}, 750ms);
+    auto const before = text_of(m);
+    CHECK(before == R"(# HELP h Sizes.
+# TYPE h histogram
+h_bucket{a="b",le="0.00025"} 3
+h_bucket{a="b",le="5"} 3
+h_bucket{a="b",le="+Inf"} 4
+h_sum{a="b"} 9.5
+h_count{a="b"} 4
+h_bucket{le="+Inf"} 2
+h_sum 0.75
+h_count 2
+)" + std::string("# HELP g_count \n# TYPE g_count gauge\ng_count 1\n"));
+
+    auto const infinite = std::numeric_limits<double>::infinity();
+    CHECK_THROWS_WITH(m.histogram("h", "", {}, {1}, 0), Catch::Contains("two samples"));
+    CHECK_THROWS_WITH(m.histogram("i", "", {1}, {1}, 0), Catch::Contains("one count more"));
+    CHECK_THROWS_WITH(m.histogram("i", "", {2, 2}, {1, 1, 1}, 0), Catch::Contains("rise"));
+    CHECK_THROWS_WITH(m.histogram("i", "", {infinite}, {1, 1}, 0), Catch::Contains("finite"));
+    CHECK_THROWS_WITH(m.histogram("i", "", {}, {1}, 0, {{"le", "1"}}), Catch::Contains("label le"));
+    CHECK_THROWS_WITH(m.histogram("", "", {}, {1}, 0), Catch::Contains("cannot name"));
+    CHECK_THROWS_WITH(m.histogram("g", "", {}, {1}, 0), Catch::Contains("g_count and g"));
+    CHECK_THROWS_WITH(m.counter("h_sum", "", 1), Catch::Contains("h and h_sum"));
+    CHECK_THROWS_WITH(m.gauge("h", "", 1), Catch::Contains("both a histogram and a gauge"));
+    CHECK(text_of(m) == before);
+}

@@ -32,6 +32,8 @@ expected = {
     'perdure_log_records_total{name="total"}': 5,
     'perdure_state_applied_position{name="total"}': 5,
     'perdure_state_applied_position{name="copy"}': 5,
+    'perdure_state_command_duration_seconds_count{name="total"}': 5,
+    'histogram_quantile(0.5, perdure_log_sync_duration_seconds_bucket{name="events"}) > bool 0': 1,
     'sum(perdure_state_disk_full)': 0,
     'count(perdure_log_records_total)': 9,  # The four states in the group "shop" share a log.
     'perdure_primary_standby_following{name="total",standby="2"}': 1,

@@ -24,6 +24,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -58,6 +59,10 @@ struct ledger {
     void serialize(auto& archive, unsigned) { archive& all; }
 };
 
+struct compared_ledger : ledger {
+    static constexpr bool compares_commands = true;
+};
+
 /// Another program: its commands are of another type, and it has a query more.
 struct stranger {
     static constexpr bool exactly_once = true;
@@ -69,6 +74,7 @@ struct stranger {
 };
 
 using member = basic_replicated<ledger, long, simulation::world>;
+using comparing_member = basic_replicated<compared_ledger, long, simulation::world>;
 using client = basic_replicated_client<ledger, long, simulation::world>;
 
 /// Three members with two states each, and a machine for clients.
@@ -88,7 +94,7 @@ public:
                 o.consensus.bytes_kept = 500;
                 if (change_)
                     change_(o);
-                auto p = std::make_shared<process>(w, o);
+                auto p = std::make_shared<process>(w, o, compares.contains(id));
                 p->first.async_open(
                     [this](error_code ec, replicated_report const&) { opened = ec; });
                 processes_[id] = p;
@@ -100,7 +106,8 @@ public:
 
     static std::string name(member_id id) { return {static_cast<char>('a' + id - 1)}; }
     member& at(member_id id) { return processes_.at(id).lock()->first; }
-    member& second(member_id id) { return processes_.at(id).lock()->second; }
+    member& second(member_id id) { return *processes_.at(id).lock()->second; }
+    comparing_member& comparing(member_id id) { return *processes_.at(id).lock()->comparing; }
     simulation::world outside() { return machines.world_of("client"); }
     replicated_client_options options() const { return {.members = listed, .group = "books"}; }
 
@@ -132,15 +139,22 @@ public:
     }
 
     std::vector<member_address> listed;
-    error_code opened; ///< Of the member that started last.
+    error_code opened;            ///< Of the member that started last.
+    std::set<member_id> compares; ///< In their next lives, their second state is comparing().
 
 private:
     struct process {
-        process(simulation::world const& w, replicated_options const& o)
-            : first(w, o), second(first, "second")
+        process(simulation::world const& w, replicated_options const& o, bool is_comparing)
+            : first(w, o)
         {
+            if (is_comparing)
+                comparing.emplace(first, "second");
+            else
+                second.emplace(first, "second");
         }
-        member first, second;
+        member first;
+        std::optional<member> second;
+        std::optional<comparing_member> comparing;
     };
     std::function<void(replicated_options&)> change_;
     std::map<member_id, std::weak_ptr<process>> processes_;
@@ -203,6 +217,109 @@ TEST_CASE("client: commands, keys and queries reach the state that it names", "[
     CHECK(s.wait(first.async_execute_once({8, 2}, 1)).first == errc::session_expired);
     CHECK_THROWS_WITH(first.async_query(&ledger::unlisted, 1), Catch::Contains("does not list"));
     CHECK(s.at(1).state().all == std::vector<long>{10, 11, 12});
+}
+
+TEST_CASE("client: a group refuses a reused key once all members compare commands",
+          "[replicated][sim]")
+{
+    served s(1);
+    auto o = s.options();
+    o.state = "second";
+    client c(s.outside(), o);
+    auto const upgrade = [&](member_id id) {
+        s.compares.insert(id);
+        s.machines.restart(served::name(id));
+        s.machines.run_for(2s);
+    };
+    upgrade(1);
+    upgrade(2);
+    CHECK(s.wait(s.comparing(1).async_execute_once("mixed", 1)) == result(1));
+    CHECK(s.wait(s.comparing(2).async_execute_once("mixed", 2)) == result(1));
+    CHECK(s.wait(s.second(3).async_execute_once("mixed", 2)) == result(1));
+    upgrade(3);
+    CHECK(s.wait(c.async_execute_once("mixed", 2)) == result(1));
+
+    // Member 3 gets the key only with a snapshot.
+    s.machines.crash("c");
+    CHECK(s.wait(c.async_execute_once("key", 3)) == result(2));
+    for (int i = 0; i != 300; ++i)
+        REQUIRE(!s.wait(s.at(1).async_execute(i)).first);
+    s.machines.restart("c");
+    s.machines.run_for(2s);
+    for (member_id id = 1; id <= 3; ++id) {
+        CAPTURE(id);
+        CHECK(s.wait(s.comparing(id).async_execute_once("key", 4)).first == errc::key_reused);
+        CHECK(s.wait(s.comparing(id).async_execute_once("key", 3)) == result(2));
+        s.machines.freeze(served::name(id)); // An attempt that gets no answer leaves no doubt.
+        CHECK(s.wait(c.async_execute_once("key", 4)).first == errc::key_reused);
+        s.machines.thaw(served::name(id));
+        s.machines.run_for(2s);
+        CHECK(s.wait(c.async_execute_once("key", 3)) == result(2));
+        CHECK(s.comparing(id).state().all == std::vector<long>{1, 3});
+        for (auto const& m : s.at(id).status().members)
+            CHECK(m.differs == 0);
+    }
+    CHECK(s.wait(s.at(1).async_execute_once("key", 5)) == result(301)); // It has not opted in.
+    CHECK(s.wait(s.at(1).async_execute_once("key", 6)) == result(301));
+}
+
+TEST_CASE("client: each state of a member reports its own changes", "[replicated][sim]")
+{
+    served s(1);
+    using change = std::optional<std::pair<error_code, position>>;
+    auto const watch = [](member& state, position since) {
+        auto const got = std::make_shared<change>();
+        state.async_changed(since, [got](error_code ec, position at) { got->emplace(ec, at); });
+        return got;
+    };
+    auto const pass = [&] { s.machines.run_for(2s); };
+    auto const first = watch(s.at(3), 0), second = watch(s.second(3), 0);
+    REQUIRE(!s.wait(s.at(1).async_hand_over(2)).first);
+    pass();
+    CHECK(!*first); // An election is no change.
+    client c(s.outside(), s.options());
+    REQUIRE(!s.wait(c.async_execute(1)).first);
+    pass();
+    auto const seen = s.at(3).status().applied;
+    CHECK(*first == result(seen));
+    CHECK(!*second);
+    CHECK(s.wait(s.at(1).async_changed(0)) == result(seen));
+
+    SECTION("a command of the named state")
+    {
+        auto const other = watch(s.at(3), seen);
+        REQUIRE(!s.wait(s.second(1).async_execute(1)).first);
+        pass();
+        CHECK(*second == result(seen + 1));
+        CHECK(!*other);
+    }
+    SECTION("a snapshot is installed")
+    {
+        s.machines.isolate("c");
+        REQUIRE(!s.wait(s.second(1).async_execute(7)).first);
+        for (int i = 0; i != 300; ++i)
+            REQUIRE(!s.wait(s.at(1).async_execute(i)).first);
+        s.machines.run_for(1min);
+        s.machines.heal();
+        REQUIRE(s.machines.run_until([&] { return second->has_value(); }, 1min));
+        CHECK((*second)->second > seen + 100);
+        CHECK(s.second(3).state().all == std::vector<long>{7});
+    }
+    SECTION("the named state closes, and the group continues")
+    {
+        REQUIRE(!s.wait(s.second(3).async_close()).first);
+        CHECK(*second == std::pair(error_code(errc::closed), position{0}));
+        REQUIRE(!s.wait(s.second(1).async_execute(1)).first);
+        pass();
+        CHECK(s.wait(s.second(3).async_changed(0)).first == errc::closed);
+    }
+    SECTION("the member closes")
+    {
+        REQUIRE(!s.wait(s.at(3).async_close()).first);
+        CHECK(*second == std::pair(error_code(errc::closed), position{0}));
+        CHECK(!s.wait(s.at(3).async_changed(0)).first);
+        CHECK(s.wait(s.at(3).async_changed(seen)).first == errc::closed);
+    }
 }
 
 TEST_CASE("client: a mistake has no effect, and its error says which", "[replicated][sim]")

@@ -38,6 +38,7 @@ struct sliced_ledger : books {
     static constexpr bool apply_is_strong = true;
     static constexpr bool replay_is_idempotent = true;
     static constexpr bool exactly_once = true;
+    static constexpr bool compares_commands = true;
     std::uint64_t apply(command const& c)
     {
         change(c);
@@ -91,6 +92,7 @@ public:
             must_work("a command", [this](auto const& done) { execute(write_command(), done); });
             must_work("a snapshot", [this](auto const& done) { snapshot(done); });
         }
+        require(watched_length_ == state().state().history.size(), "a change was not reported");
         check_disk_use();
         cluster_.finish(60s);
     }
@@ -129,7 +131,22 @@ private:
                     (report.log.outcome == damaged || report.log.outcome == torn_tail))
                     forget_lost_commands();
                 model_.observe_current(state().state(), "the opened state");
+                watched_length_ = 0;
+                watch(0);
             }));
+    }
+
+    /// Follows the changes of this object, as long as it lives.
+    void watch(perdure::position since)
+    {
+        state().async_changed(since, [this, since, of = generation()](error_code ec,
+                                                                      perdure::position at) {
+            if (ec || of != generation() || !object_)
+                return;
+            require(since < at && at <= state().applied(), "a change has a wrong position; ", at);
+            watched_length_ = state().state().history.size();
+            watch(at);
+        });
     }
 
     void forget_lost_commands()
@@ -218,8 +235,10 @@ private:
     {
         if (!keyed_ || !repeat || options_.sessions.keys_for < 1h)
             keyed_ = model_.next(random_);
-        state().async_execute_once(text("key ", id_of(*keyed_)), *keyed_,
-                                   completion(id_of(*keyed_), [](error_code) {}));
+        state().async_execute_once(
+            text("key ", id_of(*keyed_)), *keyed_, completion(id_of(*keyed_), [](error_code ec) {
+                require(ec != errc::key_reused, "a repeated command counts as another one");
+            }));
     }
 
     void add_actions()
@@ -290,6 +309,7 @@ private:
     std::array<client, 3> clients_{};
     std::uint64_t last_client_ = 0;
     std::optional<command> keyed_;
+    std::size_t watched_length_ = 0; ///< Of the history, at the last change that was reported.
 };
 
 void durable(run const& r)

@@ -1049,3 +1049,94 @@ TEST_CASE("standby: it follows again if its log has lost all segments", "[standb
     REQUIRE(!m.execute(0, 2));
     CHECK(values(m, 1) == up_to(2));
 }
+
+TEST_CASE("standby: a wait for changes outlasts a new copy and a promotion", "[standby][sim]")
+{
+    journals m(16, 2);
+    m.leading.wait_for = standbys::none;
+    m.start();
+    REQUIRE(m.opened(0));
+    REQUIRE(m.opened(1));
+    using change = std::optional<std::pair<error_code, position>>;
+    auto const watch = [&](position since) {
+        auto const got = std::make_shared<change>();
+        m.at(1)->copy->async_changed(since,
+                                     [got](error_code ec, position at) { got->emplace(ec, at); });
+        m.cluster.run_for(1s);
+        return got;
+    };
+    auto const result = [&](std::shared_ptr<change> const& got) {
+        REQUIRE(m.wait([&] { return got->has_value(); }));
+        REQUIRE(!(*got)->first);
+        return (*got)->second;
+    };
+    auto const first = watch(0);
+    CHECK(!*first);
+    REQUIRE(!m.execute(0, 1));
+    CHECK(result(first) == 1);
+
+    // The primary is restored from a backup, and gives position 2 to another command.
+    m.cluster.kill("a");
+    auto const evening = m.cluster.disk("a");
+    auto const continue_with = [&](std::uint64_t command) {
+        m.cluster.kill("a");
+        m.cluster.disk("a") = evening;
+        m.cluster.restart("a");
+        REQUIRE(m.opened(0));
+        REQUIRE(!m.execute(0, command));
+        REQUIRE(m.wait([&] { return values(m, 1) == values(m, 0); }));
+    };
+    continue_with(20);
+    auto seen = result(watch(1));
+    if (GENERATE(false, true)) {
+        auto const waiting = watch(seen);
+        continue_with(21);
+        CHECK(result(waiting) > seen);
+    } else {
+        continue_with(21);
+    }
+    REQUIRE(m.at(1)->state()->applied() == 2);
+    seen = result(watch(seen));
+
+    auto const promoted = watch(seen);
+    m.promote(1, [](error_code ec) { REQUIRE(!ec); });
+    REQUIRE(m.wait([&] { return m.at(1)->leads; }));
+    CHECK(!*promoted);
+    REQUIRE(!m.execute(1, 3));
+    CHECK(result(promoted) > seen);
+
+    auto const last = watch(result(promoted));
+    m.at(1)->copy->async_close([](error_code) {});
+    REQUIRE(m.wait([&] { return last->has_value(); }));
+    CHECK((*last)->first == errc::closed);
+}
+
+TEST_CASE("standby: histograms show what the disk and the standby add to a command",
+          "[standby][sim]")
+{
+    journals m(1, 2);
+    m.start();
+    REQUIRE(m.opened(0));
+    REQUIRE(m.opened(1));
+    for (std::uint64_t i = 1; i <= 5; ++i)
+        REQUIRE(!m.execute(0, i));
+    m.cluster.freeze("b");
+    m.execute(0, 6, [](error_code) {});
+    m.cluster.run_for(300ms);
+    m.cluster.thaw("b");
+    m.cluster.run_for(1s);
+
+    auto const text = metrics_of(*m.at(0)->own);
+    auto const value = [&](std::string const& metric, std::string const& labels = "") {
+        auto const series = "\nperdure_" + metric + "{name=\"state\"" + labels + "} ";
+        REQUIRE_THAT(text, Catch::Contains(series));
+        return std::stod(text.substr(text.find(series) + series.size()));
+    };
+    CHECK(value("state_command_duration_seconds_bucket", ",le=\"0.25\"") == 5);
+    CHECK(value("state_command_duration_seconds_bucket", ",le=\"0.5\"") == 6);
+    CHECK(value("state_command_duration_seconds_count") == 6);
+    CHECK(value("state_command_duration_seconds_sum") == Approx(0.35).margin(0.05));
+    CHECK(value("log_sync_duration_seconds_bucket", ",le=\"0.25\"") == value("log_syncs_total"));
+    CHECK(value("log_sync_duration_seconds_count") >= 6);
+    CHECK(value("log_sync_duration_seconds_sum") > 0);
+}

@@ -3,6 +3,8 @@
 
 #include "http.hpp"
 
+#include <perdure/error.hpp>
+
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -141,6 +143,8 @@ unsigned status_of(boost::system::error_code const& ec, request_parser const& pa
         return parser.get().target().empty() ? 414 : 431;
     if (ec == http::error::body_limit)
         return 413;
+    if (ec == perdure::errc::key_reused)
+        return 422;
     return !parser.is_done() || ec == asio::error::invalid_argument ? 400 : 503;
 }
 

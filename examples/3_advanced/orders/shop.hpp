@@ -37,7 +37,8 @@ struct advance {
 using command = std::variant<restock, reserve, advance>;
 
 struct shop {
-    static constexpr bool exactly_once = true; // For the idempotency keys of `restock`.
+    static constexpr bool exactly_once = true;      // For the idempotency keys of `restock`.
+    static constexpr bool compares_commands = true; // A key with another delivery gets a 422.
     std::map<std::string, long> stock;
     std::map<std::string, order> orders;
 

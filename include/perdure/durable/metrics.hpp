@@ -34,7 +34,8 @@ void collect_state(metric_set& m, auto const& e, std::string const& name)
     m.gauge("perdure_state_pending_commands", "Commands that wait to be applied.", e.under_way(),
             l);
     collect_latency(m, "perdure_state_command_duration_seconds",
-                    "The time from the submission of a command to its result.", e.command_latency(), l);
+                    "The time from the submission of a command to its result.", e.command_latency(),
+                    l);
     m.gauge("perdure_state_clients", "Remembered clients of async_execute_once.", e.clients(), l);
     m.gauge("perdure_state_snapshot_failed", "1 if the last background snapshot failed.",
             e.snapshot_error().failed(), l);

@@ -126,7 +126,8 @@ public:
             rise = rise && std::isfinite(bounds[i]) && (i == 0 || bounds[i - 1] < bounds[i]);
         if (!rise)
             throw std::invalid_argument(
-                "the histogram " + n + " needs finite bounds that rise, and one count more than bounds");
+                "the histogram " + n +
+                " needs finite bounds that rise, and one count more than bounds");
         std::string lines;
         std::uint64_t total = 0;
         auto with_bound = l;
@@ -231,7 +232,8 @@ private:
                                             " have samples of one name; rename one of them");
         auto f = std::ranges::find(families_, name, &family::name);
         if (f != families_.end() && f->type != type)
-            throw std::invalid_argument("the metric " + f->name + " is both a " + std::string(f->type) + " and a " + std::string(type));
+            throw std::invalid_argument("the metric " + f->name + " is both a " +
+                                        std::string(f->type) + " and a " + std::string(type));
         if (!series_.insert(series.identity).second)
             throw std::invalid_argument(
                 "two samples are called " + series.text +

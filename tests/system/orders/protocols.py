@@ -46,6 +46,7 @@ def check_statuses() -> None:
         (400, f'{post}\nIdempotency-Key: "a"b"'),
         (400, f'{post}\nIdempotency-Key: "a\\"'),
         (200, f"{post}\nIdempotency-Key: a\nTransfer-Encoding: chunked\n\n1\nx\n0"),
+        (422, "POST /stock/lamp/2 HTTP/1.1\nHost: shop\nIdempotency-Key: a"),
         (400, f"{post}\nTransfer-Encoding: chunked\n\n0\nIdempotency-Key: a"),
         (400, f"{post}\nIdempotency-Key: a\nTransfer-Encoding: gzip"),
         (400, f"{post}\nIdempotency-Key: a\nTransfer-Encoding: chunked\nContent-Length: 5\n\n0"),

@@ -278,7 +278,8 @@ struct alternatives_of<std::variant<Alternatives...>> {
 };
 
 template <class State>
-concept compares_commands = exactly_once_state<State> && requires { requires State::compares_commands; };
+concept compares_commands =
+    exactly_once_state<State> && requires { requires State::compares_commands; };
 
 template <class State, class Command, class Codec>
 command_forms forms_of()
@@ -345,7 +346,8 @@ durable_types types_of()
     t.compares_commands = compares_commands<State>;
     if constexpr (compares_commands<State> && requires { &State::fingerprint; })
         t.fingerprint = [](any_command const& c) -> std::string {
-            return State::fingerprint(*static_cast<command_of<State, Command, Codec> const&>(c).command);
+            return State::fingerprint(
+                *static_cast<command_of<State, Command, Codec> const&>(c).command);
         };
     if constexpr (has_queries<State>)
         t.query = [](any_state const& s, std::uint32_t number, byte_source& in, byte_sink& out) {

@@ -85,7 +85,10 @@ public:
         return at == results_.end() ? nullptr : &at->second.result;
     }
     /// For a key that find() knows. See command_key::fingerprint.
-    std::uint64_t fingerprint_of(std::string_view key) const { return results_.at(key).fingerprint; }
+    std::uint64_t fingerprint_of(std::string_view key) const
+    {
+        return results_.at(key).fingerprint;
+    }
 
     /// For a key that find() does not know.
     void add(std::string_view key, std::uint64_t time, std::string_view result,

@@ -93,7 +93,8 @@ struct state_parts {
             return false;
         if (!readers)
             return true;
-        auto const* const its = command.state ? find_forms(readers->beside, command.state->first) : readers;
+        auto const* const its =
+            command.state ? find_forms(readers->beside, command.state->first) : readers;
         return its && its->fingerprints;
     }
 
@@ -107,7 +108,8 @@ struct state_parts {
             if (!own_versions)
                 own_versions = sum_of_versions(codec.types.forms().classes);
             auto const classes = readers ? sum_of_versions(readers->classes) : *own_versions;
-            record.key.fingerprint = make_fingerprint(scheme_of(record.version, classes), record.command);
+            record.key.fingerprint =
+                make_fingerprint(scheme_of(record.version, classes), record.command);
         }
         command.key.fingerprint = record.key.fingerprint;
         buffer = encode_durable_record(record);
@@ -136,7 +138,8 @@ struct state_parts {
     static constexpr std::size_t buffer_bytes_max = 1 << 17;
     std::vector<std::byte> buffer; ///< For the record that is being proposed.
     detail::manifest manifest;
-    std::optional<std::uint32_t> own_versions; ///< sum_of_versions of this program, once it is needed.
+    std::optional<std::uint32_t>
+        own_versions; ///< sum_of_versions of this program, once it is needed.
 };
 
 } // namespace perdure::detail

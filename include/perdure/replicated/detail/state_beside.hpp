@@ -166,7 +166,8 @@ private:
     named_types const* type_ = nullptr;
     bool closed_ = false;
     bool is_abandoned_ = false;
-    std::optional<position> last_change_; ///< Before its close ended. The group continues to change it.
+    std::optional<position>
+        last_change_; ///< Before its close ended. The group continues to change it.
     std::uint64_t last_question_ = 0;
     question_map questions_; ///< They may refer to the owner, so they end with it.
 };

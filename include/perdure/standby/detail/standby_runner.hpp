@@ -100,9 +100,7 @@ public:
             return {.end = errc::closed};
         auto const now = state_->news();
         // A follower reopens its copy after an error, so that is no end.
-        auto const end = has_ended_            ? ended_by_
-                         : core_.is_promoted() ? now.end
-                                               : life.failure();
+        auto const end = has_ended_ ? ended_by_ : core_.is_promoted() ? now.end : life.failure();
         // Before the opening has ended, the copy may have commands that are about to be put aside.
         if (!now.is_safe || life.is(life_cycle::phase::opening) ||
             end == asio::error::operation_aborted || (core_.is_active() && !is_state_open_))
