@@ -54,6 +54,19 @@ std::string text(std::map<std::string, std::uint64_t> const& values)
 
 constexpr std::uint64_t values = 100; // of each member, under each leader
 
+// A member with a new disk executes commands before it has its vote back, but cannot lead yet.
+asio::awaitable<void> take_the_lead(perdure::replicated<table, command>& group)
+{
+    auto const self = this_member().self;
+    asio::steady_timer pause(co_await asio::this_coro::executor);
+    while (group.status().members.size() != members ||
+           group.status().members[self - 1].role != perdure::member_role::voter) {
+        pause.expires_after(std::chrono::milliseconds(5));
+        co_await pause.async_wait(asio::use_awaitable);
+    }
+    co_await group.async_hand_over(self);
+}
+
 // `before` lives of these members have done the same.
 asio::awaitable<void> work(asio::io_context& io, std::string directory, std::uint64_t before)
 {
@@ -66,7 +79,7 @@ asio::awaitable<void> work(asio::io_context& io, std::string directory, std::uin
     auto number = before * members * (values + 2); // of this client's commands
     for (unsigned leader = 1; leader <= members; ++leader) {
         if (leader == self)
-            co_await group.async_hand_over(self);
+            co_await take_the_lead(group);
         auto const point = std::to_string(before) + " led by " + std::to_string(leader);
         co_await meet(directory, point.c_str(), {});
         for (std::uint64_t i = 0; i != values; ++i) {

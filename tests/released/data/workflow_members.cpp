@@ -132,6 +132,10 @@ asio::awaitable<void> end(asio::io_context& io, std::string directory)
     expect(ended.failed() && ended.error() == refused, bulb + ": " + ended.error());
     expect(was_undone(bulb) && !was_undone(own), "the wrong steps are undone");
     co_await meet(directory, "ended", {});
+    for (unsigned member = 1; member <= members; ++member) { // This member's copy may lag.
+        auto const sold = lamp(member);
+        co_await shop.async_result(sold);
+    }
     auto const taken = std::to_string(shop.state<till>().cents);
     co_await meet(directory, "counted", taken);
     expect(taken == "1800", "the till has " + taken);
