@@ -65,6 +65,7 @@ template struct log_view<any_world>;
 #if defined(PERDURE_COMPILE_STATE)
 #include <perdure/durable/detail/make_durable_engine.hpp>
 #include <perdure/standby/detail/backup_runner.hpp>
+#include <perdure/standby/detail/group_backup_runner.hpp>
 #include <perdure/standby/detail/make_standby_engines.hpp>
 
 namespace perdure::detail {
@@ -79,6 +80,9 @@ template std::shared_ptr<backup_engine> make_backup_engine(any_world const&,
                                                            std::shared_ptr<state_engine> const&,
                                                            std::unique_ptr<backup_storage>&,
                                                            backup_options&);
+template std::shared_ptr<backup_engine> make_backup_engine(any_world const&,
+                                                           std::shared_ptr<state_engine> const&,
+                                                           storage_factory&, backup_options&);
 
 } // namespace perdure::detail
 #endif

@@ -134,8 +134,9 @@ TEST_CASE("admin: everything is off until the program allows it")
 {
     site s(3);
     caller c(s);
-    for (auto const what : {command::status, command::can_stop, command::add, command::remove,
-                            command::hand_over, command::snapshot}) {
+    for (auto const what :
+         {command::status, command::can_stop, command::add, command::remove, command::hand_over,
+          command::snapshot, command::backup, command::backup_part}) {
         auto const a = c.ask(
             1, {.what = what, .who = 2, .role = member_role::observer, .address = "10.9.9.9:1"});
         CHECK(a.result == outcome::forbidden);
@@ -211,7 +212,7 @@ TEST_CASE("admin: wrong requests are refused, and too many wait at their caller"
     c.send(1, std::vector{std::byte{14}, std::byte{1}});
     CHECK(c.ask(1, {.version = 2}).result == outcome::unsupported);
     CHECK(c.answers() == 1);
-    CHECK(c.ask(1, {.what = command{7}}).result == outcome::unsupported);
+    CHECK(c.ask(1, {.what = command{9}}).result == outcome::unsupported);
     CHECK(c.ask(1, {.what = command::remove}).result == outcome::refused);
     CHECK(c.ask(1, {.what = command::add, .who = 4, .role = member_role::joining}).result ==
           outcome::refused);
@@ -231,4 +232,68 @@ TEST_CASE("admin: wrong requests are refused, and too many wait at their caller"
     s.machines.kill("1"); // Its handler outlives the group.
     s.pass(1s);
     CHECK(c.ask(2, {}).state.value().status.leader > 1);
+}
+
+TEST_CASE(
+    "admin: of two concurrent removals, the second is checked against the result of the first")
+{
+    site s(4, allow);
+    caller c(s);
+    s.machines.freeze("4"); // The leader still takes it for reachable.
+    auto const first = c.send(1, {.what = command::remove, .who = 2});
+    auto const second = c.send(GENERATE(1U, 2U), {.what = command::remove, .who = 3});
+    CHECK((c.wait(first).result == outcome::done) != (c.wait(second).result == outcome::done));
+    s.pass(5s);
+    CHECK(s[1].status().members.size() == 3);
+    CHECK(s.result(s.execute(1, 3)) == 3);
+}
+
+TEST_CASE("admin: a backup has all acknowledged commands, and its files outlast newer snapshots")
+{
+    bool const is_allowed = GENERATE(false, true);
+    site s(3, [is_allowed](replicated_options& o) {
+        o.remote_admin = true;
+        o.remote_backup = is_allowed;
+        o.storage.snapshots.incremental.enabled = true;
+    });
+    caller c(s);
+    s.result(s.execute(1, 3));
+    auto const acknowledged = s[1].status().applied;
+    auto const begun = c.ask(2, {.what = command::backup});
+    if (!is_allowed) {
+        CHECK_THAT(begun.reason, Contains("replicated_options::remote_backup"));
+        CHECK(c.ask(2, {.what = command::backup_part}).result == outcome::forbidden);
+        return;
+    }
+    auto const list = admin::decode_backup_list(begun.data).value_or(admin::backup_list());
+    CHECK(list.last >= acknowledged);
+    REQUIRE(list.files.size() == 2);
+    for (std::size_t size = 0; size != begun.data.size(); ++size)
+        CHECK(!admin::decode_backup_list(std::span(begun.data).first(size)));
+    for (int i = 0; i != 5; ++i) {
+        s.result(s.execute(1, 3));
+        REQUIRE(c.ask(2, {.what = command::snapshot}).result == outcome::done);
+    }
+    admin::request read{.what = command::backup_part};
+    for (auto const& f : list.files) {
+        read.file = f.id;
+        read.is_pack = f.is_pack;
+        CHECK(c.ask(2, read).data.size() == f.size);
+    }
+    CHECK(c.ask(2, {.what = command::backup_part, .file = read.file + 5}).result ==
+          outcome::refused);
+    read.offset = ~std::uint64_t{0};
+    CHECK(c.ask(2, read).data.empty());
+    s.pass(125s);
+    CHECK_THAT(c.ask(2, read).reason, Contains("begin again"));
+}
+
+TEST_CASE("founding: a mark that a crash has left beside the log is removed")
+{
+    site s(1);
+    s.crash(1);
+    s.machines.disk("1").put("state/founding", {});
+    s.start(1);
+    CHECK(s.result(s.execute(1, 3)) == 3);
+    CHECK(std::ranges::count(s.machines.disk("1").paths(), "state/founding") == 0);
 }

@@ -4,12 +4,17 @@
 #include "coordination_search.hpp"
 #include "coordination_suite.hpp"
 #include "support/catch.hpp"
+#include "support/local_objects.hpp"
 #include "support/seeds.hpp"
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
+#include <perdure/simulation/disk_files.hpp>
 #include <perdure/simulation/random.hpp>
+#include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/slices.hpp>
+#include <perdure/standby/backup.hpp>
+#include <perdure/standby/restore_backup.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 
 #include <algorithm>
@@ -20,6 +25,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <type_traits>
@@ -106,6 +112,12 @@ workflow<int> order(steps& run, int what)
     co_return what + 1;
 }
 
+/// Gives out the fencing token of its step.
+workflow<std::uint64_t> fenced(steps& run)
+{
+    co_return co_await run("token", [](step_info const& step) { return step.epoch; });
+}
+
 /// What a process has: one group, and in it what its program knows.
 template <class State>
 struct program {
@@ -119,11 +131,13 @@ struct program {
         how.wall_clock = [w] { return (w.now().time_since_epoch() + 1s).count(); };
         orders.emplace(*locks, "orders", std::move(how)); // Any of them stands for the group.
         orders->add("order", 1, order);
+        orders->add("fenced", 1, fenced);
     }
     basic_replicated<State, long, world> first;
     std::optional<basic_replicated<text, std::string, world>> notes;
     std::optional<basic_coordination<world>> locks;
     std::optional<basic_replicated_workflows<world>> orders;
+    std::optional<basic_backup<world>> copy;
 };
 
 template <class State>
@@ -148,9 +162,13 @@ public:
                         e.kind == durable_event_kind::differs)
                         complaints += e.detail + '\n';
                 };
+                if (tune)
+                    tune(o);
                 auto m = std::make_shared<process>(w, std::move(o), has_newer.at(id));
                 processes[id] = m;
-                m->first.async_open([this](error_code ec, replicated_report const& r) {
+                m->first.async_open([this, id, w](error_code ec, replicated_report const& r) {
+                    if (!ec && on_open)
+                        on_open(w, *process_at(id));
                     if (ec && ec != asio::error::operation_aborted)
                         complaints += "not opened: " + r.detail + '\n';
                 });
@@ -188,9 +206,97 @@ public:
     std::map<member_id, bool> has_newer;
     std::map<member_id, std::weak_ptr<process>> processes;
     std::string complaints;
+    /// From the next start of each member on.
+    std::function<void(replicated_options&)> tune;
+    std::function<void(world const&, process&)> on_open;
 };
 
 constexpr error_code no_error;
+
+/// A group whose members send a continuous backup to an object store.
+template <class State>
+class backed_up_group : public group<State> {
+public:
+    using group<State>::machines, group<State>::name, group<State>::process_at,
+        group<State>::run_for;
+
+    explicit backed_up_group(std::uint64_t seed) : group<State>(seed)
+    {
+        this->tune = [this, seed](replicated_options& o) {
+            o.storage.wall_clock = [this] {
+                return std::chrono::nanoseconds(clock + machines.now()).count();
+            };
+            o.storage.snapshots.incremental.enabled = seed % 2 == 0;
+            o.consensus.bytes_kept = 0;
+            o.consensus.bytes_waiting_max = 5000;
+            o.joins = joins;
+        };
+        this->on_open = [this](world const& w, program<State>& p) {
+            p.copy.emplace(
+                w, *p.locks,
+                [s = store] { return object_backend(test::local_client(s), {.take_over = true}); },
+                backup_options{.every = 200ms, .unix_time_ms = [this] { return unix_ms(); }});
+            p.copy->async_open([](error_code) {});
+        };
+        for (member_id id = 1; id <= 3; ++id)
+            machines.restart(name(id));
+        run_for(2s);
+    }
+
+    std::uint64_t unix_ms() const
+    {
+        return static_cast<std::uint64_t>((clock + machines.now()) / 1ms);
+    }
+    member_id leader()
+    {
+        member_id found = 0;
+        REQUIRE(this->run_until(
+            [&] {
+                for (member_id id = 1; id <= 3; ++id)
+                    if (auto const p = process_at(id);
+                        p && p->copy && p->first.status().leader == id)
+                        found = id;
+                return found != 0;
+            },
+            20s));
+        return found;
+    }
+    /// Waits until the backup has all that this member has applied.
+    error_code reach(member_id id)
+    {
+        auto const ec = std::make_shared<std::optional<error_code>>();
+        process_at(id)->copy->async_reach(process_at(id)->first.status().applied,
+                                          [ec](error_code e) { *ec = e; });
+        REQUIRE(this->run_until([&] { return ec->has_value(); }, 20s));
+        return ec->value_or(errc::timed_out);
+    }
+
+    /// All disks are lost, and one gets the backup. The members stay down, and will use a new store.
+    void restore(std::shared_ptr<test::object_store> from, member_id on,
+                 restore_point const& to = {})
+    {
+        for (member_id id = 1; id <= 3; ++id) {
+            machines.crash(name(id));
+            machines.wipe(name(id));
+        }
+        machines.heal();
+        object_backend backend(test::local_client(std::move(from)), {.read_only = true});
+        error_code ec;
+        restore_backup(backend, "shop", to, 7, ec, simulation::disk_files(machines.disk(name(on))));
+        REQUIRE(ec == no_error);
+        store = std::make_shared<test::object_store>();
+    }
+    void start_all()
+    {
+        for (member_id id = 1; id <= 3; ++id)
+            machines.restart(name(id));
+        run_for(5s);
+    }
+
+    std::shared_ptr<test::object_store> store = std::make_shared<test::object_store>();
+    std::chrono::seconds clock = 1'800'000'000s;
+    std::uint64_t joins = 0;
+};
 
 } // namespace
 
@@ -544,5 +650,168 @@ TEMPLATE_TEST_CASE("replicated: several states lose nothing and repeat nothing, 
         }
         INFO(g.complaints);
         CHECK(g.complaints.empty());
+    }
+}
+
+TEST_CASE("backup of a group: it follows the leader, and has only committed commands",
+          "[replicated][sim]")
+{
+    auto const seed = GENERATE(1U, 2U, 3U, 4U);
+    INFO("seed " << seed);
+    backed_up_group<sliced_numbers> g(seed);
+    long count = 0;
+    std::string notes;
+    auto const work = [&](member_id on, int commands) {
+        for (int i = 0; i != commands; ++i) {
+            REQUIRE(g.add(on, ++count) == no_error);
+            auto const more = std::to_string(count) + std::string(40, '.');
+            REQUIRE(g.note(on, more) == no_error);
+            notes += more;
+        }
+    };
+    for (unsigned round = seed; round != seed + 4; ++round) {
+        auto const old = g.leader();
+        member_id const other = old % 3 + 1;
+        work(old, 15);
+        if (round % 4 == 0) {
+            g.machines.crash(g.name(old));
+        } else if (round % 4 == 1) {
+            g.machines.freeze(g.name(old)); // It keeps the storage's lock.
+        } else if (round % 4 == 2) {
+            g.process_at(old)->first.async_hand_over(other, [](error_code) {});
+        } else { // The storage fails for longer than the log keeps entries for it.
+            g.store->fail_at = g.store->calls + 1;
+            g.store->fail_count = 1'000'000;
+            work(old, 150);
+            g.run_for(2s);
+            CHECK(g.process_at(old)->copy->status().age > 1s);
+            CHECK(g.process_at(old)->copy->status().cause);
+        }
+        work(other, 15);
+        g.store->fail_at = 0;
+        if (round % 4 == 0)
+            g.machines.restart(g.name(old));
+        if (round % 4 == 1)
+            g.machines.thaw(g.name(old));
+        g.run_for(3s);
+        CHECK(g.reach(g.leader()) == no_error);
+        CHECK(g.reach(g.leader() % 3 + 1) == errc::unavailable);
+    }
+    // The leader still reaches the storage, but its last command is on no other disk.
+    auto const last = g.leader();
+    g.machines.isolate(g.name(last));
+    g.process_at(last)->notes->async_execute("never committed", [](error_code, std::size_t) {});
+    g.run_for(1s);
+
+    g.restore(g.store, 1);
+    g.start_all();
+    for (member_id id = 1; id <= 3; ++id) {
+        CHECK(count_of(g.process_at(id)->first.state()) == count);
+        CHECK(g.process_at(id)->notes->state().value == notes);
+        CHECK(g.process_at(1)->first.status().members.at(id - 1).role == member_role::voter);
+    }
+    CHECK(g.complaints.empty());
+}
+
+TEST_CASE("backup of a group: a restore remembers keys, and no token goes back",
+          "[replicated][sim]")
+{
+    backed_up_group<total> g(1);
+    auto const once = [&g] {
+        long result = 0;
+        g.process_at(1)->first.async_execute_once("key", 5,
+                                                  [&](error_code, long r) { result = r; });
+        REQUIRE(g.run_until([&] { return result != 0; }, 10s));
+        return result;
+    };
+    std::set<std::uint64_t> identities;
+    std::array<std::uint64_t, 3> tokens{};
+    auto const tokens_grow = [&](std::string const& id) {
+        auto const before = tokens;
+        tokens = {};
+        auto const lock = g.lock(2, id);
+        REQUIRE(g.ends(lock));
+        tokens[0] = lock->value.epoch();
+        g.process_at(1)->orders->async_start(id, fenced)([](error_code, bool) {});
+        g.run_for(3s);
+        g.process_at(1)->orders->async_result(id, [&](error_code ec, workflow_result const& r) {
+            tokens[1] = ec ? 0 : r.get<std::uint64_t>();
+        });
+        REQUIRE(g.run_until([&] { return tokens[1] != 0; }, 60s));
+        tokens[2] = g.process_at(1)->first.status().applied;
+        for (std::size_t i = 0; i != tokens.size(); ++i)
+            CHECK(tokens.at(i) > before.at(i));
+        CHECK(identities.insert(g.process_at(1)->first.status().identity).second);
+    };
+    CHECK(once() == 5);
+    REQUIRE(g.reach(g.leader()) == no_error);
+    auto const early = g.unix_ms(); // The locks have had no command yet.
+    g.run_for(1s);
+    CHECK(g.add(2, 100) == no_error);
+    tokens_grow("in the first group");
+    REQUIRE(g.reach(g.leader()) == no_error);
+    auto const first = g.store;
+
+    g.restore(first, 1);
+    g.start_all();
+    CHECK(once() == 5);
+    CHECK(g.process_at(3)->first.state().value == 105);
+    tokens_grow("in the second group");
+
+    g.restore(first, 1, {.unix_ms = early});
+    g.start_all();
+    CHECK(once() == 5);
+    CHECK(g.process_at(3)->first.state().value == 5);
+    tokens_grow("in the third group");
+    CHECK(g.complaints.empty());
+
+    g.store = first; // The new group must not continue the backup of the lost one.
+    g.start_all();
+    CHECK(g.process_at(g.leader())->copy->status().cause == errc::wrong_log);
+}
+
+TEST_CASE("backup of a group: a restored directory founds one group, or none", "[replicated][sim]")
+{
+    backed_up_group<total> g(1);
+    for (int i = 0; i != 3; ++i)
+        REQUIRE(g.add(1, 1) == no_error);
+    REQUIRE(g.reach(g.leader()) == no_error);
+    auto const store = g.store;
+    auto const refusal = [&g](member_id id) {
+        g.machines.restart(g.name(id));
+        g.run_for(1s);
+        return std::exchange(g.complaints, {});
+    };
+    using Catch::Contains;
+
+    g.restore(store, 2);
+    CHECK_THAT(refusal(2), Contains("lowest id"));
+    g.restore(store, 1);
+    g.joins = 17;
+    CHECK_THAT(refusal(1), Contains("set it to 0"));
+    g.joins = 0;
+    g.clock = -1000s;
+    CHECK_THAT(refusal(1), Contains("clock"));
+    g.clock = 1'800'000'000s;
+    CHECK(refusal(1).empty());
+    CHECK(g.note(1, "it works alone") == no_error);
+
+    g.machines.crash("a");
+    for (auto const& path : g.machines.disk("a").paths())
+        if (path.ends_with(".snap"))
+            g.machines.disk("a").flip(path, 300);
+    CHECK_THAT(refusal(1), Contains("snapshot that is lost"));
+
+    // The power fails later and later, until the founding has finished before.
+    bool was_founded = false;
+    for (auto time = 0us; !was_founded; time += 1500us) {
+        g.restore(store, 1);
+        g.machines.restart("a");
+        g.run_for(time);
+        was_founded = g.process_at(1) && g.process_at(1)->first.status().leader == 1;
+        g.machines.crash("a");
+        REQUIRE(refusal(1).empty());
+        REQUIRE(g.add(1, 1) == no_error);
+        REQUIRE(g.process_at(1)->first.state().value == 4);
     }
 }

@@ -7,6 +7,8 @@
 #include "search/group_programs.hpp"
 #include "search/group_workload.hpp"
 #include "search/search.hpp"
+#include <perdure/simulation/disk_files.hpp>
+#include <perdure/standby/restore_backup.hpp>
 
 #include <algorithm>
 #include <functional>
@@ -39,6 +41,11 @@ public:
             for (auto const* const m : group())
                 neighbours_[m->id] = 8000;
         r.draw("short_keys_for", options_.storage.sessions.keys_for, {200ms, 1s}, 2);
+        if (neighbours_.empty() && r.has("group_backup", 1.5)) {
+            stored_ = std::make_shared<perdure::memory_objects>();
+            options_.storage.encrypts_copies = true;
+            draw(r, cluster_, backup_options_);
+        }
     }
 
     void run_all()
@@ -73,6 +80,14 @@ private:
     static ledger_member& ledger_of(member const& m)
     {
         return static_cast<ledger_member&>(*m.object);
+    }
+
+    void opened(member& m) override
+    {
+        if (stored_)
+            ledger_of(m).back_up(
+                m.host.world(), [s = stored_] { return perdure::memory_backend(s); },
+                backup_options_);
     }
 
     void add_client()
@@ -234,6 +249,8 @@ private:
             recover();
             check_service();
         }
+        if (stored_)
+            procedure("lose_all", &group_service::lose_all, 8);
         procedure("replace_under_load", &group_service::replace_under_load);
         procedure("move_all", &group_service::move_all);
         procedure("move_at_once", &group_service::move_together);
@@ -279,6 +296,47 @@ private:
                     if (may_go_back())
                         old_.insert(m->id);
                 });
+    }
+
+    /// All disks are lost just after the backup has caught up, so the model must stay right. As in docs/ctl.md.
+    void lose_all()
+    {
+        pass(options_.patience);
+        perdure::position applied = 0;
+        for (auto const* const m : group())
+            applied = std::max(applied, m->status().applied);
+        auto const is_safe = [&](member* m) {
+            return ledger_of(*m).backup->status().last >= applied;
+        };
+        auto const all = group();
+        for (auto* const m : all)
+            when_open(*m, [m, applied] {
+                ledger_of(*m).backup->async_reach(applied, [](error_code) {});
+            });
+        if (!poll([&] { return std::ranges::any_of(all, is_safe); }, 60s))
+            fail("a group's backup does not catch up;", statuses());
+        auto const lost = std::make_shared<perdure::memory_objects>(*stored_);
+        lost->locked = false;
+        stored_ = std::make_shared<perdure::memory_objects>();
+        for (auto* const m : all) {
+            wipe(*m);
+            m->role = member_role::voter;
+            m->options.members = addresses();
+        }
+        joins_ = 0;
+        perdure::memory_backend from(lost);
+        simulation::disk scratch; // A wiped disk keeps its directories.
+        error_code ec;
+        auto const done = perdure::restore_backup(from, options_.directory,
+                                                  {.packing = options_.storage.log.packing},
+                                                  random_(), ec, simulation::disk_files(scratch));
+        require(!ec && done.records.last >= applied, "a group's backup is not restored: ", ec);
+        for (auto const& path : scratch.paths())
+            all.front()->host.disk().put(path, scratch.contents(path));
+        reached("restored groups");
+        for (auto* const m : all)
+            m->host.start();
+        restart_client();
     }
 
     /// A member gets a new disk, which may be slower than the others. Commands never pause.
@@ -456,6 +514,8 @@ private:
     ledger_client* client_ = nullptr; ///< While its process runs.
     std::vector<perdure::member_address> client_list_;
     bool is_loaded_ = false;
+    std::shared_ptr<perdure::memory_objects> stored_; ///< The continuous backup, if there is one.
+    perdure::backup_options backup_options_;
 };
 
 void group(run const& r)

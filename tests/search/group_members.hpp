@@ -100,6 +100,7 @@ protected:
 
     virtual std::unique_ptr<member_object> make(member& m,
                                                 perdure::replicated_options const& o) = 0;
+    virtual void opened(member&) {}
     /// For other objects that live as long as the member's process.
     virtual std::shared_ptr<void> run_beside(member&) { return nullptr; }
 
@@ -261,8 +262,10 @@ private:
                 if (of != m.generation)
                     return;
                 m.is_open = !ec;
-                if (!ec)
+                if (!ec) {
+                    opened(m);
                     return note("  ", m.host.name, " opened: ", report);
+                }
                 if (m.is_damaged && !is_passing(ec))
                     return cluster_.simulator().after(0s, [&m] { start_empty(m); });
                 require(is_passing(ec), "an intact member does not open: ", ec, "; ", report);

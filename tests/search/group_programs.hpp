@@ -8,9 +8,12 @@
 #include "search/ledger.hpp"
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/replicated.hpp>
+#include <perdure/snapshot/memory_backend.hpp>
+#include <perdure/standby/backup.hpp>
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <type_traits>
@@ -78,6 +81,11 @@ void execute_on(auto& object, identity const& id, command const& c, result_funct
 
 struct ledger_member : member_object, ledger_access {
     virtual books const& state() const = 0;
+    /// Once the member is open.
+    virtual void back_up(world const& w, std::function<perdure::memory_backend()> connect,
+                         perdure::backup_options const& o) = 0;
+
+    std::optional<perdure::basic_backup<world>> backup;
 };
 
 template <class State, class Command = command>
@@ -86,6 +94,11 @@ struct ledger_member_of final
     using ledger_member_of::member_object_of::member_object_of;
 
     books const& state() const override { return this->held->state(); }
+    void back_up(world const& w, std::function<perdure::memory_backend()> connect,
+                 perdure::backup_options const& o) override
+    {
+        this->backup.emplace(w, *this->held, std::move(connect), o).async_open([](error_code) {});
+    }
     void execute(identity const& id, command const& c, result_function done) override
     {
         if constexpr (std::is_same_v<Command, command>)

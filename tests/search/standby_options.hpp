@@ -7,7 +7,6 @@
 #include "search/cluster.hpp"
 #include "search/run.hpp"
 #include "search/storage_options.hpp"
-#include <perdure/standby/backup_options.hpp>
 #include <perdure/standby/options.hpp>
 
 #include <cstdint>
@@ -40,13 +39,6 @@ inline void draw(run const& r, cluster& c, perdure::standby_options& o)
     r.draw("standby.network.retry_max", o.network.retry_max, {50ms});
     r.draw("link.silence_max", o.network.silence_max, {300ms, 20s});
     draw(r, c, o.storage);
-}
-
-inline void draw(run const& r, cluster& c, perdure::backup_options& o)
-{
-    r.draw("backup.every", o.every, {20ms, 20ms, 1h}, 3);
-    r.draw("backup.part_bytes", o.part_bytes, {100, 3'000}, 2);
-    o.unix_time_ms = [&c] { return static_cast<std::uint64_t>(c.unix_time() / 1'000'000); };
 }
 
 } // namespace search

@@ -9,9 +9,11 @@
 #include <perdure/durable/options.hpp>
 #include <perdure/snapshot/lz4.hpp>
 #include <perdure/snapshot/zstd.hpp>
+#include <perdure/standby/backup_options.hpp>
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/wal/lz4.hpp>
 
+#include <cstdint>
 #include <memory>
 
 // options.py requires that each field of a struct is set in its draw(), or listed there as "Not drawn" with a reason.
@@ -120,6 +122,13 @@ inline void draw(run const& r, cluster& c, perdure::durable_options& o)
     draw(r, c, o.sessions);
     draw(r, c, o.slices);
     draw(r, c, o.trials);
+}
+
+inline void draw(run const& r, cluster& c, perdure::backup_options& o)
+{
+    r.draw("backup.every", o.every, {20ms, 20ms, 1h}, 3);
+    r.draw("backup.part_bytes", o.part_bytes, {100, 3'000}, 2);
+    o.unix_time_ms = [&c] { return static_cast<std::uint64_t>(c.unix_time() / 1'000'000); };
 }
 
 } // namespace search

@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/http_object_server.hpp"
+#include "support/local_objects.hpp"
 #include <perdure/snapshot/conformance.hpp>
 #include <perdure/snapshot/http_object_client.hpp>
 #include <perdure/snapshot/object_backend.hpp>
@@ -15,93 +16,8 @@ namespace {
 
 using perdure::errc;
 using perdure::error_code;
-using perdure::put_outcome;
-
-// A store of objects in this process whose n-th call and some after it fail, before or after they took effect.
-struct object_store {
-    struct object {
-        std::vector<std::byte> bytes;
-        std::uint64_t version = 0;
-    };
-    std::map<std::string, object> objects;
-    std::uint64_t version = 0, calls = 0, fail_at = 0, fail_count = 1;
-    bool after_effect = false;
-};
-
-class local_client {
-public:
-    explicit local_client(std::shared_ptr<object_store> s) : store_(std::move(s)) {}
-
-    std::vector<std::byte> get(std::string const& key, std::string& tag, error_code& ec)
-    {
-        std::vector<std::byte> bytes;
-        run(ec, [&] {
-            auto const at = store_->objects.find(key);
-            if (at == store_->objects.end()) {
-                ec = make_error_code(boost::system::errc::no_such_file_or_directory);
-                return;
-            }
-            tag = std::to_string(at->second.version);
-            bytes = at->second.bytes;
-        });
-        return ec ? std::vector<std::byte>() : bytes;
-    }
-    std::size_t get_range(std::string const& key, std::uint64_t offset, std::span<std::byte> out,
-                          error_code& ec)
-    {
-        std::string ignored;
-        auto const bytes = get(key, ignored, ec);
-        if (ec || offset >= bytes.size())
-            return 0;
-        auto const n = std::min(out.size(), bytes.size() - static_cast<std::size_t>(offset));
-        std::copy_n(bytes.begin() + static_cast<std::ptrdiff_t>(offset), n, out.begin());
-        return n;
-    }
-    put_outcome put_new(std::string const& key, std::span<std::byte const> bytes, error_code& ec)
-    {
-        put_outcome result;
-        run(ec, [&] {
-            if (!store_->objects.contains(key))
-                result = put(key, bytes);
-        });
-        return ec ? put_outcome() : result;
-    }
-    put_outcome put_if(std::string const& key, std::string const& tag,
-                       std::span<std::byte const> bytes, error_code& ec)
-    {
-        put_outcome result;
-        run(ec, [&] {
-            auto const at = store_->objects.find(key);
-            if (at != store_->objects.end() && std::to_string(at->second.version) == tag)
-                result = put(key, bytes);
-        });
-        return ec ? put_outcome() : result;
-    }
-    void remove(std::string const& key, error_code& ec)
-    {
-        run(ec, [&] { store_->objects.erase(key); });
-    }
-
-private:
-    put_outcome put(std::string const& key, std::span<std::byte const> bytes)
-    {
-        store_->objects[key] = {{bytes.begin(), bytes.end()}, ++store_->version};
-        return {true, std::to_string(store_->version)};
-    }
-    template <class Call>
-    void run(error_code& ec, Call call)
-    {
-        ec = {};
-        auto const call_number = ++store_->calls;
-        bool const fails = store_->fail_at != 0 && call_number >= store_->fail_at &&
-                           call_number < store_->fail_at + store_->fail_count;
-        if (!fails || store_->after_effect)
-            call();
-        if (fails)
-            ec = make_error_code(boost::system::errc::timed_out);
-    }
-    std::shared_ptr<object_store> store_;
-};
+using test::local_client;
+using test::object_store;
 
 using backend = perdure::object_backend<local_client>;
 using catalogue = perdure::snapshot_catalogue<backend>;

@@ -14,7 +14,7 @@ set_tests_properties(tools/watch PROPERTIES LABELS tools TIMEOUT 120)
 
 find_package(Python3 3.9 COMPONENTS Interpreter QUIET)
 if(Python3_FOUND AND UNIX)
-  perdure_program(perdure_ctl_member SOURCES ctl_member.cpp PARTS replicated replicated_tls)
+  perdure_program(perdure_ctl_member SOURCES ctl_member.cpp PARTS replicated replicated_tls standby wal_aes_gcm)
   add_test(NAME tools/ctl
     COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/ctl.py $<TARGET_FILE:perdure-ctl> $<TARGET_FILE:perdure_ctl_member>)
   set_tests_properties(tools/ctl PROPERTIES LABELS tools TIMEOUT 600)

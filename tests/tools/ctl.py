@@ -9,6 +9,8 @@ import contextlib
 import json
 import os
 import pathlib
+import re
+import shutil
 import socket
 import subprocess
 import sys
@@ -16,6 +18,7 @@ import tempfile
 import time
 
 TOOL, MEMBER = (os.path.abspath(path) for path in sys.argv[1:3])
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "ctl.md"
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("PERDURE_CTL_")}
 
 
@@ -91,6 +94,10 @@ def wrong_usage():
     expect("member add 4", 64, "takes ID ADDRESS")
     expect("member remove 0", 64, "from 1 to")
     expect("member update 2", 64, "needs an ADDRESS")
+    expect("restore somewhere", 64, "takes BACKUP DIRECTORY")
+    expect("restore a b --time noon", 64, "must be a time")
+    expect("restore a b --log-keys 1=absent", 64, "must be a readable file")
+    expect("status --time 5", 64, "only restore")
     assert json.loads(ctl("can-stop x --json").stdout)["exit_code"] == 64
 
 
@@ -108,6 +115,8 @@ def operate(group):
 
     eventually(f"{at} snapshot", 0, "member 3 has taken a snapshot")
     until(lambda: all(member.get("snapshot") for member in members(group.at(3)).values()))
+    eventually(f"{at} backup copy", 3, "set replicated_options::remote_backup")
+    expect("restore copy restored", 1, "no backup of a group")
     eventually(f"{at} hand-over 2", 0, "member 2 leads")
     eventually(f"{at} hand-over", 0, " leads")
 
@@ -177,7 +186,7 @@ def secure(group):
     sign("1", "member:1", days=2)
     own = sign("2", "member:2")
     operator, client = sign("operator", "operator"), sign("client", "client")
-    group.start(1, [1], "admin shared tls")
+    group.start(1, [1], "admin backup encrypted shared tls")
     at = f"{group.at(1)} --group counters"
     eventually(f"{at} {operator} health", 1, "member 1 has a certificate with less than 7 days left")
     eventually(f"{at} status", 3, "give --certificate")
@@ -186,6 +195,8 @@ def secure(group):
     eventually(f"{group.at(1)} {operator} --group others --timeout 1 status", 3, "check --group")
     eventually(f"{at} {client} member add 2 {group.address[2]}", 3, "perdure:operator")
     assert list(members(f"{at} {operator}")) == [1]
+    eventually(f"{at} {client} backup copy", 3, "perdure:operator")
+    eventually(f"{at} {operator} backup copy", 1, "set storage.encrypts_copies")
 
     sign("1", "member:1")
     group.start(2, [1, 2], "admin shared tls")
@@ -194,9 +205,94 @@ def secure(group):
     eventually(f"{at} {operator} can-stop 1", 1, "add a voter first")
 
 
+def numbers(pattern):
+    return [int(line) for file in pathlib.Path().glob(pattern) for line in file.read_text().split("\n")[:-1]]
+
+
+def as_printed(command, group):
+    """Runs a line of the manual's section. @returns whether it succeeded."""
+    section = PAGE.read_text().split("## Get a group back")[1]
+    line = re.findall(f"^perdure-ctl {command}.*", section, re.M)[0]
+    script = f'perdure-ctl() {{ "{TOOL}" "$@"; }}\n{line}'
+    at = ",".join(group.address[member] for member in (1, 2, 3))
+    done = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=False, env=ENVIRONMENT | {"PERDURE_CTL_AT": at})
+    print(f"$ {line}\n{done.stdout}{done.stderr}exit code {done.returncode}", flush=True)
+    assert "Sanitizer" not in done.stderr
+    return done.returncode == 0
+
+
+def lose_all(group):
+    """Kills the members while they count, and deletes their disks. @returns the highest revision that they gave out."""
+    for member in list(group.running):
+        group.kill(member)
+    highest = max(numbers("revisions"))
+    for path in [*pathlib.Path().glob("counts-*"), pathlib.Path("revisions")]:
+        path.unlink()
+    for path in pathlib.Path().glob("data-*"):
+        shutil.rmtree(path)
+    return highest
+
+
+def resume(group, options, least, revision):
+    """Starts the members, and checks that they continue from at least this count, with higher revisions."""
+    for member in (1, 2, 3):
+        group.start(member, [1, 2, 3], options)
+    until(lambda: as_printed("health", group))
+    until(lambda: all(numbers(f"counts-{member}") for member in (1, 2, 3)) and numbers("revisions"))
+    counts = numbers("counts-*")
+    assert least < min(counts) and len(counts) == len(set(counts)), (least, counts)
+    assert min(numbers("revisions")) > revision
+
+
+def recover(group):
+    """All machines of an encrypted group are lost, twice."""
+    at, options = group.at(1, 2, 3), "admin backup encrypted encrypts_copies"
+    identities = set()
+
+    def note_identity():
+        identities.add(json.loads(eventually(f"{at} health --json", 0).stdout)["identity"])
+
+    for member in (1, 2, 3):
+        group.start(member, [1, 2, 3], options)
+    note_identity()
+    until(lambda: numbers("revisions"))
+    pathlib.Path("backups/monday").mkdir(parents=True)
+    for name in ("unfinished", "series-00000000000000000001-snapshot-00000000000000000001.snap"):
+        pathlib.Path("backups/monday", name).write_text("left by a backup that was killed")
+    expect("restore backups/monday restored", 1, "has not finished")
+    least = max(numbers("counts-*"))
+    until(lambda: as_printed("backup", group))
+    eventually(f"{at} backup backups/monday", 1, "is not empty")
+    expect("restore backups/monday data-1", 1, "is not empty")
+    seen = max(numbers("counts-*"))
+    until(lambda: max(numbers("counts-*")) > seen + 10)
+    revision = lose_all(group)
+    assert as_printed("restore", group)
+    resume(group, f"{options} continuous", least, revision)
+    note_identity()
+
+    print("The continuous backup follows the leader.")
+    for leader in (1, 2):
+        eventually(f"{at} hand-over {leader}", 0)
+        seen = max(numbers("counts-*"))
+        until(lambda seen=seen: max(numbers("safe"), default=0) > seen)
+    revision = lose_all(group)
+    expect("restore continuous data-1", 1, "--log-keys")
+    pathlib.Path("key").write_text("ab" + "00" * 31 + "\n")
+    expect("restore continuous data-1 --log-keys 7=key --time 2001-01-01T00:00:00Z", 1, "no state as of that time")
+    assert not pathlib.Path("data-1").exists()
+    expect("restore continuous data-1 --log-keys 7=key", 0, "sent at")
+    resume(group, options, max(numbers("safe")), revision)
+    note_identity()
+    assert len(identities) == 3
+    for member in list(group.running):
+        group.kill(member)
+    assert not [path for path in pathlib.Path().rglob("*") if path.is_file() and b"the secret count" in path.read_bytes()]
+
+
 if __name__ == "__main__":
     wrong_usage()
-    for scenario in (operate, secure):
+    for scenario in (operate, secure, recover):
         with Group() as fresh:
             scenario(fresh)
     print("passed")

@@ -3,16 +3,27 @@
 
 // A member for ctl.py, which counts all the time, and prints each count.
 //
-//     ctl_member ID [admin] [shared] [tls] ID=ADDRESS...
+//     ctl_member ID [admin] [backup] [shared] [tls] [encrypted] [encrypts_copies] [continuous] ID=ADDRESS...
 //
-// `tls` reads ID.pem, ID.key and authority.pem. The member ends with the script that has started it.
+// It also writes each count to a named state, and adds the revision to the file `revisions`. `tls`
+// reads ID.pem, ID.key and authority.pem. `continuous` sends a backup to the directory `continuous`,
+// and adds each count that is safe there to the file `safe`. The member ends with the script that has started it.
 
+#include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/tls.hpp>
+#include <perdure/snapshot/directory_backend.hpp>
+#include <perdure/standby/backup.hpp>
+#include <perdure/wal/aes_gcm.hpp>
+#include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/io_context.hpp>
 
+#include <algorithm>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <fstream>
 #include <iostream>
 #include <memory>
 #include <string>
@@ -41,10 +52,16 @@ perdure::replicated_options options_of(std::vector<std::string> const& words)
             o.members.push_back({id(word), word.substr(sign + 1)});
         else if (word == "admin")
             o.remote_admin = true;
+        else if (word == "backup")
+            o.remote_backup = true;
+        else if (word == "encrypted")
+            o.storage.log.packing.encryption = std::make_shared<perdure::aes_gcm_encryption>(
+                7, perdure::aes_gcm_encryption::key{std::byte{0xab}});
         else if (word == "shared")
             o.connections = std::make_shared<perdure::shared_connections>();
         else if (word == "tls")
             o.network.security = perdure::tls({self + ".pem", self + ".key", "authority.pem"});
+    o.storage.encrypts_copies = std::ranges::count(words, "encrypts_copies") != 0;
     return o;
 }
 
@@ -54,21 +71,41 @@ int main(int argc, char** argv)
 {
     auto const script = ::getppid();
     boost::asio::io_context io(1);
-    perdure::replicated<counter, long> total(io, options_of({argv + 1, argv + argc}));
+    std::vector<std::string> const words(argv + 1, argv + argc);
+    perdure::replicated<counter, long> total(io, options_of(words));
+    perdure::coordination settings(total, "settings");
+    perdure::backup copy(io, total, [] {
+        return perdure::directory_backend(perdure::posix_files<>(), "continuous");
+    });
     bool is_idle = false;
     total.async_open([&](perdure::error_code ec, auto const&) {
         if (ec)
             throw boost::system::system_error(ec);
+        if (std::ranges::count(words, "continuous") != 0)
+            copy.async_open([](perdure::error_code) {});
         is_idle = true;
     });
+    auto const note = [](char const* file, auto number) {
+        std::ofstream(file, std::ios::app) << std::to_string(number) + '\n';
+    };
     while (::getppid() == script) {
         io.restart();
         io.run_for(std::chrono::milliseconds(50));
         if (std::exchange(is_idle, false))
             total.async_execute(1, [&](perdure::error_code ec, long count) {
-                if (!ec)
-                    std::cout << count << '\n' << std::flush;
                 is_idle = true;
+                if (ec)
+                    return;
+                std::cout << count << '\n' << std::flush;
+                copy.async_reach(total.status().applied, [=](perdure::error_code failed) {
+                    if (!failed)
+                        note("safe", count);
+                });
+                settings.async_set("the secret count", std::to_string(count), {},
+                                   [=](perdure::error_code failed, std::uint64_t revision) {
+                                       if (!failed)
+                                           note("revisions", revision);
+                                   });
             });
     }
 }

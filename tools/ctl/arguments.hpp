@@ -38,19 +38,26 @@ Operates a running group over its members' port. Their program must set replicat
   member remove ID                removes a member, unless that would cost the majority
   hand-over [ID]                  lets this voter lead, or any other that has caught up
   snapshot [ID]                   takes a snapshot on this member, or on each in turn
+  backup OUT                      copies all states to a new directory, or to s3://BUCKET/PREFIX; needs remote_backup too
+  restore BACKUP DIRECTORY        makes the directory of a new group's first member; it asks no member
+    --time WHEN                   stops a continuous backup there, such as 2026-12-22T15:04:05Z
+    --log-keys ID=FILE,...        the keys of an encrypted continuous backup, the newest first
 
   --at ADDRESSES                  some members, as host:port; they name the others
   --group NAME                    the group, if several share the port
   --certificate FILE --key FILE --authorities FILE     for TLS, in PEM
-  --timeout SECONDS               300 for member add and update, snapshot and --wait, else 30
+  --timeout SECONDS               300 for member add and update, snapshot, --wait and each step of backup, else 30
   --json                          one JSON object a line
 
-PERDURE_CTL_AT, _GROUP, _CERTIFICATE, _KEY and _AUTHORITIES stand in for the options of these names.
+PERDURE_CTL_AT, _GROUP, _CERTIFICATE, _KEY and _AUTHORITIES stand in for the options of these names. S3 takes the usual
+AWS_... variables.
 
 Examples:
   perdure-ctl --at 10.0.0.1:7001,10.0.0.2:7001 status
   perdure-ctl --at 10.0.0.1:7001 can-stop 2 --wait && ssh node2 systemctl restart orders
   perdure-ctl --at 10.0.0.1:7001 member add 4 10.0.0.4:7001
+  perdure-ctl --at 10.0.0.1:7001 backup s3://backups/orders/monday
+  perdure-ctl restore s3://backups/orders/monday data-1
 
 Exit codes: 0 done, healthy, or yes; 1 refused, unwell, or no; 2 the group has no leader (health); 3 no member could be asked, or
 one reported an error; 4 the time ran out, but the change may still complete, and repeating it is safe; 64 wrong usage.
@@ -69,6 +76,7 @@ struct arguments {
     perdure::member_id id = 0;
     std::string address;
     std::vector<std::string> at;
+    std::string backup, directory, time, log_keys;
     std::string group, certificate, key, authorities;
     std::chrono::seconds timeout{};
     bool json = false, watch = false, wait = false, observer = false, voter = false;
@@ -88,6 +96,8 @@ inline constexpr command_form commands[] = {
     {"member remove", "ID", 1, 1, " --json "},
     {"hand-over", "[ID]", 0, 1, " --json "},
     {"snapshot", "[ID]", 0, 1, " --json "},
+    {"backup", "OUT", 1, 1, " --json "},
+    {"restore", "BACKUP DIRECTORY", 2, 2, " --json "},
 };
 
 inline void require(bool holds, std::string const& otherwise)
@@ -146,7 +156,9 @@ struct sorted_words {
         {"--certificate", variable("PERDURE_CTL_CERTIFICATE")},
         {"--key", variable("PERDURE_CTL_KEY")},
         {"--authorities", variable("PERDURE_CTL_AUTHORITIES")},
-        {"--timeout", ""}};
+        {"--timeout", ""},
+        {"--time", ""},
+        {"--log-keys", ""}};
 };
 
 /// Reads the command, its operands and its flags.
@@ -164,10 +176,14 @@ inline void parse_command(sorted_words const& given, arguments& a)
     auto const count = words.size() - first;
     require(count >= form->least && count <= form->most,
             a.command + " takes " + std::string(form->operands));
-    if (count >= 1)
+    if (a.command == "backup" || a.command == "restore") {
+        a.backup = words[first];
+        a.directory = words.back();
+        require(!a.backup.empty() && !a.directory.empty(), "an argument is empty");
+    } else if (count >= 1) {
         a.id = positive_number("ID", words[first]);
-    if (count == 2)
-        a.address = checked_address("ADDRESS", words[first + 1]);
+        a.address = count == 2 ? checked_address("ADDRESS", words[first + 1]) : "";
+    }
     a.json = given.has("--json");
     a.watch = given.has("--watch");
     a.wait = given.has("--wait");
@@ -184,6 +200,11 @@ inline arguments parse(std::vector<std::string> const& words)
     sorted_words const given(words);
     arguments a;
     parse_command(given, a);
+    a.time = given.values.at("--time");
+    a.log_keys = given.values.at("--log-keys");
+    if (a.command == "restore")
+        return a;
+    require(a.time.empty() && a.log_keys.empty(), "only restore has --time and --log-keys");
     std::istringstream list(given.values.at("--at"));
     for (std::string address; std::getline(list, address, ',');)
         a.at.push_back(checked_address("an address in --at", address));
@@ -196,7 +217,7 @@ inline arguments parse(std::vector<std::string> const& words)
     require(a.key.empty() == a.certificate.empty() && a.key.empty() == a.authorities.empty(),
             "TLS needs all of --certificate, --key and --authorities");
     bool const is_slow = a.wait || a.command == "member add" || a.command == "member update" ||
-                         a.command == "snapshot";
+                         a.command == "snapshot" || a.command == "backup";
     a.timeout = std::chrono::seconds(is_slow ? 300 : 30);
     if (auto const& timeout = given.values.at("--timeout"); !timeout.empty())
         a.timeout = std::chrono::seconds(positive_number("--timeout", timeout));

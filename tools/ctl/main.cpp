@@ -4,10 +4,13 @@
 // perdure-ctl: shows and changes a running group, with the messages of docs/formats/admin.md.
 
 #include "arguments.hpp"
+#include "backups.hpp"
 #include "overview.hpp"
 #include "session.hpp"
 
 #include <algorithm>
+#include <cstddef>
+#include <cstdint>
 #include <exception>
 #include <iostream>
 #include <string>
@@ -28,7 +31,13 @@ std::string result_json(exit_code code, std::string const& text)
            json_text(text) + "}\n";
 }
 
-class tool {
+exit_code succeed(arguments const& a, std::string const& text)
+{
+    std::cout << (a.json ? result_json(exit_code::yes, text) : printable(text) + '\n');
+    return exit_code::yes;
+}
+
+class tool final : backup_source {
 public:
     explicit tool(arguments const& a)
         : arguments_(a), deadline_(clock::now() + a.timeout), session_(a)
@@ -51,9 +60,9 @@ public:
                           : name == "member update" ? update()
                           : name == "member remove" ? remove()
                           : name == "hand-over"     ? hand_over()
+                          : name == "backup"        ? backup()
                                                     : snapshot();
-        std::cout << (arguments_.json ? result_json(exit_code::yes, text) : printable(text) + '\n');
-        return exit_code::yes;
+        return succeed(arguments_, text);
     }
 
 private:
@@ -206,6 +215,49 @@ private:
         return text;
     }
 
+    /// A follower is asked first, because a member's commands may pause during its snapshot.
+    std::string backup()
+    {
+        session_.look();
+        auto const& group = session_.group();
+        if (group.leader == 0)
+            throw failure(exit_code::no, no_leader(group));
+        auto const fit = std::ranges::find_if(group.members, [&](auto const& m) {
+            auto const& own = session_.at(m.id).report;
+            return m.id != group.leader && m.caught_up && m.differs == 0 && own &&
+                   !own->status.no_space && own->snapshot_error.empty();
+        });
+        source_ = fit == group.members.end() ? group.self : fit->id;
+        return store_backup(arguments_, *this);
+    }
+    list begin() override
+    {
+        auto found = admin::decode_backup_list(fetch({.what = command::backup}));
+        if (!found)
+            throw failure(exit_code::error,
+                          member_name(source_) +
+                              " sent a list of files that this "
+                              "tool cannot read; use the perdure-ctl of its release");
+        return std::move(*found);
+    }
+    std::vector<std::byte> read(list::file const& f, std::uint64_t offset) override
+    {
+        return fetch(
+            {.what = command::backup_part, .file = f.id, .is_pack = f.is_pack, .offset = offset});
+    }
+    std::vector<std::byte> fetch(admin::request const& r)
+    {
+        for (auto const deadline = clock::now() + arguments_.timeout;; session_.pause(250ms)) {
+            auto a = session_.ask(source_, r, deadline, [] {});
+            if (a.result == outcome::done)
+                return std::move(a.data);
+            auto const text = member_name(source_) + ": " + a.reason;
+            if (a.result != outcome::unfinished || clock::now() >= deadline)
+                throw failure(code_of(a.result), "there is no backup, because of " + text);
+            progress(text);
+        }
+    }
+
     /// Repeats a request until it has an outcome. The member in question is asked last, because it
     /// may not hear of its own removal.
     void change(admin::request const& r)
@@ -292,6 +344,7 @@ private:
     clock::time_point deadline_;
     session session_;
     std::string last_progress_;
+    member_id source_ = 0; ///< Of a backup.
 };
 
 exit_code run(std::vector<std::string> const& words)
@@ -310,7 +363,7 @@ exit_code run(std::vector<std::string> const& words)
     }
     try {
         auto const a = parse(words);
-        return tool(a).run();
+        return a.command == "restore" ? succeed(a, restore(a)) : tool(a).run();
     } catch (failure const& f) {
         return fail(f.code, f.what());
     } catch (std::exception const& e) {

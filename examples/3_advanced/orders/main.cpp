@@ -274,6 +274,8 @@ try {
         return 2;
     }
     perdure::replicated_options group{.directory = args[1], .self = number(args[0])};
+    group.remote_admin = group.remote_backup =
+        true; // For perdure-ctl. Keep the members' port private.
     for (auto m = args.begin() + 4; m != args.end(); ++m)
         group.members.push_back({number(m->substr(0, m->find('='))), m->substr(m->find('=') + 1)});
 

@@ -213,6 +213,13 @@ public:
     }
 
 private:
+    // After a restore, later revisions must exceed those that the lost group gave out.
+    friend void raise_fencing_tokens(coordination_state& s, std::uint64_t floor)
+    {
+        s.forgotten_ = s.revision_ = (std::max)(s.revision_, floor);
+        s.changes_.clear();
+    }
+
     static constexpr std::size_t changes_kept = 4096;
 
     bool is_seen(coordination_command const& c) const

@@ -105,8 +105,8 @@ public:
      *
      *  @par Completion signature        void(error_code, snapshot_info)
      *  @par Errors                      as snapshot_store::async_save. overloaded: one is being
-     *                                   taken or fetched. unavailable: this member takes no part in
-     *                                   a group yet. closed.
+     *                                   taken or fetched, or the state is catching up. unavailable:
+     *                                   this member takes no part in a group yet. closed.
      *  @par Per-operation cancellation  none.
      */
     template <asio::completion_token_for<void(error_code, snapshot_info)> Token = asio::deferred_t>

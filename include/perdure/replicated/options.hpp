@@ -72,6 +72,8 @@ struct replicated_options {
     /// snapshots, over this member's port. Anybody who can connect may do so then, except with a
     /// client's certificate: see tls().
     bool remote_admin = false;
+    /// If true, callers that `remote_admin` admits may also read all data, with `perdure-ctl backup`.
+    bool remote_backup = false;
 };
 
 namespace detail {

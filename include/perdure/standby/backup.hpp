@@ -15,12 +15,13 @@
 #include <boost/asio/deferred.hpp>
 
 #include <memory>
+#include <type_traits>
 #include <utility>
 
 namespace perdure {
 
-/** Continuously copies the log and snapshots of a durable state to another storage: S3, another
- *  disk, anything that models snapshot_backend.
+/** Continuously copies the log and snapshots of a durable state or a group to another storage: S3,
+ *  another disk, anything that models snapshot_backend.
  *
  *      perdure::durable<counter, long> total(io, {.directory = "counter"});
  *      co_await total.async_open();
@@ -62,6 +63,40 @@ public:
                                        detail::durable_access::engine(state), erased, options);
     }
 
+    /** The backup of a group, with all its states. Construct one on each member.
+     *
+     *      perdure::backup copy(io, shop, [s3] {
+     *          return perdure::object_backend(perdure::s3_client(s3), {.prefix = "shop/", .take_over = true});
+     *      });
+     *
+     *  Only the leader sends, and only committed commands. The backup differs from that of a durable
+     *  state in these ways:
+     *
+     *  - async_open() does not wait for the storage. It fails with asio::error::invalid_argument if
+     *    the log is encrypted without durable_options::encrypts_copies.
+     *  - On other members than the leader, status() has no position and no age, and async_reach()
+     *    fails with errc::unavailable.
+     *  - While the storage is unreachable, the leader keeps replica_options::bytes_waiting_max of
+     *    commands for it. If it needs more, the backup resumes with a snapshot.
+     *
+     *  @param group    a `replicated`, `coordination` or `replicated_workflows`
+     *  @param connect  returns a back end for the same storage on all members. It is called whenever
+     *                  this member begins to send. Set `take_over`, because a leader may crash.
+     *  @throws std::invalid_argument naming field, value and rule.
+     */
+    template <world_source<World> Source, class Group, class Connect>
+        requires snapshot_backend<std::invoke_result_t<Connect&>> &&
+                 requires(Group const& g) { group_of(g); }
+    basic_backup(Source&& source, Group const& group, Connect connect, backup_options options = {})
+    {
+        detail::storage_factory erased = [connect = std::move(connect)]() mutable {
+            return std::make_unique<detail::backup_storage_of<std::invoke_result_t<Connect&>>>(
+                connect());
+        };
+        engine_ = detail::make_backup_engine(detail::erase_source<World>(source),
+                                             group_of(group).state, erased, options);
+    }
+
     executor_type get_executor() const noexcept
     {
         return detail::unerased<executor_type>(engine_->executor());
@@ -87,7 +122,7 @@ public:
     }
 
     /** Completes when a state can be restored that has the command at this position:
-     *  `total.applied()` covers all earlier commands.
+     *  `total.applied()` covers all earlier commands, and so does a group's `status().applied`.
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      closed.
@@ -115,6 +150,7 @@ private:
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/standby/detail/backup_runner.hpp>
+#include <perdure/standby/detail/group_backup_runner.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
 

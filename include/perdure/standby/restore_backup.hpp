@@ -20,6 +20,9 @@ namespace perdure {
 /** Restores a backup of basic_backup into a directory, in which the durable state can be opened.
  *  Blocks.
  *
+ *  Of a group's backup it makes the directory of the first member of a new group, as `perdure-ctl
+ *  restore` does: see docs/ctl.md.
+ *
  *  Damaged objects are left out, if the others still lead to the last wanted record.
  *  restored_backup::damaged names them. So are objects for which the storage reports an error, if
  *  they are older than the snapshot that the state begins with. restored_backup::unreadable names

@@ -394,6 +394,12 @@ public:
     }
 
 private:
+    // After a restore, later epochs must exceed those that the lost group gave out.
+    friend void raise_fencing_tokens(workflow_journals& j, std::uint64_t floor)
+    {
+        j.epoch_ = (std::max)(j.epoch_, floor);
+    }
+
     static constexpr std::size_t changes_kept = 65'536;
     static constexpr std::size_t deaths_kept = 16;
     static constexpr std::uint64_t signal_keys_kept = 1'000'000;

@@ -121,6 +121,19 @@ public:
         }
     }
 
+    /// Moves a whole state and its fencing tokens ahead to a position, after a restore.
+    void leap(position at)
+    {
+        BOOST_ASSERT(whole() && at > reached_);
+        reached_ = value_->changed_at = at;
+        value_->raise_tokens(at);
+        for (auto& [name, other] : value_->beside) {
+            other->changed_at = at;
+            if (other->raise_tokens(at))
+                other->used = true;
+        }
+    }
+
     /// False while a state is loaded that may hold effects of records that it has not reached.
     bool whole() const noexcept { return complete_ == 0; }
     /// The sum of all states' digests; 0 if they have none, or are not whole.

@@ -26,6 +26,7 @@
 
 namespace perdure::detail {
 
+class committed_log;
 struct durable_image;
 template <class World>
 class disk_log;
@@ -64,6 +65,13 @@ public:
     virtual void differs(position, std::string detail) = 0;
     /// The last position whose command the state shows.
     virtual position shown() const noexcept = 0;
+
+    // -- for the first opening of a group that was restored from a backup
+
+    /// During replay(): the entry at this position is no command.
+    virtual void pass_over(position) = 0;
+    /// During start(): moves the state and its fencing tokens ahead to a position, and saves it.
+    virtual void leap(position, std::vector<std::byte> resume, std::function<void(error_code)>) = 0;
 
 protected:
     ~log_owner() = default;
@@ -132,6 +140,8 @@ public:
 
     /// Null for the log of a group.
     virtual disk_log<any_world>* disk() noexcept { return nullptr; }
+    /// Null unless it is the log of a group's member that is open.
+    virtual committed_log* committed() noexcept { return nullptr; }
     /// The log that snapshots name; zero if they name none.
     virtual wal_format::log_id id() const = 0;
     virtual wal_counters counters() const = 0;

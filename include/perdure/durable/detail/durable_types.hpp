@@ -59,6 +59,8 @@ public:
     virtual void load(portable_iarchive&, std::uint16_t version, bool sliced) = 0;
     /// Its type's own digest; 0 if it has none. See state_machine.
     virtual std::uint64_t digest() const { return 0; }
+    /// Makes its next fencing tokens higher than this number. Returns false if it gives out none.
+    virtual bool raise_tokens(std::uint64_t) { return false; }
     /// For a rehearsal: additional lines that describe the state before this command. A null
     /// command means after the last one.
     virtual std::vector<std::string> rehearsed(any_command const*) const { return {}; }

@@ -69,6 +69,14 @@ public:
         value = read_version<State>(version, read);
     }
     std::uint64_t digest() const override { return digest_of(value); }
+    bool raise_tokens([[maybe_unused]] std::uint64_t floor) override
+    {
+        constexpr bool has_tokens =
+            requires(State& s) { raise_fencing_tokens(s, std::uint64_t()); };
+        if constexpr (has_tokens)
+            raise_fencing_tokens(value, floor);
+        return has_tokens;
+    }
     void take(any_state& other) override { std::swap(value, static_cast<state_of&>(other).value); }
 };
 

@@ -115,6 +115,12 @@ public:
     virtual detail::manifest const& manifest() const noexcept = 0;
     /// A follower refuses commands with errc::read_only.
     virtual void follow(bool) = 0;
+    /// snapshot() for a group. It fails with errc::overloaded while the state lags behind the log,
+    /// because the snapshot would name the log's point. @param may_be_ahead  see log_owner::save
+    virtual void group_snapshot(arriving<snapshot_info>& who, bool /*may_be_ahead*/)
+    {
+        snapshot(who);
+    }
     /// A stored snapshot is damaged, so the next one must not share its chunks.
     virtual void distrust_snapshots() {}
     /// Saves the state elsewhere than among its own snapshots. @param resume  see durable_image

@@ -274,6 +274,13 @@ public:
             return refuse(who, ec, snapshot_info());
         saver_.take(who);
     }
+    void group_snapshot(arriving<snapshot_info>& who, bool may_be_ahead) override
+    {
+        if (core_.may_save())
+            return saver_.take(who, may_be_ahead);
+        auto const ec = core_.read_refusal();
+        refuse(who, ec ? ec : errc::overloaded, snapshot_info());
+    }
     void save_to(durable_snapshots& to, std::vector<std::byte> resume,
                  std::function<void(error_code, snapshot_info)> done) override
     {
@@ -415,6 +422,16 @@ private:
         if (core_.may_save())
             saver_.take(may_be_ahead);
     }
+    void pass_over(position at) override { parts_.state.skip(at); }
+    void leap(position at, std::vector<std::byte> resume, callback done) override
+    {
+        parts_.state.leap(at);
+        log()->arrived(at, parts_.state.digest());
+        saver_.opened(opening_);
+        save_to(*parts_.snapshots, std::move(resume),
+                [done = std::move(done)](error_code ec, snapshot_info const&) { done(ec); });
+    }
+
     void stopped(error_code ec, std::string detail) override
     {
         core_.fail(ec);

@@ -70,10 +70,10 @@ public:
         if (schedule_.due(world_.now()) || (moved && schedule_.log_is_long()))
             take(true);
     }
-    void take(arriving<snapshot_info>& caller)
+    void take(arriving<snapshot_info>& caller, bool may_be_ahead = true)
     {
         callers_.push_made(caller);
-        take(true);
+        take(may_be_ahead);
     }
 
     /// Does nothing if the log wants no snapshot now.

@@ -9,6 +9,7 @@
 #include <perdure/replicated/detail/admin_message.hpp>
 #include <perdure/replicated/detail/working_voters.hpp>
 #include <perdure/replicated/membership.hpp>
+#include <perdure/replicated/options.hpp>
 #include <perdure/replicated/replica.hpp>
 #include <perdure/time.hpp>
 
@@ -24,7 +25,8 @@ namespace perdure::detail {
 /* Decides which requests of remote operators a member carries out.
  *
  * A request that relies on the other voters waits until a quorum of them has answered a heartbeat
- * that was sent after it came. So a member that was stopped just before does not count.
+ * that was sent after it came. So a member that was stopped just before does not count. The proof
+ * holds for one configuration, so a change that rests on it fails if another change comes first.
  *
  * Invariants:
  * 1. Each request gets one verdict.
@@ -41,13 +43,15 @@ public:
         /// `done`: carry it out, and then call finished(). Otherwise, answer with this.
         outcome result = outcome::done;
         std::string reason{};
+        log_index proved_for = 0; ///< See member_wish::based_on.
     };
 
-    /// @param is_enabled  see replicated_options::remote_admin
-    /// @param patience    the time that voters get to answer
-    admin_core(replica const& r, working_voters const& voters, bool is_enabled,
-               std::chrono::nanoseconds patience)
-        : replica_(r), voters_(voters), is_enabled_(is_enabled), patience_(patience)
+    admin_core(replica const& r, working_voters const& voters, replicated_options const& o)
+        : replica_(r),
+          voters_(voters),
+          is_enabled_(o.remote_admin),
+          gives_backups_(o.remote_backup),
+          patience_(o.consensus.election_timeout)
     {
     }
 
@@ -71,10 +75,14 @@ public:
             return decline(
                 outcome::forbidden,
                 "this certificate is a client's; use one with the role perdure:operator");
-        if (asked.version != admin_message::version || asked.what < status || asked.what > snapshot)
+        if (asked.version != admin_message::version || asked.what < status ||
+            asked.what > backup_part)
             return decline(outcome::unsupported,
                            "its perdure is too old for this request; upgrade it");
-        if (asked.what != status && asked.what != snapshot && asked.who == 0)
+        if (asked.what >= backup && !gives_backups_)
+            return decline(outcome::forbidden, "its program does not allow remote backups; set "
+                                               "replicated_options::remote_backup there");
+        if (asked.what >= can_stop && asked.what <= hand_over && asked.who == 0)
             return decline(outcome::refused, "a member's id must not be 0");
         if (asked.what == add && asked.role != member_role::voter &&
             asked.role != member_role::observer)
@@ -137,6 +145,7 @@ private:
             stops || (after.voters() != members.voters() && may_follow(members, after));
         auto const without = stops ? r.who : 0;
         if (!needs_proof || voters_.are_quorum(after, without, now, w.began)) {
+            v.proved_for = needs_proof ? members.index : 0;
             ++running_;
             return true;
         }
@@ -150,8 +159,8 @@ private:
 
     replica const& replica_;
     working_voters const& voters_;
-    bool is_enabled_;
-    std::chrono::nanoseconds patience_;
+    bool is_enabled_, gives_backups_;
+    std::chrono::nanoseconds patience_; ///< The time that voters get to answer.
     std::vector<waiting_request> waiting_;
     std::size_t running_ = 0;
 };

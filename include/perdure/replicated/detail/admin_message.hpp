@@ -28,7 +28,16 @@ inline constexpr std::uint8_t version = 1;
 inline constexpr std::size_t text_bytes_max = 1024;
 inline constexpr std::size_t members_max = 1024;
 
-enum class command : std::uint8_t { status = 1, can_stop, add, remove, hand_over, snapshot };
+enum class command : std::uint8_t {
+    status = 1,
+    can_stop,
+    add,
+    remove,
+    hand_over,
+    snapshot,
+    backup,
+    backup_part
+};
 
 enum class outcome : std::uint8_t {
     done = 0,
@@ -43,13 +52,18 @@ struct request {
     std::uint8_t version = admin_message::version;
     std::uint64_t number = 0; ///< The caller chooses it, and the answer repeats it.
     command what = command::status;
-    member_id who = 0;                     ///< All but status and snapshot.
+    member_id who = 0;                     ///< From can_stop to hand_over.
     member_role role = member_role::voter; ///< add
     std::string address{};                 ///< add
+    std::uint64_t file = 0;                ///< backup_part: the id of a snapshot or pack.
+    bool is_pack = false;                  ///< backup_part
+    std::uint64_t offset = 0;              ///< backup_part
 
     static void fields(auto& io, auto& r)
     {
         io(r.version, r.number, r.what, r.who, r.role, r.address);
+        if (r.what == command::backup_part)
+            io(r.file, r.is_pack, r.offset);
     }
 };
 
@@ -68,7 +82,43 @@ struct answer {
     outcome result = outcome::done;
     std::string reason{};          ///< For people: the thing, the cause and the remedy.
     std::optional<report> state{}; ///< Only in the answer to `status`.
+    std::vector<std::byte> data{}; ///< For `backup` a backup_list, and for `backup_part` the bytes.
 };
+
+/// The files that a member holds for a caller's backup.
+struct backup_list {
+    struct file {
+        std::uint64_t id = 0;
+        bool is_pack = false;
+        std::uint64_t size = 0;
+        static void fields(auto& io, auto& f) { io(f.id, f.is_pack, f.size); }
+    };
+    log_index last = 0;                ///< The last entry that the snapshot holds.
+    std::vector<file> files{};         ///< The packs that the snapshot needs, and then itself.
+    std::vector<std::byte> manifest{}; ///< The state's, with the group's id in place of the log's.
+};
+
+inline std::vector<std::byte> encode(backup_list const& list)
+{
+    auto bytes = encode_fields(list.last, static_cast<std::uint32_t>(list.files.size()));
+    byte_writer out(bytes);
+    for (auto const& f : list.files)
+        put_fields(out, f);
+    out.sized_bytes(list.manifest);
+    return bytes;
+}
+inline std::optional<backup_list> decode_backup_list(std::span<std::byte const> bytes)
+{
+    byte_reader in(bytes);
+    backup_list list{.last = in.u64()};
+    for (auto count = in.u32(); count != 0 && in.ok(); --count)
+        list.files.push_back(get_fields<backup_list::file>(in));
+    auto const manifest = in.sized_bytes(in.remaining());
+    list.manifest.assign(manifest.begin(), manifest.end());
+    if (!in.ok() || list.files.empty() || list.files.back().is_pack)
+        return std::nullopt;
+    return list;
+}
 
 /// A member_status without its address.
 template <class Status>
@@ -109,6 +159,8 @@ inline std::vector<std::byte> encode(answer const& a)
     auto const text = [&out](std::string_view t) { out.sized_text(t.substr(0, text_bytes_max)); };
     text(a.reason);
     out.u8(a.state ? 1 : 0);
+    if (!a.state && !a.data.empty())
+        out.sized_bytes(a.data);
     if (!a.state)
         return bytes;
     report_fields(field_writer<byte_writer>{out}, *a.state);
@@ -146,6 +198,9 @@ inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
             r.status.members.push_back(get_fields<member_fields<member_status>>(in).m);
             r.status.members.back().address = in.sized_text(text_bytes_max);
         }
+    } else if (is_readable && in.remaining() != 0) {
+        auto const data = in.sized_bytes(in.remaining());
+        a.data.assign(data.begin(), data.end());
     }
     return in.ok() ? std::optional(std::move(a)) : std::nullopt;
 }

@@ -7,6 +7,7 @@
 #include <perdure/config.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/detail/admin_backups.hpp>
 #include <perdure/replicated/detail/admin_core.hpp>
 #include <perdure/replicated/detail/admin_message.hpp>
 #include <perdure/replicated/detail/peer_engine.hpp>
@@ -24,6 +25,7 @@
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -37,7 +39,8 @@ public:
         : group_(group),
           state_(std::move(state)),
           peers_(std::move(peers)),
-          core_(r, voters, group.options().remote_admin, group.options().consensus.election_timeout)
+          core_(r, voters, group.options()),
+          backups_(std::make_shared<admin_backups>(group.world(), state_))
     {
     }
 
@@ -50,6 +53,7 @@ public:
     }
     void step(time_point now)
     {
+        backups_->release_unused(now);
         for (auto const& v : core_.step(now))
             carry_out(v);
     }
@@ -63,10 +67,12 @@ private:
         member_id caller;
         std::uint64_t number;
 
-        void operator()(error_code ec, snapshot_info const& = {}) const
+        void operator()(error_code ec, snapshot_info const& = {}) const { answer(ec, {}); }
+        void answer(error_code ec, std::vector<std::byte> data) const
         {
             self->core_.finished();
-            self->send(caller, {number, outcome_of(ec), ec ? reason_of(ec) : std::string()});
+            self->send(caller, {number, outcome_of(ec), ec ? reason_of(ec) : std::string(),
+                                std::nullopt, std::move(data)});
         }
     };
 
@@ -77,8 +83,11 @@ private:
             return send(v.caller, {r.number, v.result, v.reason});
         completion const done{shared_from_this(), v.caller, r.number};
         auto const change = [&](member_wish::kind what, member_role role, std::string address) {
-            group_.change({what, r.who, role, std::move(address)},
+            group_.change({what, r.who, role, std::move(address), v.proved_for},
                           make_arriving<>(done, group_.executor()));
+        };
+        auto const with_data = [done](error_code ec, std::vector<std::byte> data) {
+            done.answer(ec, std::move(data));
         };
         switch (r.what) {
         case admin_message::command::status:
@@ -94,6 +103,10 @@ private:
             return change(member_wish::kind::lead, member_role::voter, {});
         case admin_message::command::snapshot:
             return group_.snapshot(make_arriving<snapshot_info>(done, group_.executor()));
+        case admin_message::command::backup:
+            return backups_->begin(v.caller, with_data);
+        case admin_message::command::backup_part:
+            return backups_->read(v.caller, r, with_data);
         }
     }
 
@@ -150,6 +163,7 @@ private:
     std::weak_ptr<state_engine> state_;
     std::shared_ptr<peer_engine> peers_;
     admin_core core_;
+    std::shared_ptr<admin_backups> backups_;
 };
 
 } // namespace perdure::detail

@@ -46,7 +46,13 @@ public:
         ec = {};
         return false;
     }
-    /// A mark that stays beside a log with records has no effect.
+    /// The log has records, so the founding has finished, even if it crashed before remove().
+    void remove_if_set(auto& files) const
+    {
+        if (error_code ignored; is_set(files, ignored))
+            remove(files);
+    }
+    /// If this fails, the member's next opening tries again.
     void remove(auto& files) const
     {
         error_code ignored;

@@ -11,10 +11,12 @@
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/admin_service.hpp>
+#include <perdure/replicated/detail/backup_feed.hpp>
 #include <perdure/replicated/detail/client_service.hpp>
 #include <perdure/replicated/detail/damaged_tail.hpp>
 #include <perdure/replicated/detail/forms_file.hpp>
 #include <perdure/replicated/detail/founding_mark.hpp>
+#include <perdure/replicated/detail/founding_point.hpp>
 #include <perdure/replicated/detail/group_beginning.hpp>
 #include <perdure/replicated/detail/group_message.hpp>
 #include <perdure/replicated/detail/group_replay.hpp>
@@ -84,7 +86,7 @@ public:
           executor_(world_.get_executor()),
           options_(std::move(options)),
           codec_(std::move(codec)),
-          replica_(std::make_shared<replica>(options_.consensus, world_.entropy())),
+          replica_(std::make_shared<replica>(options_.consensus, random_)),
           log_(std::make_unique<durable_log_of<basic_wal<World>>>(world_,
                                                                   member_log_options(options_))),
           snapshots_(world_, options_, *replica_, std::move(trials)),
@@ -108,6 +110,10 @@ public:
     }
     /// Empty, because snapshots belong to the group, not to one member's log.
     wal_format::log_id id() const override { return {}; }
+    committed_log* committed() noexcept override
+    {
+        return phase_ == phase::open ? &feed_ : nullptr;
+    }
     wal_counters counters() const override { return log_->counters(); }
     latency_histogram sync_times() const override { return log_->sync_times(); }
     bool is_full() const override { return log_ && log_->is_full(); }
@@ -157,7 +163,7 @@ public:
                            "this member, which takes no part in a group yet; see status()");
         if (ec)
             return as_waiting(who, executor_)->complete_all(ec, snapshot_info());
-        state->snapshot(who);
+        state->group_snapshot(who, true);
     }
 
     leader_watch& leaders() override
@@ -245,7 +251,7 @@ public:
             first,
             [self = this->shared_from_this()](position at, std::span<std::byte const> record) {
                 if (self->owner_)
-                    self->replay_.take(at, record);
+                    self->replay_.take(at, record, *self->owner_);
             },
             [self = this->shared_from_this()](error_code ec, position) { self->replayed(ec); });
     }
@@ -267,6 +273,7 @@ public:
         world_.async_file_job(
             [directory = options_.directory, found = report.log, disk = last.disk(),
              boot = last.boot()](auto& files, error_code& ec) {
+                founding_mark(directory).remove_if_set(files);
                 return note_damaged_tail(files, directory, found, disk, boot, ec);
             },
             asio::bind_executor(executor_,
@@ -283,8 +290,10 @@ public:
                                 }));
     }
 
-    void start(durable_report&, done_function done) override
+    void start(durable_report& report, done_function done) override
     {
+        if (replay_.restored() && identity() == 0)
+            return found_restored(report, std::move(done));
         auto const self = this->shared_from_this(); // The program may destroy the owner.
         error_code ec;
         take_part(ec);
@@ -342,6 +351,7 @@ public:
 
     void snapshot_taken(position, bool whole, kept_snapshots const& kept) override
     {
+        feed_.keep_unread();
         if (snapshots_.taken(whole, kept && !kept->empty() ? kept->front() : ~log_index(0)))
             wake();
     }
@@ -439,12 +449,28 @@ private:
     void replayed(error_code ec)
     {
         if (owner_)
-            started(
-                ec ? ec
-                   : replay_.end(log_->next_position(), *owner_, options_.self, options_.joins));
+            started(ec ? ec : replay_.end(log_->next_position(), *owner_, options_));
     }
 
     // -- the beginning
+
+    /// See restored_log.
+    void found_restored(durable_report& report, done_function done)
+    {
+        auto const point =
+            founding_point(options_.consensus, random_ | 1, replay_.restored()->first());
+        replica_->restore(point);
+        requests_.skip_to(point.index);
+        forms_.look({*point.members.find(options_.self)}); // The others may take long to come.
+        owner_->leap(
+            point.index, encode(point),
+            [self = this->shared_from_this(), &report, done = std::move(done)](error_code ec) {
+                if (ec || !self->owner_)
+                    return done(ec);
+                self->forms_file_->write();
+                self->start(report, done);
+            });
+    }
 
     /// Its snapshot names no other member and nothing follows it, as after async_found_group.
     bool is_surely_alone() const
@@ -904,7 +930,8 @@ private:
     asio::any_io_executor executor_;
     replicated_options options_;
     durable_codec codec_;
-    log_owner* owner_ = nullptr; ///< From replay() on, and null again when it is gone.
+    log_owner* owner_ = nullptr;              ///< From replay() on, and null again when it is gone.
+    std::uint64_t random_ = world_.entropy(); ///< Names the disk if it is new.
     std::shared_ptr<replica> replica_;
     std::unique_ptr<durable_log> log_;
     group_snapshots<World> snapshots_;
@@ -919,6 +946,7 @@ private:
     result_exchange results_{options_.self, *replica_, *peers_};
     working_voters voters_{*replica_, options_.consensus};
     leader_watch leaders_{executor_};
+    backup_feed feed_{replica_, options_.consensus.bytes_waiting_max};
     member_sender sender_{*peers_};
     member_wishes wishes_;
     peer_identities identities_;

@@ -29,6 +29,7 @@
  *                    1, if present: answer with a checked_part
  *   3 snapshot_part  8 index of the snapshot, 8 its size, 8 offset, and the bytes from there on
  *   4 wish           8 number, 1 kind, 4 member, 1 role, 4 size of the address, and the address: asks the leader for a configuration change
+ *                    8, if present: the index of the only configuration that it may change
  *   5 refusal        8 number of a configuration change that the leader refuses
  *   6 results        2 size of the rest, and the fields of a result_digest: this is what my commands came to
  *   7 results_ask    the same, without a sum: what did yours come to?
@@ -160,7 +161,8 @@ inline std::vector<std::byte> encode(snapshot_part const& p)
 }
 inline std::vector<std::byte> encode(numbered_wish const& w)
 {
-    return encode_fields(kind::wish, w);
+    return w.wish.based_on == 0 ? encode_fields(kind::wish, w)
+                                : encode_fields(kind::wish, w, w.wish.based_on);
 }
 inline std::vector<std::byte> encode_refusal(std::uint64_t number)
 {
@@ -221,9 +223,13 @@ inline std::optional<checked_part> decode_checked_part(std::span<std::byte const
 }
 inline std::optional<numbered_wish> decode_wish(std::span<std::byte const> bytes)
 {
-    auto w = decode_fields<numbered_wish>(bytes);
+    byte_reader in(bytes);
+    std::optional<numbered_wish> w(std::in_place);
+    field_reader{in}(*w);
+    if (in.remaining() >= sizeof(log_index))
+        w->wish.based_on = in.u64();
     auto const is_known = [](auto e) { return e >= decltype(e){1} && e <= decltype(e){3}; };
-    if (w && (!is_known(w->wish.what) || !is_known(w->wish.role) || w->wish.who == 0))
+    if (!in.ok() || !is_known(w->wish.what) || !is_known(w->wish.role) || w->wish.who == 0)
         w.reset();
     return w;
 }

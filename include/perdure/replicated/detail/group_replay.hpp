@@ -7,7 +7,9 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/detail/restored_log.hpp>
 #include <perdure/replicated/log_point.hpp>
+#include <perdure/replicated/options.hpp>
 #include <perdure/replicated/replica.hpp>
 #include <perdure/wal/position.hpp>
 
@@ -16,6 +18,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <typeinfo>
@@ -52,10 +55,18 @@ public:
         return ec;
     }
 
-    void take(position at, std::span<std::byte const> record)
+    void take(position at, std::span<std::byte const> record, log_owner& owner)
     {
         if (failed_)
             return;
+        if (restored_log::owns(record)) {
+            if (!restored_)
+                restored_.emplace(replica_.point());
+            next_ = at + 1;
+            failed_ = restored_->take(at, record, owner);
+            return;
+        }
+        restored_.reset(); // The new group was founded.
         pass_gap(at);
         next_ = at + 1;
         replica_.replay(record, failed_);
@@ -67,16 +78,29 @@ public:
     }
 
     /// @param next  the position after the log's last record.
-    error_code end(position next, log_owner& owner, member_id self, std::uint64_t joins)
+    error_code end(position next, log_owner& owner, replicated_options const& options)
     {
+        if (!failed_ && restored_) {
+            replica_.restore({}); // It never takes part in the lost group.
+            return restored_->end(options, owner, report_->detail);
+        }
         if (!failed_) {
             pass_gap(next);
             examine_commands(owner);
         }
         if (!failed_)
-            examine_disk(self, joins);
+            examine_disk(options.self, options.joins);
+        // The replica would note each entry in between as lost, and a restored group's indexes are high.
+        if (!failed_ && replica_.log().base() > loaded_ + (log_index{1} << 32)) {
+            failed_ = errc::no_good_snapshot;
+            report_->detail = "its log continues from a snapshot that is lost; start this member "
+                              "with an empty directory";
+        }
         return failed_;
     }
+
+    /// Null unless the directory comes from a backup, and this opening must found a group.
+    restored_log const* restored() const noexcept { return restored_ ? &*restored_ : nullptr; }
 
     /// The last configuration on this disk, which may not be chosen.
     configuration newest_members() const
@@ -149,6 +173,7 @@ private:
     error_code failed_;
     log_index loaded_ = 0;
     bool incomplete_ = false;
+    std::optional<restored_log> restored_;
 };
 
 } // namespace perdure::detail

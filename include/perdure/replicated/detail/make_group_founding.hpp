@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/usual_snapshots.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/founding_mark.hpp>
+#include <perdure/replicated/detail/founding_point.hpp>
 #include <perdure/replicated/detail/group_founding.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/replica.hpp>
@@ -124,15 +125,8 @@ private:
     void save()
     {
         disk_ = world_.entropy() | 1;
-        auto const& self = options_.consensus.members.front();
-        point_.index = (std::max)(state_->applied(), position(1));
-        point_.members = {.group = disk_,
-                          .index = point_.index,
-                          .sizes = {},
-                          .members = {{.id = self.id,
-                                       .disk = disk_,
-                                       .role = member_role::voter,
-                                       .address = self.address}}};
+        point_ =
+            founding_point(options_.consensus, disk_, (std::max)(state_->applied(), position(1)));
         snapshots_ = std::make_unique<usual_snapshots<durable_codec>>(
             make_snapshot_engine(world_, options_.directory + "/snapshots",
                                  options_.storage.snapshots),

@@ -74,6 +74,8 @@ public:
     /// Starts the change, if this member leads. @returns false if the change is impossible.
     bool grant(member_wish const& w, time_point now)
     {
+        if (is_outdated(w))
+            return true; // Its sender notices that.
         auto const* const m = replica_->members().find(w.who);
         switch (w.what) {
         case member_wish::kind::add:
@@ -120,6 +122,11 @@ private:
         waiter_queue<void(error_code)> waiting;
     };
 
+    bool is_outdated(member_wish const& w) const
+    {
+        return w.based_on != 0 && w.based_on != replica_->members().index;
+    }
+
     bool fulfilled(member_wish const& w, time_point now) const
     {
         auto const* const m = replica_->members().find(w.who);
@@ -147,7 +154,7 @@ private:
                 return error_code();
             return is_late ? std::optional<error_code>(errc::timed_out) : std::nullopt;
         }
-        if (is_late)
+        if (is_late || (is_current && is_outdated(wish)))
             return errc::timed_out;
         auto const leader = replica_->leader(now);
         if (!is_current || leader == 0 || now < w.next_try)

@@ -27,6 +27,8 @@ struct member_wish {
     member_id who = 0;
     member_role role = member_role::voter; ///< add
     std::string address{};                 ///< add
+    /// The index of the only configuration that it may change; 0: any.
+    log_index based_on = 0;
 };
 
 /// The group of a replicated state. The functions of basic_replicated have the same names and

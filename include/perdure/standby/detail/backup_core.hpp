@@ -53,6 +53,8 @@ struct backup_round {
         bool sent = false;  ///< The storage has the part.
         bool more = false;  ///< The next round has work even without a part.
         bool whole = false; ///< A restore reaches the last record that was sent.
+        bool lacks_snapshot =
+            false; ///< It does not, and the group's member has no snapshot that helps.
         std::uint64_t bytes = 0;
         error_code unsent{}, unreadable{}; ///< See backup_contents.
     };

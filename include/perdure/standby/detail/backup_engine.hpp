@@ -11,6 +11,7 @@
 #include <perdure/world/detail/ask.hpp>
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -104,6 +105,15 @@ template <class World>
 std::shared_ptr<backup_engine>
 make_backup_engine(World const&, std::shared_ptr<state_engine> const&,
                    std::unique_ptr<backup_storage>&, backup_options&);
+
+/// Connects to a group's storage anew.
+using storage_factory = std::function<std::unique_ptr<backup_storage>()>;
+
+/// The same for a state in a group.
+template <class World>
+std::shared_ptr<backup_engine> make_backup_engine(World const&,
+                                                  std::shared_ptr<state_engine> const&,
+                                                  storage_factory&, backup_options&);
 
 } // namespace perdure::detail
 

@@ -11,6 +11,7 @@
 #include <perdure/standby/detail/backup_core.hpp>
 #include <perdure/standby/detail/backup_engine.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
+#include <perdure/standby/detail/backup_names.hpp>
 #include <perdure/standby/detail/backup_owner.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
@@ -25,6 +26,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <ranges>
 #include <set>
 #include <span>
 #include <string>
@@ -46,6 +48,8 @@ public:
         state_directory directory{""};
         std::shared_ptr<log_encryption const> keys{}; ///< The log's keys. Null if it has none.
         bool encrypts = false;
+        bool is_member =
+            false; ///< Of a group. Its manifest has the group's id in place of the log's.
     };
 
     backup_mirror(std::unique_ptr<backup_storage> storage, std::size_t part_bytes)
@@ -64,7 +68,8 @@ public:
         source_ = std::move(from);
         auto const objects = storage_->open(ec);
         if (!ec)
-            owner_ = backup_owner(files, source_.directory, objects, ec);
+            owner_ = source_.is_member ? backup_owner(state.log, objects, ec)
+                                       : backup_owner(files, source_.directory, objects, ec);
         if (!ec)
             read_manifest(objects, ec);
         if (!ec)
@@ -99,6 +104,8 @@ public:
         manifest_.encrypted = source_.encrypts;
         if (auto const last = contents_.last(); last != 0 && first > last + 1 && manifest_.gap == 0)
             manifest_.gap = last + 1;
+        if (source_.is_member)
+            begin_series(first);
     }
 
     /// Unlocks the storage.
@@ -124,6 +131,7 @@ public:
             make_room(files);
         PERDURE_COSTLY_ASSERT(contents_.check_invariants() == 0);
         r.whole = contents_.is_whole(last);
+        r.lacks_snapshot = source_.is_member && !r.whole && offered(files).empty();
         r.bytes = bytes_;
         r.unsent = contents_.unsent();
         r.unreadable = contents_.unreadable();
@@ -180,7 +188,7 @@ private:
                 std::size_t size = 0;
                 auto const header = snapshot_format::decode_header(front, size, ec);
                 if (!ec)
-                    all[o.name].at = manifest_.snapshots[o.name] = header.position;
+                    all[o.name].at = manifest_.snapshots[o.name] = next_after(header);
             };
             read_object(o.name, snapshot_format::header_size_max, decode, ec);
             if (ec == condition::corruption || ec == errc::unsupported_version)
@@ -223,6 +231,31 @@ private:
         if (end.samples.size() != part.last + 1 - first)
             end.samples.clear();
         return end;
+    }
+
+    /// The first position that a snapshot lacks. 0 if its header is damaged.
+    position next_after(snapshot_header const& h) const
+    {
+        return h.position + (source_.is_member && h.position != 0 ? 1 : 0);
+    }
+
+    /// This member's snapshots replace those of earlier senders. So they must be newer, and the
+    /// stored records must reach back to them.
+    void begin_series(position first)
+    {
+        for (auto const& [from, part] : contents_.parts() | std::views::reverse)
+            if (part.last + 1 == first)
+                first = from;
+        oldest_offered_ = first;
+        std::uint64_t newest = 0;
+        for (auto const& [name, f] : contents_.files()) {
+            oldest_offered_ = (std::max)(oldest_offered_, f.at + 1);
+            newest = (std::max)(newest, backup_names::number_of_series(name));
+        }
+        // A file that an earlier sender has begun is in its manifest.
+        for (auto const& [name, at] : manifest_.snapshots)
+            newest = (std::max)(newest, backup_names::number_of_series(name));
+        series_ = backup_names::series(newest + 1);
     }
 
     // -- the manifest
@@ -317,11 +350,42 @@ private:
 
     // -- other work
 
-    static std::vector<std::string> names_of(local_files const& here)
+    std::string stored_name(standby_disk::snapshot_file const& f) const
+    {
+        return series_ + standby_disk::name_of(f);
+    }
+    std::string path_of(standby_disk::snapshot_file const& f) const
+    {
+        return source_.directory.snapshots() + '/' + standby_disk::name_of(f);
+    }
+
+    /// The directory's snapshots and packs that the storage should have.
+    local_files offered(any_files& files)
+    {
+        auto here = standby_disk::snapshots_in(files, source_.directory.snapshots());
+        if (!source_.is_member)
+            return here;
+        std::map<std::uint64_t, position> known;
+        std::erase_if(here, [&](auto const& f) {
+            if (f.pack)
+                return false;
+            auto& at = known[f.id] = positions_[f.id];
+            if (error_code ec; at == 0)
+                if (auto file = files.open(path_of(f), open_mode::read, ec); !ec)
+                    at = next_after(standby_disk::header_of(file, ec));
+            return at < oldest_offered_;
+        });
+        positions_ = std::move(known);
+        if (std::ranges::all_of(here, &standby_disk::snapshot_file::pack))
+            here.clear();
+        return here;
+    }
+
+    std::vector<std::string> names_of(local_files const& here) const
     {
         std::vector<std::string> names;
         for (auto const& f : here)
-            names.push_back(standby_disk::name_of(f));
+            names.push_back(stored_name(f));
         return names;
     }
 
@@ -333,7 +397,7 @@ private:
             send_piece(ec);
             return true;
         }
-        auto const here = standby_disk::snapshots_in(files, source_.directory.snapshots());
+        auto const here = offered(files);
         auto const next = contents_.next(names_of(here), last, end, part_bytes_);
         bool encrypted = false;
         if (next.what == send || next.what == compare)
@@ -355,7 +419,7 @@ private:
 
     void make_room(any_files& files)
     {
-        auto const here = standby_disk::snapshots_in(files, source_.directory.snapshots());
+        auto const here = offered(files);
         error_code ec;
         for (auto const& name : contents_.removable(names_of(here)))
             if (!ec)
@@ -368,13 +432,13 @@ private:
     void take_file(any_files& files, local_files const& here, std::string const& name, bool sends,
                    error_code& ec)
     {
-        auto const f = *std::ranges::find(here, name, standby_disk::name_of);
-        file_ = files.open(source_.directory.snapshots() + '/' + name, open_mode::read, ec);
+        auto const f = *std::ranges::find(here, backup_names::local(name), standby_disk::name_of);
+        file_ = files.open(path_of(f), open_mode::read, ec);
         if (ec == boost::system::errc::no_such_file_or_directory) {
             ec = {}; // A newer one has taken its place.
             return;
         }
-        local_ = {f.size, ec || f.pack ? 0 : standby_disk::header_of(file_, ec).position};
+        local_ = {f.size, ec || f.pack ? 0 : next_after(standby_disk::header_of(file_, ec))};
         if (!ec && !sends)
             compare_file(f, name);
         if (!ec && sends)
@@ -393,13 +457,13 @@ private:
         if (stored.is_ours)
             return;
         contents_.file_refused(name, errc::wrong_log);
-        contents_.file_refused(standby_disk::name_of({f.id, true}), errc::wrong_log);
+        contents_.file_refused(stored_name({f.id, true}), errc::wrong_log);
     }
 
     void begin_file(any_files& files, local_files const& here, standby_disk::snapshot_file const& f,
                     error_code& ec)
     {
-        auto const name = standby_disk::name_of(f);
+        auto const name = stored_name(f);
         verify(files, f, here, ec);
         if (ec == condition::corruption || ec == errc::wrong_log)
             return contents_.file_refused(name, std::exchange(ec, {}));
@@ -432,16 +496,14 @@ private:
             if (c.pack == (f.pack ? f.id : 0))
                 return offsets.insert(c.offset).second ? &file_ : nullptr;
             if (!f.pack)
-                ec = contents_.refusal_of(standby_disk::name_of({c.pack, true}));
+                ec = contents_.refusal_of(stored_name({c.pack, true}));
             return nullptr;
         };
         for (auto const& s : here) {
             if (ec || s.pack || (!f.pack && s.id != f.id))
                 continue;
             error_code unreadable;
-            auto snapshot =
-                files.open(source_.directory.snapshots() + '/' + standby_disk::name_of(s),
-                           open_mode::read, unreadable);
+            auto snapshot = files.open(path_of(s), open_mode::read, unreadable);
             auto const frame =
                 unreadable ? snapshot_frame() : read_frame(snapshot, s.size, unreadable);
             if (!f.pack) // A pack is not to blame for a snapshot.
@@ -484,6 +546,10 @@ private:
     std::vector<std::string> manifests_;    ///< Those that may be in the storage, the oldest first.
     std::vector<std::byte> attempt_;        ///< The bytes that were last sent as a manifest.
     std::uint64_t number_ = 0;              ///< The number of the newest manifest.
+
+    std::string series_;                          ///< Precedes the names of a member's files.
+    position oldest_offered_ = 0;                 ///< A member's older snapshots are not sent.
+    std::map<std::uint64_t, position> positions_; ///< Of a member's snapshots, by id.
 
     std::string sending_; ///< The name of the file that is being sent. Empty: none.
     any_files::file file_;

@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/detail/backup_engine.hpp>
+#include <perdure/standby/detail/backup_names.hpp>
 #include <perdure/world/any_files.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/small_file.hpp>
@@ -25,6 +26,8 @@ namespace perdure::detail {
  *
  * The manifest's marks compare histories. This link only keeps a restored directory or a promoted
  * standby from taking a storage that its original may still use. Released versions require it too.
+ *
+ * All members of a group share their storage, so its owner object names the group instead.
  */
 class backup_owner {
 public:
@@ -37,17 +40,17 @@ public:
         known_ = as_text(read_small_file(files, directory.path(file_name), ec));
         if (ec == boost::system::errc::no_such_file_or_directory)
             ec = {};
-        bool is_empty = true;
-        for (auto const& o : objects) {
-            if (!o.name.starts_with("owner-"))
-                is_empty = false;
-            else if (name_.empty() && known_.find(o.name + '\n') != known_.npos)
-                name_ = o.name;
-            else
-                others_.push_back(o.name);
-        }
-        if (!ec && name_.empty() && !is_empty)
+        if (!ec && !find(objects))
             ec = explained(errc::wrong_log, "the storage has the backup of another directory");
+    }
+    /// The same for a group.
+    backup_owner(wal_format::log_id const& group, std::vector<stored_object> const& objects,
+                 error_code& ec)
+        : group_(backup_names::group_owner(group)), known_(group_ + '\n')
+    {
+        if (!find(objects) || backup_names::is_unfinished(objects))
+            ec = explained(errc::wrong_log, "the storage has the backup of another group; give a "
+                                            "restored group a new prefix");
     }
 
     /// Valid after claim().
@@ -58,7 +61,10 @@ public:
                std::uint64_t random, error_code& ec)
     {
         ec = {};
-        if (name_.empty()) {
+        if (name_.empty() && !group_.empty()) {
+            name_ = group_;
+            storage.put(name_, as_bytes(name_), ec);
+        } else if (name_.empty()) {
             name_ = "owner-" + std::to_string(random);
             if (known_.size() > known_bytes_max) // The oldest storages were given up.
                 known_.erase(0, known_.size() - known_bytes_max);
@@ -76,6 +82,22 @@ private:
     static constexpr char const* file_name = "backups";
     static constexpr std::size_t known_bytes_max = 4000; ///< Released versions read 4096 bytes.
 
+    /// Returns false if the storage has data of another owner.
+    bool find(std::vector<stored_object> const& objects)
+    {
+        bool is_empty = true;
+        for (auto const& o : objects) {
+            if (!o.name.starts_with("owner-"))
+                is_empty = false;
+            else if (name_.empty() && known_.find(o.name + '\n') != known_.npos)
+                name_ = o.name;
+            else
+                others_.push_back(o.name);
+        }
+        return is_empty || !name_.empty();
+    }
+
+    std::string group_; ///< The name for a group's storage. Empty for a directory's.
     std::string known_; ///< The text of the file.
     std::string name_;
     std::vector<std::string> others_;

@@ -5,10 +5,12 @@
 #define PERDURE_STANDBY_DETAIL_RESTORER_HPP
 
 #include <perdure/bytes/hash128.hpp>
+#include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/standby/detail/backup_draft.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
+#include <perdure/standby/detail/backup_names.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/standby/restore_options.hpp>
@@ -33,6 +35,8 @@
 namespace perdure::detail {
 
 /// Fills a draft from the objects of a backup. Damage in one object does not make it copy the others again.
+///
+/// Of a group's backup it copies one snapshot. The member that opens the directory does the rest: see restored_log.
 template <class Backend, class Files>
 class restorer {
 public:
@@ -45,6 +49,11 @@ public:
     restored_backup run(std::vector<stored_object> const& objects, std::uint64_t salt,
                         error_code& ec)
     {
+        if (backup_names::is_unfinished(objects)) {
+            ec = explained(errc::no_snapshot, "perdure-ctl backup has not finished this backup");
+            return {};
+        }
+        is_group_ = backup_names::is_of_group(objects);
         read_manifest(objects, ec);
         std::vector<std::string> redundant;
         parts_ = backup_format::parts_in(objects, redundant);
@@ -272,7 +281,8 @@ private:
             if (ec || !o.name.ends_with(".snap"))
                 continue;
             auto const header = o.put_aside ? snapshot_header() : read_header(o, ec);
-            auto const at = ec || o.put_aside ? listed_position(o.name) : header.position;
+            auto const at =
+                ec || o.put_aside ? listed_position(o.name) : header.position + (is_group_ ? 1 : 0);
             // If the newest snapshot's position is unknown, it may lie after all records.
             if (!is_timed() && (at != 0 || (is_newest && ec)))
                 need(at != 0 ? at - 1 : to_.last);
@@ -290,7 +300,7 @@ private:
             }
             sound(o.name, ec);
             // Older ones are not tried, because the whole storage may be away.
-            if (!whole_.empty() && do_without(ec))
+            if (!whole_.empty() && (do_without(ec) || is_group_))
                 break;
         }
     }
@@ -307,7 +317,17 @@ private:
     /// Copies and verifies a snapshot that is of position `at`.
     void copy_snapshot(position at, stored_object const& o, error_code& ec)
     {
-        copy(o.name, o.size, ec);
+        if (auto series = backup_names::series_of(o.name); series != series_) {
+            for (auto const& pack :
+                 std::exchange(copied_packs_, {})) { // Other packs have their names.
+                discard(pack.name, ec);
+                uncopied_packs_[pack.name] = pack.size;
+            }
+            verified_.clear();
+            series_ = std::move(series);
+        }
+        if (!ec)
+            copy(o.name, o.size, ec);
         if (!ec)
             verify(o, ec);
         if (ec)
@@ -320,7 +340,7 @@ private:
     /// Copies the packs that a snapshot needs, and reads its chunks. Those that another snapshot shares are read once.
     void verify(stored_object const& o, error_code& ec)
     {
-        auto snapshot = files_.open(snapshots_ + '/' + o.name, open_mode::read, ec);
+        auto snapshot = files_.open(path_of(o.name), open_mode::read, ec);
         decltype(snapshot) pack;
         std::pair<std::uint64_t, std::uint64_t> place{}; // Of the last chunk that is read.
         auto const file_of = [&](snapshot_chunk const& c) -> decltype(&pack) {
@@ -340,8 +360,9 @@ private:
 
     auto open_pack(std::uint64_t id, error_code& ec)
     {
-        auto const name = standby_disk::name_of({id, true});
+        auto const name = series_ + standby_disk::name_of({id, true});
         if (auto const uncopied = uncopied_packs_.extract(name)) {
+            copied_packs_.push_back({name, uncopied.mapped()});
             copy(name, uncopied.mapped(), ec);
             if (ec == condition::corruption)
                 sound(name, ec);
@@ -349,17 +370,22 @@ private:
         decltype(files_.open(name, open_mode::read, ec)) pack;
         if (ec)
             return pack;
-        pack = files_.open(snapshots_ + '/' + name, open_mode::read, ec);
+        pack = files_.open(path_of(name), open_mode::read, ec);
         if (ec == boost::system::errc::no_such_file_or_directory)
             ec = errc::truncated;
         return pack;
+    }
+
+    std::string path_of(std::string const& name) const
+    {
+        return snapshots_ + '/' + backup_names::local(name);
     }
 
     void copy(std::string const& name, std::uint64_t size, error_code& ec)
     {
         auto object = find(name, ec);
         if (!ec)
-            standby_disk::copy_file(files_, object, size, snapshots_ + '/' + name, ec);
+            standby_disk::copy_file(files_, object, size, path_of(name), ec);
         if (ec)
             discard(name, ec);
     }
@@ -368,7 +394,7 @@ private:
     void discard(std::string const& name, error_code& ec)
     {
         error_code failed;
-        files_.remove(snapshots_ + '/' + name, failed);
+        files_.remove(path_of(name), failed);
         if (failed && failed != boost::system::errc::no_such_file_or_directory) {
             ec = failed;
             failed_.clear();
@@ -406,6 +432,8 @@ private:
                 gap = add_records(add, failed);
                 if (gap != 0)
                     failed = errc::truncated;
+                else if (is_group_ && !failed)
+                    add(std::span(&backup_end_tag, 1));
             },
             ec);
         if (gap == 0)
@@ -458,6 +486,9 @@ private:
     std::optional<std::pair<position, stored_object>> reserve_;
     std::map<std::string, std::uint64_t> uncopied_packs_;        ///< With their sizes.
     std::set<std::pair<std::uint64_t, std::uint64_t>> verified_; ///< Chunks, by pack and offset.
+    bool is_group_ = false;
+    std::string series_; ///< Of the snapshot that was copied last; see backup_names.
+    std::vector<stored_object> copied_packs_;
     position needed_ = 0; ///< A restore that ends before this record has lost some to damage.
     std::string failed_;  ///< The object for which the storage has just reported an error.
     error_code damage_;

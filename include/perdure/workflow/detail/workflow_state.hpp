@@ -104,6 +104,11 @@ public:
                 to_change(name).load(ar);
         }
     }
+    bool raise_tokens(std::uint64_t floor) override
+    {
+        raise_fencing_tokens(journals, floor);
+        return true;
+    }
     void take(any_state& other) override
     {
         auto& o = static_cast<workflow_state&>(other);

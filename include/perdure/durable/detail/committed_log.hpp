@@ -1,0 +1,70 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_COMMITTED_LOG_HPP
+#define PERDURE_DURABLE_DETAIL_COMMITTED_LOG_HPP
+
+#include <perdure/durable/detail/recoverable.hpp>
+#include <perdure/durable/options.hpp>
+#include <perdure/error.hpp>
+#include <perdure/time.hpp>
+#include <perdure/wal/format.hpp>
+#include <perdure/wal/position.hpp>
+#include <perdure/world/detail/explained.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+
+// What a group and its backups know of each other: docs/formats/backup.md.
+
+namespace perdure::detail {
+
+/// The first byte of a record in a group's backup, and in the log that a restore makes of it.
+inline constexpr std::byte backup_entry_tag{0xfe};
+/// The record that ends such a log.
+inline constexpr std::byte backup_end_tag{0xff};
+
+/// An error if a group's backup would hold data as plain text that its log encrypts.
+inline error_code check_backup_encryption(durable_options const& o)
+{
+    if (!o.log.packing.encryption || o.encrypts_copies)
+        return {};
+    return explained(asio::error::invalid_argument,
+                     "the group's log is encrypted, but its backup would be plain text; set "
+                     "storage.encrypts_copies");
+}
+
+/// Reads committed entries in order. The log keeps a limited number of bytes for it.
+class committed_reader {
+public:
+    using visitor = std::function<void(position, std::span<std::byte const>)>;
+
+    virtual ~committed_reader() = default;
+    /// Visits the next entries as records of a backup, until they have about this size.
+    /// @returns their number; nothing if the log no longer has the next one.
+    virtual std::optional<std::size_t> read(std::size_t bytes, visitor const&) = 0;
+};
+
+/// The committed entries of a group's log. They have the same positions on all members.
+class committed_log {
+public:
+    /// Names the group in its backups.
+    virtual wal_format::log_id id() const = 0;
+    virtual log_extent entries() const = 0;
+    /// Whether this member leads, and has all entries of earlier leaders.
+    virtual bool leads(time_point now) const = 0;
+    virtual std::shared_ptr<committed_reader> follow(position from) = 0;
+
+protected:
+    ~committed_log() = default;
+};
+
+} // namespace perdure::detail
+
+#endif
