@@ -1,1 +1,3 @@
 perdure_test(error.cpp PARTS core LABELS core)
+perdure_test(fifo.cpp PARTS core LABELS core)
+perdure_test(shared_function.cpp PARTS core LABELS core)

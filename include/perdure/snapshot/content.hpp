@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_CONTENT_HPP
 #define PERDURE_SNAPSHOT_CONTENT_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/page_array.hpp>
 #include <perdure/snapshot/compression.hpp>
 #include <perdure/snapshot/encryption.hpp>
@@ -28,8 +29,8 @@ public:
     std::span<std::byte> take(std::size_t n, std::uint64_t rest)
     {
         if (pieces_.empty() || pieces_.back().size() - used_ < n) {
-            pieces_.emplace_back(
-                (std::max)(n, static_cast<std::size_t>(std::min<std::uint64_t>(rest, piece))));
+            pieces_.push_back(page_array<std::byte>(
+                (std::max)(n, static_cast<std::size_t>(std::min<std::uint64_t>(rest, piece)))));
             used_ = 0;
         }
         used_ += n;
@@ -39,7 +40,7 @@ public:
 private:
     static constexpr std::size_t piece = std::size_t{16} << 20;
 
-    std::vector<page_array<std::byte>> pieces_;
+    fifo<page_array<std::byte>> pieces_;
     std::size_t used_ = 0; // of the last one
 };
 

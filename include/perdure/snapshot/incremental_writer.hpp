@@ -96,9 +96,10 @@ public:
     void append(std::span<std::byte const> raw, error_code& ec, std::uint16_t partition = 0)
     {
         if (!failed_) {
-            auto& c =
-                chunkers_.try_emplace(partition, options_.how, options_.chunk_size).first->second;
-            c.add(raw, [&](std::span<std::byte const> chunk) { put(chunk, partition); });
+            while (chunkers_.size() <= partition)
+                chunkers_.push_back(chunker(options_.how, options_.chunk_size));
+            chunkers_[partition].add(
+                raw, [&](std::span<std::byte const> chunk) { put(chunk, partition); });
         }
         ec = failed_;
     }
@@ -110,8 +111,10 @@ public:
     snapshot_info commit(error_code& ec)
     {
         namespace format = snapshot_format;
-        for (auto& [partition, c] : chunkers_)
-            c.finish([&](std::span<std::byte const> chunk) { put(chunk, partition); });
+        for (std::size_t i = 0; i != chunkers_.size(); ++i)
+            chunkers_[i].finish([&](std::span<std::byte const> chunk) {
+                put(chunk, static_cast<std::uint16_t>(i));
+            });
         write_buffer();
         if (!failed_ && pack_)
             pack_->commit(failed_);
@@ -235,7 +238,7 @@ private:
     std::shared_ptr<shared_chunks const> base_;
     std::shared_ptr<shared_chunks> next_;
 
-    std::map<std::uint16_t, chunker> chunkers_;
+    std::vector<chunker> chunkers_; // by partition
     std::vector<snapshot_chunk> chunks_;
     std::optional<typename Backend::upload> pack_;
     std::vector<std::byte> buffer_; // of the pack, not written yet

@@ -125,13 +125,12 @@ public:
     void authenticate(error_code& ec)
     {
         ec = {};
-        if (cipher_)
+        if (is_authenticated_)
             return;
-        chunk_cipher cipher(frame_->header, keys_, ec);
-        if (!ec && cipher.encrypts())
-            cipher.check_index(frame_->outline, frame_->tag, ec);
-        if (!ec)
-            cipher_.emplace(std::move(cipher));
+        cipher_ = chunk_cipher(frame_->header, keys_, ec);
+        if (!ec && cipher_.encrypts())
+            cipher_.check_index(frame_->outline, frame_->tag, ec);
+        is_authenticated_ = !ec;
     }
 
     // Fills `raw`, which has the chunk's raw size.
@@ -154,13 +153,13 @@ public:
         authenticate(ec);
         if (ec)
             return;
-        bool const direct = how == nullptr && !cipher_->encrypts();
+        bool const direct = how == nullptr && !cipher_.encrypts();
         if (!direct)
             stored_.resize(c.stored_size);
         read_stored(number, direct ? raw : std::span<std::byte>(stored_), ec);
         std::span<std::byte const> stored = stored_;
-        if (!ec && cipher_->encrypts())
-            stored = cipher_->open(c, stored_, ec);
+        if (!ec && cipher_.encrypts())
+            stored = cipher_.open(c, stored_, ec);
         if (ec)
             return;
         if (!direct && how == nullptr)
@@ -171,7 +170,7 @@ public:
         } catch (std::bad_alloc const&) {
             ec = make_error_code(boost::system::errc::not_enough_memory);
         }
-        if (!ec && cipher_->name(raw, ec) != c.raw_hash && !ec)
+        if (!ec && cipher_.name(raw, ec) != c.raw_hash && !ec)
             ec = errc::checksum_mismatch;
     }
 
@@ -209,7 +208,8 @@ private:
     std::span<compressor const> known_;
     Find* find_;
     snapshot_keys const* keys_;
-    std::optional<chunk_cipher> cipher_; // once the index is authenticated
+    chunk_cipher cipher_;
+    bool is_authenticated_ = false;
     std::vector<std::byte> stored_;
 };
 

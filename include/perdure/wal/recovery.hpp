@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_RECOVERY_HPP
 #define PERDURE_WAL_RECOVERY_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/wal/detail/log_end.hpp>
 #include <perdure/wal/detail/log_path.hpp>
 #include <perdure/wal/detail/log_rewriting.hpp>
@@ -398,9 +399,9 @@ private:
     }
 
     // The segments from that index on, without the spare ones.
-    std::vector<item const*> written_from(std::size_t first)
+    detail::fifo<item const*> written_from(std::size_t first)
     {
-        std::vector<item const*> out;
+        detail::fifo<item const*> out;
         for (auto i = first; i != items().size(); ++i)
             if (!survey_.is_blank(items()[i]))
                 out.push_back(&items()[i]);

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_SEGMENT_SURVEY_HPP
 #define PERDURE_WAL_SEGMENT_SURVEY_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/wal/segment_scanner.hpp>
 #include <perdure/wal/segment_source.hpp>
 
@@ -195,7 +196,7 @@ public:
         s.end.digest = s.cut.digest = i.link ? i.link->digest : 0;
         s.filled = s.cut;
         s.durable = s.end.last;
-        std::vector<log_mark> unproven; // Groups with positions. A durable position proves them, and no empty group behind them.
+        detail::fifo<log_mark> unproven; // Groups with positions. A durable position proves them, and no empty group behind them.
         while (scanner.offset() < limit) {
             error_code ec;
             auto const bytes =
@@ -214,12 +215,8 @@ public:
                     s.cut = s.filled = s.end;
                 else if (g.last > s.filled.last)
                     unproven.push_back(s.filled = s.end);
-                auto const proven =
-                    std::find_if(unproven.begin(), unproven.end(),
-                                 [&](log_mark const& m) { return m.last > s.durable; });
-                if (proven != unproven.begin())
-                    s.cut = *std::prev(proven);
-                unproven.erase(unproven.begin(), proven);
+                for (; !unproven.empty() && unproven.front().last <= s.durable; unproven.pop_front())
+                    s.cut = unproven.front();
                 continue;
             }
             if (status == segment_scanner::status::footer) {

@@ -4,6 +4,8 @@
 #ifndef PERDURE_DURABLE_DETAIL_CHANGE_WATCH_HPP
 #define PERDURE_DURABLE_DETAIL_CHANGE_WATCH_HPP
 
+#include <perdure/detail/fifo.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/world/detail/initiation.hpp>
@@ -12,10 +14,8 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/async_result.hpp>
 
-#include <functional>
 #include <memory>
 #include <utility>
-#include <vector>
 
 namespace perdure::detail {
 
@@ -36,7 +36,7 @@ public:
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual state_news news() = 0;
     /// Calls `look`, which must not call the program, whenever news() may have changed.
-    virtual void watch(std::function<void()> look) { watchers_.push_back(std::move(look)); }
+    virtual void watch(shared_function<void()> look) { watchers_.push_back(std::move(look)); }
 
 protected:
     ~change_source() = default;
@@ -47,7 +47,7 @@ protected:
             look();
     }
 
-    std::vector<std::function<void()>> watchers_;
+    fifo<shared_function<void()>> watchers_;
 
 private:
     friend change_watch<change_source>;

@@ -182,10 +182,8 @@ private:
     {
         if (ec || !store_)
             return finish(ec, info);
-        if (info.position < kept_.back()) {
-            store_.reset();
-            return finish(PERDURE_BROKEN_INVARIANT, info);
-        }
+        if (info.position < kept_.back())
+            return stop(info);
         // A save that failed may have left a snapshot too. Not counting it only keeps more records.
         kept_.push_back(info.position);
         if (kept_.size() > options_.generations)
@@ -195,10 +193,20 @@ private:
             return finish({}, info);
         BOOST_ASSERT(kept_.size() == options_.generations);
         PERDURE_COSTLY_ASSERT(std::ranges::is_sorted(kept_));
+        auto const first =
+            first_needed(info.position, kept_.front(), kept_, {log->front(), log->next()});
+        if (!first)
+            return stop(info);
         log->trim(
-            kept_.front() - 1,
+            *first - 1,
             [self = this->shared_from_this(), info](error_code ec) { self->finish(ec, info); },
             executor_);
+    }
+
+    void stop(snapshot_info const& info)
+    {
+        store_.reset();
+        finish(PERDURE_BROKEN_INVARIANT, info);
     }
 
     void finish(error_code ec, snapshot_info const& info)

@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_COMMAND_LOG_HPP
 
 #include <perdure/detail/latency_histogram.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/manifest.hpp>
@@ -17,7 +18,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -38,7 +38,7 @@ public:
     /// The records stay valid until this returns. Returns why the state applies no more commands.
     virtual error_code decided(std::span<decided_command const>) = 0;
     /// Calls `f` with the result of decided(), once the state has all earlier decisions.
-    virtual void then(std::function<void(error_code)> f) = 0;
+    virtual void then(shared_function<void(error_code)> f) = 0;
     /// Reads up to this index may run, or fail with the error. Returns whether none of them waits.
     virtual bool confirmed(std::uint64_t read_index, error_code) = 0;
     /// The log decides nothing more. `detail` is for an event; if it is empty, there is none.
@@ -81,7 +81,7 @@ protected:
 /// or a group.
 class command_log {
 public:
-    using done_function = std::function<void(error_code)>;
+    using done_function = shared_function<void(error_code)>;
     using kept_snapshots = std::optional<std::vector<std::uint64_t>>;
 
     virtual ~command_log() = default;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMAND_TIMES_HPP
 #define PERDURE_DURABLE_DETAIL_COMMAND_TIMES_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/latency_histogram.hpp>
 #include <perdure/time.hpp>
 
@@ -12,7 +13,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <vector>
 
 namespace perdure::detail {
 
@@ -57,21 +57,19 @@ private:
     void count(std::uint64_t until, time_point now)
     {
         while (completed_ != until) {
-            auto const end = oldest_ + 1 == runs_.size() ? submitted_ : runs_[oldest_ + 1].first;
+            auto next = runs_.begin();
+            ++next;
+            auto const end = next == runs_.end() ? submitted_ : next->first;
             auto const reached = (std::min)(end, until);
-            histogram_.add(now - runs_[oldest_].began, reached - completed_);
+            histogram_.add(now - runs_.front().began, reached - completed_);
             completed_ = reached;
-            oldest_ += reached == end;
-        }
-        if (2 * oldest_ >= runs_.size()) {
-            runs_.erase(runs_.begin(), runs_.begin() + static_cast<std::ptrdiff_t>(oldest_));
-            oldest_ = 0;
+            if (reached == end)
+                runs_.pop_front();
         }
     }
 
     latency_histogram histogram_;
-    std::vector<run> runs_; ///< From oldest_ on, they hold the commands in flight.
-    std::size_t oldest_ = 0;
+    fifo<run> runs_; ///< They hold the commands in flight.
     std::uint64_t submitted_ = 0, completed_ = 0;
     std::uint64_t shared_until_ = 0; ///< The first command that needs a new reading.
 };

@@ -4,8 +4,10 @@
 #ifndef PERDURE_DURABLE_DETAIL_DISK_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_DISK_LOG_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_log.hpp>
 #include <perdure/durable/detail/recoverable.hpp>
@@ -22,8 +24,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -66,9 +66,9 @@ class disk_log final : public command_log,
                        public std::enable_shared_from_this<disk_log<World>> {
 public:
     using done_function = command_log::done_function;
-    using taken_function = std::function<void(error_code, position)>;
+    using taken_function = shared_function<void(error_code, position)>;
 
-    using log_factory = std::function<std::unique_ptr<durable_log>(wal_options)>;
+    using log_factory = shared_function<std::unique_ptr<durable_log>(wal_options)>;
 
     disk_log(World const& world, log_factory make, wal_options options, range_source lost_ranges)
         : executor_(world.get_executor()),
@@ -523,8 +523,8 @@ private:
 
     std::size_t under_way_ = 0;   ///< Records in flight to the disk.
     position next_ = 1;           ///< The position after the last record from take().
-    std::deque<settled> settled_; ///< Not yet reported to the owner.
-    std::deque<taken> taken_;     ///< A primary's records, not yet reported to the owner.
+    fifo<settled> settled_; ///< Not yet reported to the owner.
+    fifo<taken> taken_;     ///< A primary's records, not yet reported to the owner.
     std::vector<decided_command> decided_;
     error_code
         missed_; ///< Why a record failed to apply. No later one is applied, or snapshots would lack it.

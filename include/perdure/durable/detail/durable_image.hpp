@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_DURABLE_IMAGE_HPP
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/failure_history.hpp>
 #include <perdure/durable/sessions.hpp>
@@ -17,7 +18,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -215,7 +215,7 @@ private:
 class durable_slices {
 public:
     /// Up to before where records have been applied at the end, and the sessions as of there.
-    using end_function = std::function<std::pair<position, client_sessions const*>()>;
+    using end_function = shared_function<std::pair<position, client_sessions const*>()>;
 
     /// `at_end` is empty for a state that does not change meanwhile.
     durable_slices(durable_image front, durable_types types, archive_limits limits,
@@ -231,7 +231,7 @@ public:
     }
     /// Of a state that is saved whole, in one slice, and that `owner` keeps. `encoded` is called where that was done.
     durable_slices(durable_image whole, durable_types types, archive_limits limits,
-                   std::shared_ptr<void const> owner, std::function<void()> encoded)
+                   std::shared_ptr<void const> owner, shared_function<void()> encoded)
         : front_(std::move(whole)),
           types_(std::move(types)),
           limits_(limits),
@@ -284,7 +284,7 @@ private:
     std::unique_ptr<state_slices> state_;
     end_function at_end_;
     std::shared_ptr<void const> owner_;
-    std::function<void()> encoded_;
+    shared_function<void()> encoded_;
     int stage_ = 0;
     position reached_ = 0; ///< The state's next position at the last slice.
 };

@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_DURABLE_LOG_HPP
 
 #include <perdure/detail/latency_histogram.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
@@ -19,7 +20,6 @@
 
 #include <concepts>
 #include <cstddef>
-#include <functional>
 #include <memory>
 #include <span>
 #include <utility>
@@ -30,10 +30,10 @@ namespace perdure::detail {
 /// The records of a state, on a disk of this machine. Functions are called on the loop.
 class durable_log {
 public:
-    using opened_function = std::function<void(error_code, recovery_report)>;
-    using visit_function = std::function<void(position, std::span<std::byte const>)>;
-    using replayed_function = std::function<void(error_code, position)>;
-    using done_function = std::function<void(error_code)>;
+    using opened_function = shared_function<void(error_code, recovery_report)>;
+    using visit_function = shared_function<void(position, std::span<std::byte const>)>;
+    using replayed_function = shared_function<void(error_code, position)>;
+    using done_function = shared_function<void(error_code)>;
 
     virtual ~durable_log() = default;
     /// See recovery_options::drops_uncertain. Call it before open().

@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_DURABLE_SNAPSHOTS_HPP
 
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/error.hpp>
@@ -17,7 +18,6 @@
 #include <boost/asio/bind_executor.hpp>
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -30,10 +30,10 @@ namespace perdure::detail {
 class durable_snapshots {
 public:
     /// `image`: null if none was loaded.
-    using loaded_function = std::function<void(error_code, durable_image* image,
+    using loaded_function = shared_function<void(error_code, durable_image* image,
                                                snapshot_info const&, snapshot_report const&)>;
-    using saved_function = std::function<void(error_code, snapshot_info)>;
-    using settled_function = std::function<void(error_code, snapshot_report)>;
+    using saved_function = shared_function<void(error_code, snapshot_info)>;
+    using settled_function = shared_function<void(error_code, snapshot_report)>;
 
     virtual ~durable_snapshots() = default;
     /// Before load(): the lowest position, as in the headers, from which the log can continue. An
@@ -48,7 +48,7 @@ public:
     /// first. Nothing if they are unknown.
     virtual std::optional<std::vector<std::uint64_t>> kept() const { return std::nullopt; }
     /// Cancels all operations. Calls back when no job runs any more and the lock is released.
-    virtual void close(std::function<void()>) = 0;
+    virtual void close(shared_function<void()>) = 0;
     /// Encodes the image before it returns.
     virtual void save(durable_image const&, saved_function) = 0;
     /// See snapshot_engine.
@@ -93,7 +93,7 @@ public:
         run_on(executor_, [f = std::move(f), report = report_] { f({}, *report); });
     }
     /// Such a store can only be destroyed. No other function may be called afterwards.
-    void close(std::function<void()> f) override
+    void close(shared_function<void()> f) override
     {
         store_.reset();
         run_on(executor_, std::move(f));

@@ -6,13 +6,13 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <span>
@@ -116,7 +116,7 @@ struct state_slices {
 /// The erased types of a state and its commands. The caller owns the result of each function whose
 /// name begins with new_.
 struct durable_types {
-    std::function<any_state*()> new_state{};
+    shared_function<any_state*()> new_state{};
     any_command* (*new_command)() = nullptr;
     /// Makes slices of the state, either frozen at the call or as it changes. May throw. Null if
     /// the state is saved as a whole.
@@ -128,7 +128,7 @@ struct durable_types {
     std::uint16_t state_version = 1;
     std::uint16_t command_version = 1;
     std::uint8_t apply_version = 1;
-    std::function<command_forms()> forms{}; ///< The schema versions that this program reads.
+    shared_function<command_forms()> forms{}; ///< The schema versions that this program reads.
     bool exactly_once = false;              ///< See exactly_once_state.
     bool strong_apply = false;              ///< See strong_apply.
     /// See durable_record::opens_session. Groups do without, because all members would have to agree.

@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_REMEMBERED_KEYS_HPP
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
@@ -20,7 +21,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 namespace perdure::detail {
 
@@ -39,11 +39,15 @@ namespace perdure::detail {
 class remembered_keys {
 public:
     remembered_keys() = default;
-    remembered_keys(remembered_keys const& other) : blocks_(other.blocks_), size_(other.size_) {}
+    remembered_keys(remembered_keys const& other) : size_(other.size_)
+    {
+        for (auto const& b : other.blocks_)
+            blocks_.push_back(b);
+    }
     remembered_keys(remembered_keys&&) noexcept = default;
     remembered_keys& operator=(remembered_keys other) noexcept
     {
-        blocks_.swap(other.blocks_);
+        blocks_ = std::move(other.blocks_);
         results_.swap(other.results_);
         size_ = other.size_;
         room_ = other.room_;
@@ -73,7 +77,7 @@ public:
             --size_;
             first.begin = first.end - in.remaining();
             if (first.begin == first.end)
-                blocks_.erase(blocks_.begin());
+                blocks_.pop_front();
         }
     }
 
@@ -198,7 +202,7 @@ private:
         BOOST_ASSERT(results_.size() == size_);
     }
 
-    std::vector<block> blocks_;
+    fifo<block> blocks_;
     std::map<std::string_view, outcome> results_;
     std::size_t size_ = 0;
     /// Free bytes in the last block. A copy has none, because it does not own that block.

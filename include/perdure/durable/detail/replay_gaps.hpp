@@ -4,11 +4,11 @@
 #ifndef PERDURE_DURABLE_DETAIL_REPLAY_GAPS_HPP
 #define PERDURE_DURABLE_DETAIL_REPLAY_GAPS_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <cstddef>
-#include <map>
 #include <span>
 #include <utility>
 #include <vector>
@@ -36,7 +36,7 @@ public:
             ++next_;
             return true;
         }
-        held_.emplace(at, bytes(record.begin(), record.end()));
+        held_.push_back({at, bytes(record.begin(), record.end())});
         return false;
     }
 
@@ -66,7 +66,7 @@ public:
             return false;
         gaps_.erase(gaps_.begin());
         for (position at = gap.first; at <= gap.last; ++at)
-            held_.emplace(at, std::move(records[static_cast<std::size_t>(at - gap.first)]));
+            fetched_.push_back({at, std::move(records[static_cast<std::size_t>(at - gap.first)])});
         return true;
     }
 
@@ -75,13 +75,24 @@ public:
     void drain(Apply apply)
     {
         BOOST_ASSERT(whole());
-        for (auto const& [at, record] : std::exchange(held_, {}))
-            apply(at, std::span<std::byte const>(record));
+        auto held = held_.take_all(), fetched = fetched_.take_all();
+        while (!held.empty() || !fetched.empty()) {
+            bool const is_held =
+                fetched.empty() || (!held.empty() && held.front().at < fetched.front().at);
+            auto& next = is_held ? held : fetched;
+            apply(next.front().at, std::span<std::byte const>(next.front().record));
+            next.pop_front();
+        }
     }
 
 private:
+    struct kept_record {
+        position at;
+        bytes record;
+    };
+
     position next_ = 1;
-    std::map<position, bytes> held_;
+    fifo<kept_record> held_, fetched_; ///< Each in the order of positions.
     std::vector<position_range> gaps_;
 };
 

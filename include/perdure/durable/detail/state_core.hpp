@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_CORE_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_CORE_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/durable/detail/decided_command.hpp>
@@ -14,7 +15,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <optional>
 #include <span>
 #include <utility>
@@ -86,13 +86,27 @@ public:
     /// Why it applies no more commands. A snapshot would lack one of them for ever.
     error_code halted() const noexcept { return halted_; }
     std::size_t requests() const noexcept { return requests_.size(); }
+    /// False after a failure, because the state may be half changed, or differ from the group's.
+    bool may_be_shown() const noexcept
+    {
+        return has_opened_ && (!life_.failure() || life_.failure() == errc::closed);
+    }
+    /// Why the state will not change again. No error if it may.
+    error_code end_of_changes(bool log_has_failed) const noexcept
+    {
+        if (life_.is(phase::opening))
+            return {};
+        if (!is_running())
+            return life_.refusal();
+        return !halted_ && requests_.empty() && log_has_failed ? errc::log_failed : halted_;
+    }
 
     // -- callers
 
     void submit(state_request const& r)
     {
         BOOST_ASSERT(r.command && !closes_log_);
-        requests_.emplace_back(r).number = ++last_number_;
+        requests_.push_back(r).number = ++last_number_;
     }
     /// Calls `f(request)` for each request whose caller waits, in order. If `f` returns true, the
     /// caller is gone. The command may still take effect.
@@ -127,15 +141,15 @@ public:
     void on_decided(std::span<decided_command const> batch)
     {
         if (!batch.empty())
-            inbox_.emplace_back(input::kind::batch).batch = batch;
+            inbox_.push_back(input(input::kind::batch)).batch = batch;
     }
-    void on_install() { inbox_.emplace_back(input::kind::install); }
-    void on_barrier() { inbox_.emplace_back(input::kind::barrier); }
+    void on_install() { inbox_.push_back(input(input::kind::install)); }
+    void on_barrier() { inbox_.push_back(input(input::kind::barrier)); }
     /// Reads up to `index` may run once all earlier inputs are done. An error fails them at once.
     void on_read_index(std::uint64_t index, error_code const& ec)
     {
         if (!ec) {
-            inbox_.emplace_back(input::kind::read_index).index = index;
+            inbox_.push_back(input(input::kind::read_index)).index = index;
             return;
         }
         failed_index_ = (std::max)(failed_index_, index);
@@ -149,8 +163,9 @@ public:
     /// Copies the borrowed batches that step() has not finished.
     void keep_inbox()
     {
-        for (auto i = inbox_.rbegin(); i != inbox_.rend() && !i->kept; ++i)
-            i->keep();
+        for (auto i = inbox_.end(); i != inbox_.begin(); i->keep())
+            if (--i; i->kept)
+                return;
     }
 
     // -- the state
@@ -170,6 +185,7 @@ public:
     void on_opened(position reached, bool whole) noexcept
     {
         life_.opened();
+        has_opened_ = true;
         reached_ = reached;
         whole_ = whole;
     }
@@ -381,17 +397,18 @@ private:
     }
 
     life_cycle life_;
+    bool has_opened_ = false;
     error_code halted_;
 
-    std::deque<state_request> requests_;
+    fifo<state_request> requests_;
     std::uint64_t last_number_ = 0;
-    std::deque<waiting_read> reads_;
-    std::deque<waiting_read> flushes_;
+    fifo<waiting_read> reads_;
+    fifo<waiting_read> flushes_;
     std::uint64_t read_index_ = 0;   ///< Reads up to this one may run.
     std::uint64_t failed_index_ = 0; ///< Reads up to this one fail with read_failure_.
     error_code read_failure_;
 
-    std::deque<input> inbox_;
+    fifo<input> inbox_;
     state_request request_;
     decided_command const* decision_ = nullptr;
     unsigned pauses_ = 0;

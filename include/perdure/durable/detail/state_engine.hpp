@@ -4,7 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_ENGINE_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_ENGINE_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/latency_histogram.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/options.hpp>
@@ -17,7 +19,6 @@
 
 #include <chrono>
 #include <cstddef>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -34,6 +35,8 @@ class durable_parts;
 template <class State, class World, class Log, class Snapshots>
 class durable_parts_of; // parts.hpp
 class durable_snapshots;
+template <class Types>
+struct state_parts;
 
 /* The engine behind basic_durable and basic_replicated, whose functions have the same names and
  * document these. Its log is a disk, a disk with standbys, or a group. It takes ownership of the
@@ -46,7 +49,7 @@ public:
     any_state const& state() const noexcept { return *state_; }
     /// Called on the loop after each change of the state, and with an error once the state has
     /// stopped. Must not throw.
-    void on_change(std::function<void(error_code)> f) { changed_ = std::move(f); }
+    void on_change(shared_function<void(error_code)> f) { changed_ = std::move(f); }
     void tell_change(error_code ec)
     {
         if (auto const f = changed_) // It may be replaced meanwhile.
@@ -55,8 +58,8 @@ public:
     }
     void tell_beside(error_code ec)
     {
-        for (std::size_t i = 0; i < beside_.size(); ++i)
-            if (auto const other = beside_[i].lock())
+        for (auto const& named : beside_)
+            if (auto const other = named.lock())
                 other->tell_change(ec);
     }
 
@@ -65,7 +68,7 @@ public:
     virtual void execute(waiting_operation&, any_command&, client_command const* from) = 0;
     /// A linearizable read: calls `f(error_code)`, which must not throw, once the state holds all
     /// commands that are committed now, and all that were submitted here earlier.
-    virtual void when_current(std::function<void(error_code)> f) = 0;
+    virtual void when_current(shared_function<void(error_code)> f) = 0;
     virtual void snapshot(arriving<snapshot_info>&) = 0;
     virtual void close(arriving<>&) = 0;
     /// The owner was destroyed. Aborts waiting operations, and ignores later reports from the log
@@ -86,19 +89,22 @@ public:
 
     // -- for named states, which share this state's log
 
-    /// Adds a named state that `who` runs. @throws std::invalid_argument if it cannot be added; see
-    /// state_beside.
-    virtual named_types const& add(std::string const& name, durable_types const&,
-                                   std::weak_ptr<state_engine> who) = 0;
+    /// The parts to which state_beside adds a named state. Null once an opening has begun.
+    virtual state_parts<durable_types>* unopened_parts() = 0;
+    /// Passes all later changes on to the engine of a named state.
+    void forward_changes(std::weak_ptr<state_engine> to) { beside_.push_back(std::move(to)); }
     /// The engine that runs a named state. Null for that engine itself.
     virtual std::shared_ptr<state_engine> host() const { return nullptr; }
     /// The types of the first state, including those of the named states.
     virtual durable_types const& types() const noexcept = 0;
-    virtual any_state const& beside(std::string const& name) const = 0;
+    any_state const& beside(std::string const& name) const
+    {
+        return *(state().host ? *state().host : state()).beside.at(name);
+    }
     /// Opens the log for a named state, unless an opening has begun, and completes when it is open.
     virtual void join(arriving<durable_report>&) = 0;
     /// Calls `f`, which must not use the engine, once all commands submitted so far have completed.
-    virtual void when_answered(std::function<void(error_code)> f) = 0;
+    virtual void when_answered(shared_function<void(error_code)> f) = 0;
     /// A named state's owner was destroyed, so its operations end. Its commands may still take
     /// effect.
     virtual void leave(named_types const&) = 0;
@@ -125,12 +131,12 @@ public:
     virtual void distrust_snapshots() {}
     /// Saves the state elsewhere than among its own snapshots. @param resume  see durable_image
     virtual void save_to(durable_snapshots&, std::vector<std::byte> resume,
-                         std::function<void(error_code, snapshot_info)> done) = 0;
+                         shared_function<void(error_code, snapshot_info)> done) = 0;
 
 protected:
     any_state const* state_ = nullptr; ///< Set when it is made, and stays the same.
-    std::function<void(error_code)> changed_;
-    std::vector<std::weak_ptr<state_engine>> beside_; ///< The engines of the named states.
+    shared_function<void(error_code)> changed_;
+    fifo<std::weak_ptr<state_engine>> beside_; ///< The engines of the named states.
 };
 
 /// Makes the engine of a state on a local disk. Moves from the options and owns `parts`, where null

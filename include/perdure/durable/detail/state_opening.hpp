@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_STATE_OPENING_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/failure_history.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
@@ -24,7 +25,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -46,7 +46,7 @@ namespace perdure::detail {
 template <class World>
 class state_opening {
 public:
-    using done_function = std::function<void(error_code)>;
+    using done_function = shared_function<void(error_code)>;
 
     state_opening(World& world, state_parts<durable_types>& parts, log_owner& owner)
         : world_(world), parts_(parts), owner_(owner)
@@ -177,10 +177,10 @@ private:
         parts_.snapshots->log_starts_at(parts_.log->oldest_usable_snapshot());
         parts_.snapshots->load([this, runner = runner_.lock()](error_code ec, durable_image* image,
                                                                snapshot_info const& info,
-                                                               snapshot_report const& found) {
+                                                               snapshot_report found) {
             if (!parts_.log)
                 return;
-            report_.snapshots = found;
+            report_.snapshots = std::move(found);
             // Without a good snapshot, the log may still reach back to the beginning.
             if (ec && ec != errc::no_good_snapshot && ec != errc::no_snapshot)
                 return refuse_snapshots(ec);
@@ -205,7 +205,7 @@ private:
         std::vector<std::byte> resume;
         if (image) {
             history_ = image->history;
-            resume = image->resume;
+            resume = std::move(image->resume);
             next = recovery_.load(std::move(*image), info);
             parts_.trials->loaded(info.raw_size);
         }

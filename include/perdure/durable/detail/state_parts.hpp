@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_PARTS_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_PARTS_HPP
 
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/command_fingerprint.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
@@ -22,7 +23,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -38,7 +38,7 @@ namespace perdure::detail {
 template <class Types>
 struct state_parts {
     using snapshot_factory =
-        std::function<std::unique_ptr<durable_snapshots>(durable_options const&)>;
+        shared_function<std::unique_ptr<durable_snapshots>(durable_options const&)>;
 
     /// @param t  see try_snapshots
     state_parts(durable_options o, durable_codec c, std::shared_ptr<command_log> l,
@@ -57,6 +57,27 @@ struct state_parts {
     any_command& command_for(std::span<std::byte const> record)
     {
         return spare_commands(codec.types, record);
+    }
+
+    /// Decodes a record without applying it. Returns the reason for `ec`.
+    char const* examine(std::span<std::byte const> record, error_code& ec)
+    {
+        durable_record ignored;
+        char const* reason = "";
+        decode_command(codec.types, command_for(record), record, ignored, reason, ec);
+        return reason;
+    }
+
+    /// Tells the log of an applied command, so that a group can compare its members' results.
+    void report_result(position at, any_command& command, error_code const& ec, bool was_whole)
+    {
+        if (!log)
+            return;
+        // Members keep different numbers of results, so others may know a forgotten one.
+        if (ec == errc::result_forgotten)
+            log->arrived(at, state.digest());
+        else if (was_whole)
+            log->applied(at, ec ? ~std::uint64_t(0) : command.plain().digest(), state.digest());
     }
 
     /// Encodes a request's command and gives it to the log.

@@ -4,9 +4,11 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_RUNNER_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_RUNNER_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/command_times.hpp>
@@ -29,12 +31,9 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
-#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -53,7 +52,7 @@ class state_runner final : public state_engine,
                            private log_owner,
                            public runner<state_runner<World>, World> {
     using phase = life_cycle::phase;
-    using callback = std::function<void(error_code)>;
+    using callback = shared_function<void(error_code)>;
     using state_runner::runner::executor_;
     using state_runner::runner::world_;
 
@@ -105,16 +104,8 @@ public:
     {
         if (has_ended())
             return {.end = asio::error::operation_aborted};
-        auto const& life = core_.life();
-        if (life.is(phase::opening))
-            return {};
-        // After a failure the state may be half changed, or differ from that of the group.
-        if (!has_opened_ || (life.failure() && life.failure() != errc::closed))
-            return {.end = life.refusal()};
-        auto end = core_.is_running() ? core_.halted() : life.refusal();
-        if (!end && core_.requests() == 0 && log()->has_failed())
-            end = errc::log_failed;
-        return {whole(), state().changed_at, shown(), end};
+        return {core_.may_be_shown() && whole(), state().changed_at, shown(),
+                core_.end_of_changes(core_.is_running() && log()->has_failed())};
     }
 
     // -- the life cycle
@@ -159,13 +150,13 @@ public:
         parts_.snapshots.reset();
         images_.clear();
         barriers_.clear();
-        for (auto const& f : std::exchange(reads_, {}))
+        for (auto const& f : reads_.take_all())
             f(asio::error::operation_aborted);
         openers_.cancel_all();
         callers_->abort_all();
         saver_.abandon();
         closers_.cancel_all();
-        for (auto const& f : std::exchange(flushes_, {}))
+        for (auto const& f : flushes_.take_all())
             f({});
         tell_beside(asio::error::operation_aborted);
         tell_watchers();
@@ -173,29 +164,9 @@ public:
 
     // -- named states
 
-    named_types const& add(std::string const& name, durable_types const& types,
-                           std::weak_ptr<state_engine> who) override
+    state_parts<durable_types>* unopened_parts() override
     {
-        auto& all = parts_.codec.types.beside;
-        auto const refuse = [&name](char const* why) {
-            throw std::invalid_argument("the state '" + name + "' " + why);
-        };
-        if (!all)
-            refuse("cannot stand beside this one");
-        if (!core_.life().is(phase::initial))
-            refuse("was added after the group was opened; construct all states before");
-        if (name.empty() || name.size() > 255)
-            refuse("needs a name of 1 to 255 bytes");
-        auto const [type, is_new] = all->emplace(name, types);
-        if (!is_new)
-            refuse("was added before; each needs a name of its own");
-        parts_.state.add(*type);
-        beside_.push_back(std::move(who));
-        return *type;
-    }
-    any_state const& beside(std::string const& name) const override
-    {
-        return *state().beside.at(name);
+        return core_.life().is(phase::initial) ? &parts_ : nullptr;
     }
 
     void leave(named_types const& type) override
@@ -282,7 +253,7 @@ public:
         refuse(who, ec ? ec : errc::overloaded, snapshot_info());
     }
     void save_to(durable_snapshots& to, std::vector<std::byte> resume,
-                 std::function<void(error_code, snapshot_info)> done) override
+                 shared_function<void(error_code, snapshot_info)> done) override
     {
         saver_.save_to(to, std::move(resume), types(), std::move(done));
     }
@@ -290,6 +261,11 @@ public:
 private:
     friend runner<state_runner, World>;
     friend state_saver<state_runner, World>;
+
+    struct fetched_image {
+        durable_image image;
+        position at;
+    };
 
     template <class... Results>
     void refuse(arriving<Results...>& who, error_code why, Results const&... results)
@@ -329,7 +305,6 @@ private:
     {
         auto const& report = opening_.report();
         core_.on_opened(applied(), whole());
-        has_opened_ = true;
         openers_.complete_all({}, report);
         // The next opening would meet a skipped command again, and a fallback would meet the gap.
         if (core_.may_save() && (saver_.schedule().log_is_long() || report.commands_skipped != 0 ||
@@ -379,10 +354,7 @@ private:
     }
     void examine(std::span<std::byte const> record, std::string& reason, error_code& ec) override
     {
-        durable_record ignored;
-        char const* text = "";
-        decode_command(types(), parts_.command_for(record), record, ignored, text, ec);
-        reason = text;
+        reason = parts_.examine(record, ec);
     }
 
     error_code decided(std::span<decided_command const> batch) override
@@ -413,7 +385,7 @@ private:
     }
     void install(durable_image&& image, position at) override
     {
-        images_.emplace_back(std::move(image), at);
+        images_.push_back({std::move(image), at});
         core_.on_install();
         this->run();
     }
@@ -534,12 +506,8 @@ private:
             if (refused) {
                 core_.halt(ec = refused);
                 tell({durable_event_kind::stopped, c.at, refused, "the command " + reason, {}});
-            } else if (ec == errc::result_forgotten && log()) {
-                // Members keep different numbers of results, so others may know this one.
-                log()->arrived(c.at, state.digest());
-            } else if (was_whole && log()) {
-                log()->applied(c.at, ec ? ~std::uint64_t(0) : command.plain().digest(),
-                               state.digest());
+            } else {
+                parts_.report_result(c.at, command, ec, was_whole);
             }
         }
         if (!was_whole && log())
@@ -557,7 +525,7 @@ private:
         saver_.cancel(); // A snapshot of the half-changed state must never be published.
     }
 
-    static void call_oldest(std::deque<callback>& queue, error_code const& ec)
+    static void call_oldest(fifo<callback>& queue, error_code const& ec)
     {
         auto const f = std::move(queue.front());
         queue.pop_front();
@@ -633,12 +601,11 @@ private:
     state_saver<state_runner, World> saver_{world_, parts_, core_};
     command_times times_;
     bool asked_to_open_ = false; ///< By open(). Named states only join.
-    bool has_opened_ = false;
     bool following_ = false;
 
     std::shared_ptr<waiting_state> callers_;
-    std::deque<callback> reads_, flushes_, barriers_;
-    std::deque<std::pair<durable_image, position>> images_;
+    fifo<callback> reads_, flushes_, barriers_;
+    fifo<fetched_image> images_;
     waiter_queue<void(error_code, durable_report)> openers_{executor_};
     waiter_queue<void(error_code)> closers_{executor_};
 };

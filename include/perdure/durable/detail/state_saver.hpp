@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_snapshots.hpp>
 #include <perdure/durable/detail/snapshot_schedule.hpp>
@@ -24,7 +25,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <exception>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -78,7 +78,7 @@ public:
 
     /// Does nothing if the log wants no snapshot now.
     /// @param may_be_ahead  see log_owner::save
-    void take(bool may_be_ahead, std::function<void(error_code)> then = nullptr)
+    void take(bool may_be_ahead, shared_function<void(error_code)> then = nullptr)
     {
         auto resume = parts_.log->resume_point();
         if (!resume)

@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_USUAL_SNAPSHOTS_HPP
 
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_snapshots.hpp>
 #include <perdure/error.hpp>
@@ -16,7 +17,6 @@
 #include <boost/asio/any_io_executor.hpp>
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -56,7 +56,7 @@ public:
         op->start();
     }
     std::optional<std::vector<std::uint64_t>> kept() const override { return store_->kept(); }
-    void close(std::function<void()> f) override { store_->close(std::move(f)); }
+    void close(shared_function<void()> f) override { store_->close(std::move(f)); }
 
     void save(durable_image const& image, saved_function f) override
     {

@@ -4,7 +4,9 @@
 #ifndef PERDURE_REPLICATED_DETAIL_STATE_BESIDE_HPP
 #define PERDURE_REPLICATED_DETAIL_STATE_BESIDE_HPP
 
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/replicated_engine.hpp>
 #include <perdure/world/detail/ask.hpp>
@@ -14,10 +16,10 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -39,7 +41,23 @@ public:
     /// Before the group is opened. @throws std::invalid_argument naming the state and the rule.
     void begin(std::string const& name, durable_types const& types)
     {
-        type_ = &group_->add(name, types, weak_from_this());
+        auto const refuse = [&name](char const* why) {
+            throw std::invalid_argument("the state '" + name + "' " + why);
+        };
+        auto const& all = group_->types().beside;
+        auto* const parts = group_->unopened_parts();
+        if (!all)
+            refuse("cannot stand beside this one");
+        if (!parts)
+            refuse("was added after the group was opened; construct all states before");
+        if (name.empty() || name.size() > 255)
+            refuse("needs a name of 1 to 255 bytes");
+        auto const [type, is_new] = all->emplace(name, types);
+        if (!is_new)
+            refuse("was added before; each needs a name of its own");
+        parts->state.add(*type);
+        group_->forward_changes(weak_from_this());
+        type_ = &*type;
         state_ = &group_->beside(name);
     }
 
@@ -57,7 +75,7 @@ public:
         group_->execute(who, command, from);
     }
 
-    void when_current(std::function<void(error_code)> f) override
+    void when_current(shared_function<void(error_code)> f) override
     {
         if (has_ended())
             return f(errc::closed);
@@ -70,7 +88,7 @@ public:
         });
     }
 
-    void when_answered(std::function<void(error_code)> f) override
+    void when_answered(shared_function<void(error_code)> f) override
     {
         group_->when_answered(std::move(f));
     }
@@ -86,7 +104,7 @@ public:
             all.end = errc::closed;
         return all;
     }
-    void watch(std::function<void()> look) override
+    void watch(shared_function<void()> look) override
     {
         group_->watch(look);
         state_engine::watch(std::move(look));
@@ -142,21 +160,16 @@ public:
     detail::manifest const& manifest() const noexcept override { return group_->manifest(); }
     void follow(bool yes) override { group_->follow(yes); }
     void save_to(durable_snapshots& to, std::vector<std::byte> resume,
-                 std::function<void(error_code, snapshot_info)> done) override
+                 shared_function<void(error_code, snapshot_info)> done) override
     {
         group_->save_to(to, std::move(resume), std::move(done));
     }
 
-    named_types const& add(std::string const& name, durable_types const& types,
-                           std::weak_ptr<state_engine> who) override
-    {
-        return group_->add(name, types, std::move(who));
-    }
-    any_state const& beside(std::string const& name) const override { return group_->beside(name); }
+    state_parts<durable_types>* unopened_parts() override { return group_->unopened_parts(); }
     void leave(named_types const& type) override { group_->leave(type); }
 
 private:
-    using question_map = std::map<std::uint64_t, std::function<void(error_code)>>;
+    using question_map = std::map<std::uint64_t, shared_function<void(error_code)>>;
     static question_map::node_type nothing() { return {}; }
 
     /// Whether this state or the first one has closed.

@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_CHUNK_SHARING_HPP
 #define PERDURE_SNAPSHOT_DETAIL_CHUNK_SHARING_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shortage.hpp>
 #include <perdure/snapshot/incremental_writer.hpp>
@@ -111,7 +112,7 @@ public:
     /// A save has begun: its base stays while `base` lives.
     void pin(std::shared_ptr<shared_chunks const> const& base)
     {
-        std::erase_if(pins_, [](auto const& p) { return p.expired(); });
+        pins_.erase_if([](auto const& p) { return p.expired(); });
         if (base)
             pins_.push_back(base);
     }
@@ -181,7 +182,7 @@ private:
     std::shared_ptr<shared_chunks const> base_;
     std::uint64_t base_id_ = 0;
     std::map<std::uint64_t, std::set<std::uint64_t>> references_; // packs by snapshot
-    std::vector<std::weak_ptr<shared_chunks const>> pins_;
+    fifo<std::weak_ptr<shared_chunks const>> pins_;
 };
 
 } // namespace perdure::detail

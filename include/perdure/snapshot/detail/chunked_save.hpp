@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_CHUNKED_SAVE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_CHUNKED_SAVE_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
 #include <perdure/snapshot/detail/store_state.hpp>
@@ -12,7 +13,6 @@
 #include <boost/assert.hpp>
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -133,7 +133,7 @@ protected:
     }
 
     std::shared_ptr<State> state_;
-    std::deque<chunk> chunks_; ///< Not written yet.
+    fifo<chunk> chunks_; ///< Not written yet.
     bool writing_ = true;      ///< A job is under way, or it has not started, or has ended.
     error_code failed_;
     std::string detail_; ///< Describes the error.
@@ -214,14 +214,16 @@ private:
     }
     void find_kept()
     {
-        if (has_log_)
-            kept_.emplace(state_->inventory().kept());
+        if (!has_log_)
+            return;
+        kept_ = state_->inventory().kept();
+        has_kept_ = true;
     }
     void complete(error_code ec)
     {
         BOOST_ASSERT(writing_ && !is_producing());
-        if (kept_)
-            state_->kept = std::move(*kept_);
+        if (has_kept_)
+            state_->kept = std::move(kept_);
         waiting.complete_all(ec, info_);
         publishing_.complete_all(ec, info_);
         state_->ended(*this);
@@ -233,7 +235,8 @@ private:
     std::optional<std::uint32_t> partitions_;
     std::shared_ptr<typename State::upload_type> writer_; ///< Closing the store drops it.
     bool has_log_;
-    std::optional<typename State::positions> kept_;
+    typename State::positions kept_;
+    bool has_kept_ = false;
     chunk chunk_;
     snapshot_info info_;
     error_code refused_; ///< The trial's error.

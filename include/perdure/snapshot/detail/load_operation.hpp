@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_LOAD_OPERATION_HPP
 #define PERDURE_SNAPSHOT_DETAIL_LOAD_OPERATION_HPP
 
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/detail/waiting_word.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
@@ -12,7 +13,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <tuple>
@@ -100,7 +100,7 @@ class load_operation final : public snapshot_load,
                              public store_operation,
                              public std::enable_shared_from_this<load_operation<State>> {
 public:
-    using job = std::function<void(snapshot_info&, snapshot_report&, error_code&)>;
+    using job = shared_function<void(snapshot_info&, snapshot_report&, error_code&)>;
 
     load_operation(std::shared_ptr<State> state, job work)
         : snapshot_load(state->world.get_executor()),

@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_MAKE_SNAPSHOT_ENGINE_HPP
 
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/snapshot/detail/load_operation.hpp>
 #include <perdure/snapshot/detail/save_operation.hpp>
 #include <perdure/snapshot/detail/sliced_save.hpp>
@@ -14,7 +15,6 @@
 #include <boost/assert.hpp>
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -94,7 +94,7 @@ public:
         });
     }
     std::optional<std::vector<std::uint64_t>> kept() const override { return state_->kept; }
-    void close(std::function<void()> done) override { state_->close(std::move(done)); }
+    void close(shared_function<void()> done) override { state_->close(std::move(done)); }
 
     snapshot_info load_newest(snapshot_loader& loader, snapshot_report& report,
                               error_code& ec) override

@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_SLICED_SAVE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_SLICED_SAVE_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/snapshot/detail/chunked_save.hpp>
 #include <perdure/snapshot/slices.hpp>
@@ -52,11 +53,11 @@ public:
     error_code failed() const noexcept { return failed_; }
     // Why, in words.
     std::string detail() const { return with_place(said_, sink_.where()); }
-    std::vector<chunk_buffer> take() { return std::exchange(chunks_, {}); }
+    fifo<chunk_buffer> take() { return chunks_.take_all(); }
 
 private:
     struct take_chunk {
-        std::vector<chunk_buffer>* to;
+        fifo<chunk_buffer>* to;
         chunk_buffer operator()(chunk_buffer b) const
         {
             to->push_back(std::move(b));
@@ -65,7 +66,7 @@ private:
     };
 
     std::unique_ptr<slice_source> source_;
-    std::vector<chunk_buffer> chunks_;
+    fifo<chunk_buffer> chunks_;
     chunk_sink<take_chunk> sink_;
     portable_oarchive archive_;
     bool done_ = false;

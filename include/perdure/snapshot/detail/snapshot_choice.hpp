@@ -10,13 +10,13 @@
 #include <perdure/snapshot/detail/snapshot_listing.hpp>
 #include <perdure/snapshot/report.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
-#include <tuple>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -47,8 +47,8 @@ public:
         if (!ec)
             all_ = store_->scan(ec);
         for (int round = 0; !ec; ++round) {
-            if (auto info = try_each(refusal, decode, ec))
-                return std::move(*info);
+            if (auto info = try_each(refusal, decode, ec); loaded_ != 0)
+                return info;
             if (!ec && round == 2)
                 ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
         }
@@ -88,12 +88,11 @@ private:
         bool wrong_checksum = false; ///< In both reads.
     };
 
-    /// Returns nothing after an error, or if a snapshot that had failed has become readable.
+    /// Loads nothing after an error, or if a snapshot that had failed has become readable.
     template <class Refusal, class Decode>
-    std::optional<snapshot_info> try_each(Refusal& refusal, Decode& decode, error_code& ec)
+    snapshot_info try_each(Refusal& refusal, Decode& decode, error_code& ec)
     {
-        for (auto const& [useless, interruptions, rank] : order()) {
-            auto const id = ~rank;
+        for (auto const id : order()) {
             if (auto const at = verdicts_.find(id);
                 at != verdicts_.end() && !at->second.passed.crashed_before)
                 continue;
@@ -106,7 +105,7 @@ private:
                 ec = refusal_of(content.header(), refusal);
             // Another program or a later attempt may read it, so an older one would lose data.
             if (ec || !confirm_damage(ec))
-                return std::nullopt;
+                return {};
             begin_decoding(id);
             decode(content, ec);
             // With a log, a fallback has only worked once the state is recovered. If that fails
@@ -119,7 +118,7 @@ private:
                 continue;
             }
             if (ec)
-                return std::nullopt;
+                return {};
             loaded_ = id;
             store_->unusable.erase(id);
             store_->damaged.erase(id);
@@ -127,21 +126,26 @@ private:
         }
         if (confirm_damage(ec))
             ec = all_.aside != 0 || !verdicts_.empty() ? errc::no_good_snapshot : errc::no_snapshot;
-        return std::nullopt;
+        return {};
     }
 
     /// Newest first. But suspected snapshots come after the others that can replace them, and take
     /// turns, so that one that does crash the program blocks no other.
-    std::set<std::tuple<bool, std::size_t, std::uint64_t>> order()
+    std::vector<std::uint64_t> order()
     {
-        std::set<std::tuple<bool, std::size_t, std::uint64_t>> result;
+        constexpr auto last_of_all = std::uint64_t{1} << 63;
+        std::vector<std::uint64_t> ids, ranks; // Ranks ascend.
         for (auto const id : all_.snapshots()) {
             error_code ignored;
             bool const useless = log_start_ && has_newer_suspect(id) &&
                                  store_->position_of(id, ignored).value_or(0) < *log_start_;
-            result.emplace(useless, is_suspected(id) ? all_.ids[id].marks.size() : 0, ~id);
+            std::uint64_t const rank =
+                (useless ? last_of_all : 0) + (is_suspected(id) ? all_.ids[id].marks.size() : 0);
+            auto const at = std::lower_bound(ranks.begin(), ranks.end(), rank) - ranks.begin();
+            ranks.insert(ranks.begin() + at, rank);
+            ids.insert(ids.begin() + at, id);
         }
-        return result;
+        return ids;
     }
 
     bool is_suspected(std::uint64_t id) const

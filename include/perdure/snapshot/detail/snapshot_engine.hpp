@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_SNAPSHOT_ENGINE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_SNAPSHOT_ENGINE_HPP
 
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/content.hpp>
@@ -14,7 +15,6 @@
 #include <perdure/world/waiter_queue.hpp>
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -94,7 +94,7 @@ public:
                                                         std::uint64_t log_start) = 0;
     virtual std::shared_ptr<snapshot_load> settle() = 0;
     virtual std::optional<std::vector<std::uint64_t>> kept() const = 0;
-    virtual void close(std::function<void()>) = 0;
+    virtual void close(shared_function<void()>) = 0;
 
     // Blocking: nothing else may be under way.
     virtual snapshot_info load_newest(snapshot_loader&, snapshot_report&, error_code&) = 0;

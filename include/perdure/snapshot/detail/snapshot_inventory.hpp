@@ -33,10 +33,10 @@ class snapshot_inventory {
     using listing = snapshot_listing;
 
 public:
-    snapshot_inventory(Backend b, snapshot_options o) : backend(std::move(b)), options(std::move(o))
+    snapshot_inventory(Backend b, snapshot_options o)
+        : backend(std::move(b)), options(std::move(o)), known(options.decompressors)
     {
         check(options);
-        known = options.decompressors;
         if (options.compression.decompress != nullptr)
             known.push_back(options.compression);
     }
@@ -164,19 +164,19 @@ public:
     {
         if (!opened_)
             return std::nullopt;
-        std::multiset<std::uint64_t> sorted;
+        std::vector<std::uint64_t> sorted;
         for (auto const id : seen_) {
             if (!counts(id))
                 continue;
             error_code ec;
             if (auto const position = position_of(id, ec))
-                sorted.insert(*position);
+                sorted.insert(std::lower_bound(sorted.begin(), sorted.end(), *position), *position);
             else if (ec && ec != condition::corruption)
                 return std::nullopt;
             else
                 unusable.insert(id);
         }
-        return std::vector<std::uint64_t>(sorted.begin(), sorted.end());
+        return sorted;
     }
 
     /// The chunks that the next snapshot may share: those of the newest usable one, if it has the

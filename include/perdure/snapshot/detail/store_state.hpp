@@ -4,7 +4,9 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_STORE_STATE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_STORE_STATE_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/snapshot/catalogue.hpp>
 #include <perdure/snapshot/detail/ending_stores.hpp>
 #include <perdure/snapshot/detail/snapshot_choice.hpp>
@@ -17,7 +19,6 @@
 #include <algorithm>
 #include <concepts>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -78,8 +79,8 @@ public:
     }
 
     /// Runs `job` on `where` and then `done` on the loop. Once the store is closed, it skips `job`.
-    void run(World const& where, std::function<void(error_code&)> job,
-             std::function<void(error_code)> done)
+    void run(World const& where, shared_function<void(error_code&)> job,
+             shared_function<void(error_code)> done)
     {
         where.file_job(
             [job = std::move(job), skip = phase_ != phase::open](any_files&, error_code& ec) {
@@ -94,10 +95,13 @@ public:
     bool idle() const noexcept { return operations_.empty(); }
     void add(store_operation& o)
     {
-        PERDURE_COSTLY_ASSERT(std::ranges::find(operations_, &o) == operations_.end());
+        BOOST_ASSERT(operations_.empty() || operations_.back() != &o);
         operations_.push_back(&o);
     }
-    void remove(store_operation& o) noexcept { std::erase(operations_, &o); }
+    void remove(store_operation& o) noexcept
+    {
+        operations_.erase_if([&o](store_operation const* each) { return each == &o; });
+    }
     /// The operation runs no more jobs.
     void ended(store_operation& o)
     {
@@ -114,7 +118,7 @@ public:
 
     /// Cancels all operations, and releases the lock after the file jobs that are queued. That
     /// needs no further turn of the loop. `done` may be empty.
-    void close(std::function<void()> done)
+    void close(shared_function<void()> done)
     {
         if (done)
             closing_for_.push_back(std::move(done));
@@ -122,7 +126,7 @@ public:
             return report_closed();
         cancel_all();
         phase_ = phase::closing;
-        std::vector<std::shared_ptr<void>> uploads;
+        fifo<std::shared_ptr<void>> uploads;
         for (store_operation const* o : operations_)
             uploads.push_back(o->upload());
         std::unique_ptr<ending_stores::ticket> ticket(
@@ -142,7 +146,7 @@ public:
 private:
     enum class phase : std::uint8_t { open, closing, closed };
 
-    void release(std::vector<std::shared_ptr<void>> const& uploads)
+    void release(fifo<std::shared_ptr<void>> const& uploads)
     {
         for (auto const& upload : uploads)
             if (upload)
@@ -160,12 +164,12 @@ private:
     {
         if (phase_ != phase::closed || !idle())
             return;
-        for (auto& done : std::exchange(closing_for_, {}))
-            run_on(world.get_executor(), std::move(done));
+        for (; !closing_for_.empty(); closing_for_.pop_front())
+            run_on(world.get_executor(), std::move(closing_for_.front()));
     }
 
-    std::vector<store_operation*> operations_;
-    std::vector<std::function<void()>> closing_for_;
+    fifo<store_operation*> operations_;
+    fifo<shared_function<void()>> closing_for_;
     phase phase_ = phase::open;
 };
 

@@ -5,6 +5,7 @@
 #define PERDURE_STANDBY_DETAIL_STANDBY_RUNNER_HPP
 
 #include <perdure/detail/life_cycle.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -23,7 +24,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -109,7 +109,7 @@ public:
             number_ = (std::max)(number_ + 1, now.shown);
         return {true, number_, number_, end};
     }
-    void watch(std::function<void()> look) override
+    void watch(shared_function<void()> look) override
     {
         state_->watch(look);
         standby_engine::watch(std::move(look));
@@ -261,7 +261,7 @@ private:
     }
 
     /// Calls `then(error_code)`. The state may call the program, so this waits for the step's end.
-    void close_state(std::function<void(error_code)> then)
+    void close_state(shared_function<void(error_code)> then)
     {
         damaged_.reset();
         this->call_last([this, then = input(std::move(then))] {
@@ -352,7 +352,7 @@ private:
         });
     }
 
-    void repair(std::function<repair_round(any_files&, error_code&)> job)
+    void repair(shared_function<repair_round(any_files&, error_code&)> job)
     {
         world_.file_job(std::move(job), input([this](error_code ec, repair_round const& r) {
                             if (ec || !r.question)
@@ -446,7 +446,7 @@ private:
         });
     }
 
-    void copy_job(std::function<void(any_files&, error_code&)> job, std::function<void()> then)
+    void copy_job(shared_function<void(any_files&, error_code&)> job, shared_function<void()> then)
     {
         world_.file_job(std::move(job), copy_input([this, then = std::move(then)](error_code ec) {
                             if (ec)

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_COLLECTOR_HPP
 #define PERDURE_WAL_DETAIL_COLLECTOR_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/wal/detail/completions.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
@@ -12,7 +13,6 @@
 #include <boost/asio/error.hpp>
 
 #include <atomic>
-#include <deque>
 #include <mutex>
 #include <tuple>
 #include <utility>
@@ -330,7 +330,7 @@ public:
         refusal_ = asio::error::operation_aborted;
         first_thread_ = nullptr;
         return std::tuple(std::exchange(waiters_, {}), std::exchange(flying_, {}),
-                          std::exchange(blocked_, {}));
+                          blocked_.take_all());
     }
 
     // -- queries
@@ -514,7 +514,7 @@ private:
     group_builder group_;
     waiter_list waiters_; // Of what is collected.
     waiter_list flying_;  // Of what was taken.
-    std::deque<blocked_record> blocked_;
+    fifo<blocked_record> blocked_;
     thread_waiter* first_thread_ = nullptr; // In waiters_; the next leader.
     std::size_t threads_ = 0;               // In waiters_.
     std::size_t last_threads_ = 0;          // In the group that was taken last.

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_COMPLETIONS_HPP
 #define PERDURE_WAL_DETAIL_COMPLETIONS_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/wal/detail/waiters.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
@@ -12,12 +13,10 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <deque>
 #include <memory>
 #include <mutex>
 #include <new>
 #include <utility>
-#include <vector>
 
 namespace perdure::detail {
 
@@ -28,9 +27,9 @@ inline void finish(plain_waiter& w, error_code const& ec)
     auto const ex = std::move(w.executor);
     run_on(ex, [handler = std::move(w.handler), ec]() mutable { handler(ec); });
 }
-inline void finish(std::vector<plain_waiter>& all, error_code const& ec)
+inline void finish(fifo<plain_waiter>& all, error_code const& ec)
 {
-    for (auto& w : std::exchange(all, {}))
+    for (auto& w : all.take_all())
         finish(w, ec);
 }
 
@@ -97,7 +96,7 @@ public:
     {
         std::lock_guard lock(mutex_);
         abandoned_ = true;
-        return std::exchange(items_, {});
+        return items_.take_all();
     }
 
 private:
@@ -158,7 +157,7 @@ private:
 
     asio::any_io_executor executor_;
     std::mutex mutex_;
-    std::deque<item> items_;
+    fifo<item> items_;
     bool posted_ = false; // A turn is posted or under way.
     bool abandoned_ = false;
 };
@@ -203,7 +202,7 @@ public:
     /// Posts everything to where it belongs.
     void post()
     {
-        for (auto const& [waiters, ec, mixed] : std::exchange(parts_, {})) {
+        for (auto const& [waiters, ec, mixed] : parts_.take_all()) {
             auto const& all = *waiters;
             for (std::size_t first = 0; first != all.size();) {
                 std::size_t last = mixed ? first + 1 : all.size();
@@ -252,7 +251,7 @@ private:
     };
 
     completion_queue& home_;
-    std::vector<part> parts_;
+    fifo<part> parts_;
 };
 
 } // namespace perdure::detail

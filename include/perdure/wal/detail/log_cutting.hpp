@@ -20,7 +20,7 @@ void end_cut(Log& log, error_code const& ec)
 {
     BOOST_ASSERT(!log.cuts.empty());
     auto waiter = std::move(log.cuts.front());
-    log.cuts.erase(log.cuts.begin());
+    log.cuts.pop_front();
     auto const& writing = log.core.writing();
     log.collector.resume(writing.active().header, writing.written() + 1);
     finish(waiter, ec);

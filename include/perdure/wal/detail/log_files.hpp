@@ -327,7 +327,8 @@ public:
     {
         std::lock_guard lock(removal_mutex_);
         auto const& in = segments_.directories();
-        unremoved_.insert(unremoved_.end(), sequences.begin(), sequences.end());
+        for (auto const sequence : sequences)
+            unremoved_.push_back(sequence);
         ec = {};
         std::array<std::string const*, 2> changed{};
         for (auto const sequence : std::exchange(unremoved_, {})) {

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_READING_HPP
 #define PERDURE_WAL_DETAIL_LOG_READING_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/recovery.hpp>
 
@@ -16,7 +17,11 @@ namespace perdure::detail {
 
 /// Copies of records, in the order of their positions.
 struct record_copies {
-    std::vector<std::pair<position, std::size_t>> sizes;
+    struct extent {
+        position at;
+        std::size_t size;
+    };
+    fifo<extent> extents;
     std::vector<std::byte> bytes;
     position last = 0; ///< The other positions up to this one are gaps.
 };
@@ -65,7 +70,7 @@ public:
         recovery_.for_each_rewritten(
             {from, out.last},
             [&](position at, std::span<std::byte const> record) {
-                out.sizes.emplace_back(at, record.size());
+                out.extents.push_back({at, record.size()});
                 out.bytes.insert(out.bytes.end(), record.begin(), record.end());
             },
             [](position_range) {}, ec);

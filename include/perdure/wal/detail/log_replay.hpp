@@ -89,9 +89,8 @@ private:
             abort_guard guard{this};
             reader_.visit([this](position at, std::span<std::byte const> r) { visit(at, r); });
             std::span<std::byte const> rest(salvaged_.bytes);
-            for (auto const& entry : salvaged_.sizes)
-                visit(entry.first,
-                      std::exchange(rest, rest.subspan(entry.second)).first(entry.second));
+            for (auto const& e : salvaged_.extents)
+                visit(e.at, std::exchange(rest, rest.subspan(e.size)).first(e.size));
             guard.of = nullptr;
         }
         if (log_->is_stopped())

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_SEGMENTS_HPP
 #define PERDURE_WAL_DETAIL_LOG_SEGMENTS_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/wal/detail/completions.hpp>
 #include <perdure/wal/detail/log_core.hpp>
 #include <perdure/world/any_files.hpp>
@@ -12,7 +13,6 @@
 #include <cstddef>
 #include <mutex>
 #include <utility>
-#include <vector>
 
 namespace perdure::detail {
 
@@ -65,18 +65,17 @@ void retain_after_opening(Log& log)
 
 /// Takes the trims that the group in flight serves. Later ones wait for the next group.
 template <class Log>
-std::vector<plain_waiter> take_trims(Log& log)
+fifo<plain_waiter> take_trims(Log& log)
 {
     auto const count = (std::min)(std::exchange(log.core.flight().trims, 0), log.trims.size());
-    std::vector<plain_waiter> done;
-    for (std::size_t i = 0; i != count; ++i)
-        done.push_back(std::move(log.trims[i]));
-    log.trims.erase(log.trims.begin(), log.trims.begin() + static_cast<std::ptrdiff_t>(count));
+    fifo<plain_waiter> done;
+    for (; done.size() != count; log.trims.pop_front())
+        done.push_back(std::move(log.trims.front()));
     return done;
 }
 
 template <class Log>
-void segments_removed(Log& log, std::vector<plain_waiter> trims, error_code const& ec)
+void segments_removed(Log& log, fifo<plain_waiter> trims, error_code const& ec)
 {
     log.removal_failed = ec.failed();
     finish(trims, ec);

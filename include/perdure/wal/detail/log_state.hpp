@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_STATE_HPP
 #define PERDURE_WAL_DETAIL_LOG_STATE_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/wal/detail/opening_error.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
@@ -256,7 +257,7 @@ public:
     std::shared_ptr<log_files<typename World::files>> disk =
         new_shared<log_files<typename World::files>>(directories(), options.packing);
     log_core core{options};
-    std::vector<plain_waiter> closers, trims, cuts;
+    fifo<plain_waiter> closers, trims, cuts;
     bool removal_failed = false; // The next trim tries again, and reports the error.
     void (*cut)(log_state&) =
         nullptr; // Set with the first of `cuts`, so that only programs that cut compile it.
@@ -286,13 +287,13 @@ private:
     void detach() noexcept override
     {
         auto const keep = this->weak_from_this().lock();
-        std::vector<plain_waiter> abandoned[3]; // Destroyed without the lock.
+        fifo<plain_waiter> abandoned[3]; // Destroyed without the lock.
         {
             std::lock_guard lock(mutex);
             core.closed();
-            abandoned[0].swap(closers);
-            abandoned[1].swap(trims);
-            abandoned[2].swap(cuts);
+            abandoned[0] = closers.take_all();
+            abandoned[1] = trims.take_all();
+            abandoned[2] = cuts.take_all();
         }
         auto const waiters = collector.abandon();
         auto const completing = completions->abandon();

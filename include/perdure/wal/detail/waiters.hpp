@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_WAITERS_HPP
 #define PERDURE_WAL_DETAIL_WAITERS_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/waiting_word.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/options.hpp>
@@ -201,13 +202,15 @@ public:
     template <class F>
     bool all_of(F f) const
     {
-        return std::all_of(pieces_.begin(), pieces_.end(),
-                           [&](auto const& p) { return std::all_of(p->begin(), p->end(), f); });
+        for (auto const& p : pieces_)
+            if (!std::all_of(p->begin(), p->end(), f))
+                return false;
+        return true;
     }
-    std::vector<std::shared_ptr<piece>>& pieces() noexcept { return pieces_; }
+    fifo<std::shared_ptr<piece>>& pieces() noexcept { return pieces_; }
 
 private:
-    std::vector<std::shared_ptr<piece>> pieces_;
+    fifo<std::shared_ptr<piece>> pieces_;
     bool threads_ = false;
     bool executors_ = false;
 };

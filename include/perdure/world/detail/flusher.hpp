@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORLD_DETAIL_FLUSHER_HPP
 #define PERDURE_WORLD_DETAIL_FLUSHER_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/detail/forks.hpp>
@@ -22,7 +23,6 @@
 #include <mutex>
 #include <thread>
 #include <utility>
-#include <vector>
 
 /* Blocking jobs off the loop.
  *
@@ -371,7 +371,7 @@ public:
     {
         auto made = new_shared<lane>(std::move(blocking));
         std::lock_guard lock(mutex_);
-        std::erase_if(borrowing_, [](auto const& l) { return l.expired(); });
+        borrowing_.erase_if([](auto const& l) { return l.expired(); });
         borrowing_.push_back(made);
         return made;
     }
@@ -398,7 +398,9 @@ private:
     {
         f(*own_);
         std::unique_lock lock(mutex_);
-        auto const borrowing = borrowing_;
+        fifo<std::weak_ptr<lane>> borrowing;
+        for (auto const& l : borrowing_)
+            borrowing.push_back(l);
         lock.unlock();
         for (auto const& l : borrowing)
             if (auto const alive = l.lock())
@@ -407,7 +409,7 @@ private:
 
     std::shared_ptr<lane> own_;
     std::mutex mutex_;
-    std::vector<std::weak_ptr<lane>> borrowing_;
+    fifo<std::weak_ptr<lane>> borrowing_;
 };
 
 } // namespace perdure::detail

@@ -4,12 +4,12 @@
 #ifndef PERDURE_WORLD_DETAIL_RUNNER_HPP
 #define PERDURE_WORLD_DETAIL_RUNNER_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/alarm.hpp>
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
-#include <deque>
 #include <exception>
 #include <optional>
 #include <utility>
@@ -104,7 +104,7 @@ private:
         int exceptions_ = std::uncaught_exceptions();
     };
 
-    std::deque<plain_function> calls_;
+    fifo<plain_function> calls_;
     std::optional<alarm<World>> alarm_;
     bool running_ = false;
     bool wants_step_ = false;
