@@ -225,9 +225,9 @@ TEST_CASE("wal: what becomes of a group that was not written", "[wal][core]")
         }
         auto const events = f.core.take_events();
         REQUIRE(events.size() == 1);
-        CHECK(events[0].kind == (row.second == outcome::no_space ? wal_event_kind::no_space
+        CHECK(events.front().kind == (row.second == outcome::no_space ? wal_event_kind::no_space
                                                                  : wal_event_kind::failed));
-        CHECK(events[0].durable == 30);
+        CHECK(events.front().durable == 30);
     }
 }
 
@@ -288,9 +288,9 @@ TEST_CASE("wal: a group that goes on elsewhere takes along what was not synced",
     CHECK(f.core.writing().counters().failures == 1);
     auto const events = f.core.take_events();
     REQUIRE(events.size() == 1);
-    CHECK(events[0].kind == wal_event_kind::continued);
-    CHECK(events[0].cause == io_error);
-    CHECK(events[0].directory == "log");
+    CHECK(events.front().kind == wal_event_kind::continued);
+    CHECK(events.front().cause == io_error);
+    CHECK(events.front().directory == "log");
 }
 
 TEST_CASE("wal: a log without a segment to write to gets one before the group is planned",
@@ -505,10 +505,10 @@ TEST_CASE("wal: a log looks for stalls while it writes, and seals when it rests"
     CHECK(f.core.written({}, r, start + 2000ms) == outcome::written);
     auto const events = f.core.take_events();
     REQUIRE(events.size() == 2);
-    CHECK(events[0].kind == wal_event_kind::disk_stalled);
-    CHECK(events[0].took == 1500ms);
-    CHECK(events[1].kind == wal_event_kind::disk_answered);
-    CHECK(events[1].took == 2000ms);
+    CHECK(events.front().kind == wal_event_kind::disk_stalled);
+    CHECK(events.front().took == 1500ms);
+    CHECK(events.back().kind == wal_event_kind::disk_answered);
+    CHECK(events.back().took == 2000ms);
 
     CHECK(!f.core.next_deadline()); // The seal has proven everything.
     CHECK(f.write({10}, false) == outcome::written);

@@ -151,8 +151,13 @@ public:
     T const& front() const noexcept { return value_at(end_.next); }
     T const& back() const noexcept { return value_at(end_.previous); }
 
-    T& push_back(T value) { return add(static_cast<T&&>(value), &end_); }
-    T& push_front(T value) { return add(static_cast<T&&>(value), end_.next); }
+    T& push_back(T value) { return add(&end_, static_cast<T&&>(value)); }
+    T& push_front(T value) { return add(end_.next, static_cast<T&&>(value)); }
+    template <class... Arguments>
+    T& emplace_back(Arguments&&... arguments)
+    {
+        return add(&end_, static_cast<Arguments&&>(arguments)...);
+    }
 
     void erase(iterator i) noexcept
     {
@@ -184,11 +189,12 @@ private:
         return static_cast<node*>(l)->value;
     }
 
-    T& add(T&& value, link* before)
+    template <class... Arguments>
+    T& add(link* before, Arguments&&... arguments)
     {
         static_assert(alignof(node) <= __STDCPP_DEFAULT_NEW_ALIGNMENT__);
         reservation r{*this, sizeof(node)};
-        auto* const n = ::new (r.memory) node{{}, static_cast<T&&>(value)};
+        auto* const n = ::new (r.memory) node{{}, T(static_cast<Arguments&&>(arguments)...)};
         r.memory = nullptr;
         insert(n, before);
         return n->value;

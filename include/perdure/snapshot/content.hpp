@@ -29,8 +29,8 @@ public:
     std::span<std::byte> take(std::size_t n, std::uint64_t rest)
     {
         if (pieces_.empty() || pieces_.back().size() - used_ < n) {
-            pieces_.push_back(page_array<std::byte>(
-                (std::max)(n, static_cast<std::size_t>(std::min<std::uint64_t>(rest, piece)))));
+            pieces_.emplace_back(
+                (std::max)(n, static_cast<std::size_t>(std::min<std::uint64_t>(rest, piece))));
             used_ = 0;
         }
         used_ += n;

@@ -126,16 +126,16 @@ public:
                                : errc::acknowledged_data_lost);
         }
         auto const& uncertain = report.log.uncertain;
-        if (!uncertain.empty() && !lost_ranges_ && (first_scan_ || uncertain.last >= next)) {
+        if (!uncertain.empty() && !lost_ranges_ && (is_second_scan_ || uncertain.last >= next)) {
             report.detail = "damage hides where a segment ends, so commands that were cut off "
                             "could count again: restore a backup";
             return started(errc::acknowledged_data_lost);
         }
-        if (first_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
+        if (is_second_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
             return refuse_gap();
         // Salvage also accepts the loss of a second directory, whose records it cannot list.
         bool const is_own_salvage =
-            lost_ranges_ || (first_scan_ && options_.mode == recovery_mode::tail);
+            lost_ranges_ || (is_second_scan_ && options_.mode == recovery_mode::tail);
         if (is_own_salvage && lacks_second_directory(report.log)) {
             report.detail = report.log.detail;
             return started(errc::segment_missing);
@@ -415,9 +415,11 @@ private:
                : !found.lost.empty() && found.lost.front().first < extent().next;
         bool const may_look =
             options_.mode == recovery_mode::tail || options_.mode == recovery_mode::point_in_time;
-        if (first_scan_ || !is_damaged || !may_look || options_.read_only || !wal())
+        if (is_second_scan_ || !is_damaged || !may_look || options_.read_only || !wal())
             return done(ec ? blame_first_scan(ec, report) : ec);
-        first_scan_.emplace(ec, found);
+        is_second_scan_ = true;
+        first_error_ = ec;
+        first_report_ = found;
         records_->close([self = this->shared_from_this(), &report, done](error_code) {
             if (self->stopped_)
                 return;
@@ -431,10 +433,10 @@ private:
     /// The program has not asked for salvage, so it gets the verdict of its own mode.
     error_code blame_first_scan(error_code ec, durable_report& report) const
     {
-        if (!first_scan_)
+        if (!is_second_scan_)
             return ec;
-        report.log = first_scan_->second;
-        return first_scan_->first ? first_scan_->first : ec;
+        report.log = first_report_;
+        return first_error_ ? first_error_ : ec;
     }
 
     void refuse_gap()
@@ -534,7 +536,9 @@ private:
     done_function closing_;
 
     // While it starts.
-    std::optional<std::pair<error_code, recovery_report>> first_scan_; ///< See scanned().
+    bool is_second_scan_ = false; ///< See scanned().
+    error_code first_error_;
+    recovery_report first_report_;
     range_source lost_ranges_;
     durable_report* report_ = nullptr;
     done_function started_;

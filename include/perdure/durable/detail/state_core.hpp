@@ -106,7 +106,7 @@ public:
     void submit(state_request const& r)
     {
         BOOST_ASSERT(r.command && !closes_log_);
-        requests_.push_back(r).number = ++last_number_;
+        requests_.emplace_back(r).number = ++last_number_;
     }
     /// Calls `f(request)` for each request whose caller waits, in order. If `f` returns true, the
     /// caller is gone. The command may still take effect.
@@ -141,15 +141,15 @@ public:
     void on_decided(std::span<decided_command const> batch)
     {
         if (!batch.empty())
-            inbox_.push_back(input(input::kind::batch)).batch = batch;
+            inbox_.emplace_back(input::kind::batch).batch = batch;
     }
-    void on_install() { inbox_.push_back(input(input::kind::install)); }
-    void on_barrier() { inbox_.push_back(input(input::kind::barrier)); }
+    void on_install() { inbox_.emplace_back(input::kind::install); }
+    void on_barrier() { inbox_.emplace_back(input::kind::barrier); }
     /// Reads up to `index` may run once all earlier inputs are done. An error fails them at once.
     void on_read_index(std::uint64_t index, error_code const& ec)
     {
         if (!ec) {
-            inbox_.push_back(input(input::kind::read_index)).index = index;
+            inbox_.emplace_back(input::kind::read_index).index = index;
             return;
         }
         failed_index_ = (std::max)(failed_index_, index);

@@ -109,7 +109,7 @@ public:
             image.resume = std::move(resume);
             image.history = schedule_.history(world_.now());
             image.saved = &parts_.state.value();
-            image.sessions = parts_.state.sessions();
+            image.sessions = client_sessions(parts_.state.sessions());
             image.complete = parts_.state.reached() + 1;
             if (types.new_slices)
                 save_in_slices(to, std::move(image), types, done);

@@ -12,7 +12,6 @@
 #include <perdure/world/detail/run_on.hpp>
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -95,8 +94,9 @@ public:
           options_(options),
           elsewhere_(std::move(elsewhere))
     {
+        std::uint16_t partition = 0;
         for (auto& s : sources)
-            parts_.emplace_back(std::move(s), options_.archive);
+            parts_.emplace_back(std::move(s), options_.archive).partition = partition++;
     }
     ~sliced_save() override { this->leave(); }
 
@@ -104,6 +104,7 @@ private:
     struct part {
         part(std::unique_ptr<slice_source> s, archive_limits limits) : producer(std::move(s), limits) {}
         slice_producer producer;
+        std::uint16_t partition = 0;
         std::uint32_t waiting = 0; // chunks
         bool running = false;
     };
@@ -111,13 +112,16 @@ private:
     void produce() override
     {
         if (!this->given_up())
-            for (std::size_t i = 0; i != parts_.size(); ++i)
-                start_slice(i);
+            for (auto& p : parts_)
+                start_slice(p);
     }
     void taken(std::uint16_t partition) override
     {
-        BOOST_ASSERT(parts_[partition].waiting != 0);
-        --parts_[partition].waiting;
+        auto p = parts_.begin();
+        while (p->partition != partition)
+            ++p;
+        BOOST_ASSERT(p->waiting != 0);
+        --p->waiting;
     }
     bool is_producing() const override
     {
@@ -135,15 +139,14 @@ private:
         return true;
     }
 
-    void start_slice(std::size_t i)
+    void start_slice(part& p)
     {
-        part& p = parts_[i];
         if (p.running || p.producer.done() || p.waiting >= options_.chunks_ahead)
             return;
         p.running = true;
         auto const& world = this->state_->world;
         auto const encode = [&p](auto&...) { p.producer.run([] { return false; }); };
-        auto end = [self = this->shared_from_this(), this, i](error_code = {}) { end_slice(i); };
+        auto end = [self = this->shared_from_this(), this, &p](error_code = {}) { end_slice(p); };
         if (elsewhere_ && !*elsewhere_)
             world.apart().file_job(encode, std::move(end));
         else if (elsewhere_)
@@ -173,9 +176,8 @@ private:
         p.producer.run([&] { return enough_calls() || world.now() >= until; });
     }
 
-    void end_slice(std::size_t i)
+    void end_slice(part& p)
     {
-        part& p = parts_[i];
         BOOST_ASSERT(p.running);
         p.running = false;
         if (p.producer.failed() && !this->failed_) {
@@ -183,7 +185,7 @@ private:
             this->detail_ = p.producer.detail();
         }
         for (auto& c : p.producer.take()) {
-            this->chunks_.push_back({std::move(c), static_cast<std::uint16_t>(i)});
+            this->chunks_.push_back({std::move(c), p.partition});
             ++p.waiting;
         }
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
@@ -202,7 +204,7 @@ private:
 
     slice_options options_;
     std::optional<asio::any_io_executor> elsewhere_;
-    std::deque<part> parts_;
+    fifo<part> parts_;
 };
 
 } // namespace perdure::detail

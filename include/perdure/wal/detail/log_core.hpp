@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_CORE_HPP
 #define PERDURE_WAL_DETAIL_LOG_CORE_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/latency_histogram.hpp>
 #include <perdure/detail/life_cycle.hpp>
@@ -376,7 +377,7 @@ public:
     }
 
     /// Takes the events to report to the log's owner.
-    std::vector<wal_event> take_events() { return std::exchange(events_, {}); }
+    fifo<wal_event> take_events() { return events_.take_all(); }
 
 private:
     bool watches_stalls() const { return options_->on_event && options_->stall_after.count() != 0; }
@@ -473,7 +474,7 @@ private:
     time_point began_; ///< The job that is under way, or the last one.
     time_point ended_;
     latency_histogram sync_times_;
-    std::vector<wal_event> events_;
+    fifo<wal_event> events_;
 };
 
 } // namespace perdure::detail

@@ -154,7 +154,7 @@ public:
             out.report.detail =
                 wal_format::segment_name(log.sequence_max) +
                 " has a number that no log reaches; move it away if it is not the log's";
-        } else if (served_ && (served_->last != log.last || served_->lost != log.report.lost)) {
+        } else if (is_served() && (served_.last != log.last || served_.lost != log.report.lost)) {
             // Records that only the system's cache held are gone.
             ec = errc::checksum_mismatch;
             out.report.detail = "the log has changed since it was read";
@@ -169,8 +169,8 @@ public:
     std::shared_ptr<log_reading<Files>> const& reading() const noexcept { return reading_; }
 
     /// The owner may use the records from now on, so a later read() must find the same ones.
-    void serve() { served_ = served{out.last, out.report.lost}; }
-    bool is_served() const noexcept { return served_.has_value(); }
+    void serve() { served_ = {true, out.last, out.report.lost}; }
+    bool is_served() const noexcept { return served_.has_begun; }
 
     /// Applies the result of read(), and creates the segment in which the log continues.
     void write(Files& fs, std::uint64_t now_ms, error_code& ec)
@@ -194,7 +194,8 @@ public:
 
 private:
     struct served {
-        position last;
+        bool has_begun = false;
+        position last = 0;
         std::vector<position_range> lost;
     };
 
@@ -543,7 +544,7 @@ private:
     lock_notes notes_;
     second_directory second_;
     std::shared_ptr<log_reading<Files>> reading_;
-    std::optional<served> served_;
+    served served_;
     bool is_salvaged_ = false; // Only a new segment makes the records after the damage readable.
     bool is_left_ = false;     // A write() that failed has left its segment, so the evidence stays.
     bool is_postponed_ = false; // An earlier write() has left the log without a segment.
