@@ -1,10 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#include <perdure/detail/fifo.hpp>
-
 #include "support/catch.hpp"
 #include "support/seeds.hpp"
+#include <perdure/detail/fifo.hpp>
 
 #include <cstdint>
 #include <deque>

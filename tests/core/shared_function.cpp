@@ -1,9 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#include <perdure/detail/shared_function.hpp>
-
 #include "support/catch.hpp"
+#include <perdure/detail/shared_function.hpp>
 
 #include <functional>
 #include <memory>

@@ -226,7 +226,7 @@ TEST_CASE("wal: what becomes of a group that was not written", "[wal][core]")
         auto const events = f.core.take_events();
         REQUIRE(events.size() == 1);
         CHECK(events.front().kind == (row.second == outcome::no_space ? wal_event_kind::no_space
-                                                                 : wal_event_kind::failed));
+                                                                      : wal_event_kind::failed));
         CHECK(events.front().durable == 30);
     }
 }

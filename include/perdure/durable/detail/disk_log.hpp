@@ -523,10 +523,10 @@ private:
     log_owner* owner_ = nullptr; ///< From replay() on, and null again when it is gone.
     bool stopped_ = false;
 
-    std::size_t under_way_ = 0;   ///< Records in flight to the disk.
-    position next_ = 1;           ///< The position after the last record from take().
-    fifo<settled> settled_; ///< Not yet reported to the owner.
-    fifo<taken> taken_;     ///< A primary's records, not yet reported to the owner.
+    std::size_t under_way_ = 0; ///< Records in flight to the disk.
+    position next_ = 1;         ///< The position after the last record from take().
+    fifo<settled> settled_;     ///< Not yet reported to the owner.
+    fifo<taken> taken_;         ///< A primary's records, not yet reported to the owner.
     std::vector<decided_command> decided_;
     error_code
         missed_; ///< Why a record failed to apply. No later one is applied, or snapshots would lack it.

@@ -31,7 +31,7 @@ class durable_snapshots {
 public:
     /// `image`: null if none was loaded.
     using loaded_function = shared_function<void(error_code, durable_image* image,
-                                               snapshot_info const&, snapshot_report const&)>;
+                                                 snapshot_info const&, snapshot_report const&)>;
     using saved_function = shared_function<void(error_code, snapshot_info)>;
     using settled_function = shared_function<void(error_code, snapshot_report)>;
 

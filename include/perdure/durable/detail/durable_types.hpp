@@ -129,8 +129,8 @@ struct durable_types {
     std::uint16_t command_version = 1;
     std::uint8_t apply_version = 1;
     shared_function<command_forms()> forms{}; ///< The schema versions that this program reads.
-    bool exactly_once = false;              ///< See exactly_once_state.
-    bool strong_apply = false;              ///< See strong_apply.
+    bool exactly_once = false;                ///< See exactly_once_state.
+    bool strong_apply = false;                ///< See strong_apply.
     /// See durable_record::opens_session. Groups do without, because all members would have to agree.
     bool opens_sessions_late = false;
 

@@ -133,8 +133,8 @@ protected:
     }
 
     std::shared_ptr<State> state_;
-    fifo<chunk> chunks_; ///< Not written yet.
-    bool writing_ = true;      ///< A job is under way, or it has not started, or has ended.
+    fifo<chunk> chunks_;  ///< Not written yet.
+    bool writing_ = true; ///< A job is under way, or it has not started, or has ended.
     error_code failed_;
     std::string detail_; ///< Describes the error.
 

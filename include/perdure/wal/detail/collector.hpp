@@ -13,6 +13,7 @@
 #include <boost/asio/error.hpp>
 
 #include <atomic>
+#include <deque> // Released programs may count on it.
 #include <mutex>
 #include <tuple>
 #include <utility>
