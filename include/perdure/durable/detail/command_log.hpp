@@ -71,7 +71,8 @@ public:
     /// During replay(): the entry at this position is no command.
     virtual void pass_over(position) = 0;
     /// During start(): moves the state and its fencing tokens ahead to a position, and saves it.
-    virtual void leap(position, std::vector<std::byte> resume, std::function<void(error_code)>) = 0;
+    virtual void leap(position, std::vector<std::byte> resume,
+                      shared_function<void(error_code)>) = 0;
 
 protected:
     ~log_owner() = default;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMITTED_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_COMMITTED_LOG_HPP
 
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/recoverable.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/error.hpp>
@@ -16,7 +17,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -43,7 +43,7 @@ inline error_code check_backup_encryption(durable_options const& o)
 /// Reads committed entries in order. The log keeps a limited number of bytes for it.
 class committed_reader {
 public:
-    using visitor = std::function<void(position, std::span<std::byte const>)>;
+    using visitor = shared_function<void(position, std::span<std::byte const>)>;
 
     virtual ~committed_reader() = default;
     /// Visits the next entries as records of a backup, until they have about this size.

@@ -9,6 +9,7 @@
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/command_callers.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/command_times.hpp>
@@ -43,9 +44,6 @@ namespace perdure::detail {
 /* Runs a state_core: passes the calls of the program and of the log to it, and performs its effects.
  *
  *     execute() -> log -> decided() -> core -> apply() -> the caller
- *
- * Invariant: `callers_` has one waiter for each of the core's requests that has a command, in the
- * same order, until the loop shuts down.
  */
 template <class World>
 class state_runner final : public state_engine,
@@ -63,8 +61,7 @@ public:
                  std::shared_ptr<snapshot_trials> trials)
         : state_runner::runner(std::move(world)),
           parts_(std::move(options), std::move(codec), std::move(log), std::move(make_snapshots),
-                 std::move(trials)),
-          callers_(std::make_shared<waiting_state>(executor_))
+                 std::move(trials))
     {
         state_ = &parts_.state.value();
     }
@@ -153,7 +150,7 @@ public:
         for (auto const& f : reads_.take_all())
             f(asio::error::operation_aborted);
         openers_.cancel_all();
-        callers_->abort_all();
+        callers_.abort_all();
         saver_.abandon();
         closers_.cancel_all();
         for (auto const& f : flushes_.take_all())
@@ -168,30 +165,14 @@ public:
     {
         return core_.life().is(phase::initial) ? &parts_ : nullptr;
     }
-
-    void leave(named_types const& type) override
-    {
-        waiting_list aborted;
-        auto* next = callers_->waiters.front();
-        core_.withdraw_if([&](state_request const& r) {
-            auto* const who = next;
-            next = who ? callers_->waiters.next(*who) : nullptr;
-            if (!who || r.command->state != &type)
-                return false;
-            callers_->waiters.remove(*who);
-            who->abort();
-            aborted.push_back(*who);
-            return true;
-        });
-        post_waiters(std::move(aborted));
-    }
+    void leave(named_types const& type) override { callers_.abort(type); }
 
     // -- commands, reads and snapshots
 
     void execute(waiting_operation& who, any_command& command, client_command const* from) override
     {
-        if (!callers_->attached())
-            return who.destroy(); // Nothing can complete any more.
+        if (!callers_.can_complete())
+            return who.destroy();
         state_request request{&command, from ? std::optional(*from) : std::nullopt};
         error_code ec = core_.life().refusal();
         if (!ec && following_)
@@ -217,8 +198,7 @@ public:
                 return tell_watchers(); // The log may have failed while it was idle.
             }
         }
-        callers_->waiters.push_back(who);
-        core_.submit(request);
+        callers_.submit(who, request);
         times_.submitted(world_);
     }
 
@@ -449,16 +429,10 @@ private:
             post_waiters(std::move(completed));
     }
 
-    /// Null if the caller is gone, or if the loop has shut down.
-    waiting_operation* take_caller(state_request const& r)
-    {
-        return r.command ? callers_->waiters.pop_front() : nullptr;
-    }
-
     void complete(state_effect const& e, waiting_list& completed)
     {
         auto const& request = core_.request();
-        auto* const who = take_caller(request);
+        auto* const who = callers_.take(request);
         if (!who)
             return;
         if (e.ec)
@@ -470,7 +444,7 @@ private:
     void apply(decided_command const& c, state_request const& request, waiting_list& completed)
     {
         auto& state = parts_.state;
-        auto* const who = take_caller(request);
+        auto* const who = callers_.take(request);
         if (!who && c.record.empty() && c.awaited)
             return core_.halt(asio::error::operation_aborted); // The loop has shut down.
         error_code ec;
@@ -603,7 +577,7 @@ private:
     bool asked_to_open_ = false; ///< By open(). Named states only join.
     bool following_ = false;
 
-    std::shared_ptr<waiting_state> callers_;
+    command_callers callers_{executor_, core_};
     fifo<callback> reads_, flushes_, barriers_;
     fifo<fetched_image> images_;
     waiter_queue<void(error_code, durable_report)> openers_{executor_};

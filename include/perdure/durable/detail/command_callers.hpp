@@ -1,0 +1,72 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_COMMAND_CALLERS_HPP
+#define PERDURE_DURABLE_DETAIL_COMMAND_CALLERS_HPP
+
+#include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/detail/state_core.hpp>
+#include <perdure/world/detail/waiter.hpp>
+#include <perdure/world/waiter_queue.hpp>
+
+#include <boost/asio/any_io_executor.hpp>
+
+#include <memory>
+#include <utility>
+
+namespace perdure::detail {
+
+/* The callers that wait for their commands.
+ *
+ * Invariant: there is one for each of the core's requests that has a command, in the same order,
+ * until the loop shuts down.
+ */
+class command_callers {
+public:
+    command_callers(asio::any_io_executor const& executor, state_core& core)
+        : core_(core), all_(std::make_shared<waiting_state>(executor))
+    {
+    }
+
+    /// False once the loop has shut down. Then nothing can complete any more.
+    bool can_complete() const { return all_->attached(); }
+
+    void submit(waiting_operation& who, state_request const& request)
+    {
+        all_->waiters.push_back(who);
+        core_.submit(request);
+    }
+
+    /// The caller of the core's last request. Null if it is gone, or if the loop has shut down.
+    waiting_operation* take(state_request const& request)
+    {
+        return request.command ? all_->waiters.pop_front() : nullptr;
+    }
+
+    /// Aborts the callers of one named state. Their commands may still take effect.
+    void abort(named_types const& type)
+    {
+        waiting_list aborted;
+        auto* next = all_->waiters.front();
+        core_.withdraw_if([&](state_request const& r) {
+            auto* const who = next;
+            next = who ? all_->waiters.next(*who) : nullptr;
+            if (!who || r.command->state != &type)
+                return false;
+            all_->waiters.remove(*who);
+            who->abort();
+            aborted.push_back(*who);
+            return true;
+        });
+        post_waiters(std::move(aborted));
+    }
+    void abort_all() { all_->abort_all(); }
+
+private:
+    state_core& core_;
+    std::shared_ptr<waiting_state> all_;
+};
+
+} // namespace perdure::detail
+
+#endif
