@@ -770,6 +770,26 @@ TEST_CASE("backup of a group: a restore remembers keys, and no token goes back",
     CHECK(g.process_at(g.leader())->copy->status().cause == errc::wrong_log);
 }
 
+TEST_CASE("backup of a group: a leader that differs from the others sends nothing",
+          "[replicated][sim]")
+{
+    backed_up_group<total> g(1);
+    auto const wrong = g.leader();
+    REQUIRE(g.add(wrong, 1) == no_error);
+    REQUIRE(g.reach(wrong) == no_error);
+    const_cast<total&>(g.process_at(wrong)->first.state()).value += 1000;
+    REQUIRE(g.add(wrong, 1) == no_error);
+    g.run_for(5s);
+    REQUIRE(g.leader() == wrong);
+    CHECK(g.reach(wrong) == errc::wrong_type);
+    CHECK(g.process_at(wrong)->copy->status().cause == errc::wrong_type);
+    CHECK(g.process_at(wrong)->copy->status().age > 1s);
+
+    g.process_at(wrong)->first.async_hand_over(wrong % 3 + 1, [](error_code) {});
+    g.run_for(2s);
+    CHECK(g.reach(wrong % 3 + 1) == no_error);
+}
+
 TEST_CASE("backup of a group: a restored directory founds one group, or none", "[replicated][sim]")
 {
     backed_up_group<total> g(1);
@@ -792,7 +812,7 @@ TEST_CASE("backup of a group: a restored directory founds one group, or none", "
     g.joins = 0;
     g.clock = -1000s;
     CHECK_THAT(refusal(1), Contains("clock"));
-    g.clock = 1'800'000'000s;
+    g.clock = 600s; // The indexes leap as if the lost group came from a restore ten minutes ago.
     CHECK(refusal(1).empty());
     CHECK(g.note(1, "it works alone") == no_error);
 

@@ -260,6 +260,11 @@ def recover(group):
     for name in ("unfinished", "series-00000000000000000001-snapshot-00000000000000000001.snap"):
         pathlib.Path("backups/monday", name).write_text("left by a backup that was killed")
     expect("restore backups/monday restored", 1, "has not finished")
+    for name in ("backups/monday/notes.txt", "backups/unfinished-orders.csv"):
+        own = pathlib.Path(name)
+        own.write_text("a file of the user")
+        eventually(f"{at} backup {own.parent}", 1, f"it has {own.name}")
+        own.unlink()
     least = max(numbers("counts-*"))
     until(lambda: as_printed("backup", group))
     eventually(f"{at} backup backups/monday", 1, "is not empty")

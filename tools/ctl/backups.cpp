@@ -90,10 +90,21 @@ object_list look_at(std::string const& place)
 
 // -- backup
 
+/// Whether a run of this command can have stored the object.
+bool is_own(std::string const& name)
+{
+    return name == names::unfinished || name == backup_manifest::name_of(1) ||
+           name.starts_with(names::series(1) + "snapshot-") ||
+           name.starts_with(names::group_owner_prefix);
+}
+
+/// The objects of an interrupted backup may be replaced, and no others.
 void require_free(std::string const& place, object_list const& objects)
 {
-    if (!objects.empty() && !names::is_unfinished(objects))
-        throw failure(exit_code::no, place + " is not empty; give each backup a new place");
+    for (auto const& o : objects)
+        if (!is_own(o.name) || !names::is_unfinished(objects))
+            throw failure(exit_code::no, place + " is not empty, because it has " + o.name +
+                                             "; give each backup a new place");
 }
 
 /// Fills a storage. A restore refuses it until the last step.

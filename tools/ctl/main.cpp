@@ -222,9 +222,17 @@ private:
         auto const& group = session_.group();
         if (group.leader == 0)
             throw failure(exit_code::no, no_leader(group));
+        // If most voters differ from the reporting member, they are right. Each member refuses
+        // if it differs from a majority itself.
+        std::size_t voters = 0, differing = 0;
+        for (auto const& m : group.members) {
+            voters += m.role == perdure::member_role::voter;
+            differing += m.role == perdure::member_role::voter && m.differs != 0;
+        }
+        bool const is_outvoted = 2 * differing > voters;
         auto const fit = std::ranges::find_if(group.members, [&](auto const& m) {
             auto const& own = session_.at(m.id).report;
-            return m.id != group.leader && m.caught_up && m.differs == 0 && own &&
+            return m.id != group.leader && m.caught_up && (m.differs != 0) == is_outvoted && own &&
                    !own->status.no_space && own->snapshot_error.empty();
         });
         source_ = fit == group.members.end() ? group.self : fit->id;

@@ -59,6 +59,8 @@ public:
     virtual log_extent entries() const = 0;
     /// Whether this member leads, and has all entries of earlier leaders.
     virtual bool leads(time_point now) const = 0;
+    /// Why this member's state must not be backed up. No error if it may.
+    virtual error_code refusal() const = 0;
     virtual std::shared_ptr<committed_reader> follow(position from) = 0;
 
 protected:

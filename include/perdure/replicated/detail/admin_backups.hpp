@@ -99,8 +99,8 @@ private:
     {
         auto const state = state_.lock();
         auto const* const log = state && state->log() ? state->log()->committed() : nullptr;
-        if (log == nullptr)
-            return done(errc::closed, {});
+        if (auto const ec = log ? log->refusal() : errc::closed)
+            return done(ec, {});
         auto m = state->manifest();
         m.log = log->id();
         auto saved = [self = shared_from_this(), caller, done, m = manifest_format::encode(m),

@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
 #include <perdure/durable/detail/committed_log.hpp>
+#include <perdure/replicated/detail/result_exchange.hpp>
 #include <perdure/replicated/entry.hpp>
 #include <perdure/replicated/replica.hpp>
 #include <perdure/time.hpp>
@@ -25,8 +26,9 @@ namespace perdure::detail {
 class backup_feed final : public committed_log {
 public:
     /// @param kept_max  the bytes of entries that a reader may keep after the log has dropped them
-    backup_feed(std::shared_ptr<replica const> r, std::size_t kept_max)
-        : replica_(std::move(r)), kept_max_(kept_max)
+    backup_feed(std::shared_ptr<replica const> r, result_exchange const& results,
+                std::size_t kept_max)
+        : replica_(std::move(r)), results_(results), kept_max_(kept_max)
     {
     }
 
@@ -38,6 +40,14 @@ public:
     bool leads(time_point now) const override
     {
         return replica_->lead().settled(replica_->log()) && replica_->leader(now) != 0;
+    }
+    error_code refusal() const override
+    {
+        if (!results_.is_outvoted())
+            return {};
+        return explained(errc::wrong_type,
+                         "the state of this member, which differs from that of a majority and "
+                         "gives no backup; hand over, and start it with an empty directory");
     }
     std::shared_ptr<committed_reader> follow(position from) override
     {
@@ -105,6 +115,7 @@ private:
     };
 
     std::shared_ptr<replica const> replica_;
+    result_exchange const& results_;
     std::size_t kept_max_;
     std::vector<std::weak_ptr<reader>> readers_;
 };

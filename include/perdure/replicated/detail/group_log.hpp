@@ -660,10 +660,7 @@ private:
         auto const differs = results_.hear(with, theirs);
         if (differs == 0)
             return;
-        bool const stops =
-            options_.stops_when_different && is_majority(replica_->members(), [this](member_id id) {
-                return results_.differing().contains(id);
-            });
+        bool const stops = options_.stops_when_different && results_.is_outvoted();
         owner_->differs(differs, "member " + std::to_string(with) +
                                      " came to another result; do both have the same program?");
         if (stops)
@@ -946,7 +943,7 @@ private:
     result_exchange results_{options_.self, *replica_, *peers_};
     working_voters voters_{*replica_, options_.consensus};
     leader_watch leaders_{executor_};
-    backup_feed feed_{replica_, options_.consensus.bytes_waiting_max};
+    backup_feed feed_{replica_, results_, options_.consensus.bytes_waiting_max};
     member_sender sender_{*peers_};
     member_wishes wishes_;
     peer_identities identities_;

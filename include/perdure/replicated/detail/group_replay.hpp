@@ -90,8 +90,9 @@ public:
         }
         if (!failed_)
             examine_disk(options.self, options.joins);
-        // The replica would note each entry in between as lost, and a restored group's indexes are high.
-        if (!failed_ && replica_.log().base() > loaded_ + (log_index{1} << 32)) {
+        // The replica would note each entry in between as lost, and no record can count more of
+        // them. A restored group's indexes leap by a million for each second.
+        if (!failed_ && replica_.log().base() > loaded_ + (log_index{1} << 24)) {
             failed_ = errc::no_good_snapshot;
             report_->detail = "its log continues from a snapshot that is lost; start this member "
                               "with an empty directory";

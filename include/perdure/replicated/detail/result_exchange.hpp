@@ -54,6 +54,13 @@ public:
         return v.differs;
     }
 
+    /// Whether a majority of the voters came to other results than this member.
+    bool is_outvoted() const
+    {
+        return is_majority(replica_.members(),
+                           [this](member_id id) { return differing().contains(id); });
+    }
+
     void answer(member_id from, std::span<std::byte const> question)
     {
         if (auto const d = group_message::decode_results(question))

@@ -33,7 +33,7 @@ inline bool any_starts_with(std::vector<stored_object> const& objects, std::stri
 }
 inline bool is_unfinished(std::vector<stored_object> const& objects)
 {
-    return any_starts_with(objects, unfinished);
+    return std::ranges::any_of(objects, [](auto const& o) { return o.name == unfinished; });
 }
 inline bool is_of_group(std::vector<stored_object> const& objects)
 {

@@ -122,11 +122,16 @@ public:
                                    "the backup on a member that does not lead; ask the leader"));
             return false;
         }
+        auto const refusal = log()->refusal();
+        if (refusal && term_)
+            end_term(refusal);
         if (term_ && term_->core.has(0))
             unconfirmed_since_.reset();
         else if (!unconfirmed_since_)
             unconfirmed_since_ = now;
-        if (!term_ && now >= retry_at_)
+        if (refusal)
+            answer_all(earlier_.cause = refusal);
+        else if (!term_ && now >= retry_at_)
             begin_term();
         return term_ && step_term(now);
     }
