@@ -90,9 +90,10 @@ public:
         }
         if (!failed_)
             examine_disk(options.self, options.joins);
-        // The replica would note each entry in between as lost, and no record can count more of
-        // them. A restored group's indexes leap by a million for each second.
-        if (!failed_ && replica_.log().base() > loaded_ + (log_index{1} << 24)) {
+        // The replica would note each entry in between as lost. A snapshot that does not list this
+        // disk may be from before a restore, at which indexes leap by millions.
+        bool const is_own = replica_.members().find(options.self, replica_.log().disk()) != nullptr;
+        if (!failed_ && !is_own && replica_.log().base() > loaded_ + (log_index{1} << 24)) {
             failed_ = errc::no_good_snapshot;
             report_->detail = "its log continues from a snapshot that is lost; start this member "
                               "with an empty directory";
