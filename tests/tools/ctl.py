@@ -92,6 +92,7 @@ def wrong_usage():
     expect("status --at nowhere", 64, "host:port")
     expect("status --wait", 64, "status has no option --wait")
     expect("member add 4", 64, "takes ID ADDRESS")
+    expect("--at 1=127.0.0.1:1 status", 64, "must be host:port")
     expect("member remove 0", 64, "from 1 to")
     expect("member update 2", 64, "needs an ADDRESS")
     expect("restore somewhere", 64, "takes BACKUP DIRECTORY")
@@ -142,6 +143,9 @@ def operate(group):
     expect(f"{at} member add 2 {group.address[4]}", 1, "use member update")
     eventually(f"{at} member add 4 {group.address[4]} --timeout 1", 4, "member 4 does not answer")
     assert members(at)[4]["role"] == "joining"
+    eventually(f"{at} member remove 4", 0)
+    time.sleep(1)  # The member still holds the request that has timed out, and must not repeat it.
+    assert 4 not in members(at)
     group.start(4, [1, 2, 4])
     expect(f"{at} member add 4 {group.address[4]}", 0, "is a voter")
     eventually(f"{at} member remove 3", 0)
@@ -203,6 +207,11 @@ def secure(group):
     eventually(f"{at} {operator} member add 2 {group.address[2]}", 0)
     eventually(f"{at} {own} health", 0, "healthy")
     eventually(f"{at} {operator} can-stop 1", 1, "add a voter first")
+
+    print("A renewal goes wrong, and the open connections hide that.")
+    for role, days, remedy in (("member:2", 0, "has not expired"), ("member:1", 365, "perdure:member:2")):
+        sign("2", role, days)
+        assert "problem: member 2 " in eventually(f"{at} {operator} health", 1, remedy).stdout
 
 
 def numbers(pattern):

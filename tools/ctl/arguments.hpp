@@ -118,7 +118,8 @@ inline std::uint32_t positive_number(std::string const& name, std::string const&
 
 inline std::string checked_address(std::string const& name, std::string const& text)
 {
-    require(text.size() <= 255 && perdure::detail::host_port().parse(text),
+    require(text.size() <= 255 && text.find('=') == std::string::npos &&
+                perdure::detail::host_port().parse(text),
             name + " is '" + text + "', but must be host:port, such as 10.0.0.2:7001");
     return text;
 }

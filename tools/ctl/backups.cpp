@@ -288,7 +288,7 @@ std::string restore_from(Backend backend, arguments const& a, perdure::restore_p
                              : "repeat the command, or use another backup");
     return a.directory + " has the state up to entry " + std::to_string(done.records.last) +
            (done.unix_ms == 0 ? "" : ", sent at " + inspect::time_text(done.unix_ms)) +
-           ". Start the member with the lowest id on it, and the others with empty directories";
+           ". Give it to the member with the lowest id, and empty directories to the others";
 }
 
 } // namespace

@@ -97,8 +97,13 @@ private:
             problems_.push_back(
                 name + " is catching up" +
                 (m.lag == 0 ? "" : ", and lacks " + std::to_string(m.lag) + " entries"));
+        // Open connections outlast a bad certificate, so the member fails only at its next one.
         if (m.reachable && !c.report)
-            notes_.push_back(name + " cannot be asked from here: " + c.trouble);
+            (c.is_distrusted ? problems_ : notes_)
+                .push_back(name + " cannot be asked from here: " + c.trouble);
+        if (c.report && c.address != m.address)
+            notes_.push_back(name + " answers at " + c.address + ", but the group lists " +
+                             m.address + "; if the others cannot reach that, use `member update`");
         if (m.differs != 0)
             problems_.push_back(name + " differs from " + member_name(group_.self) +
                                 " since command " + std::to_string(m.differs) +

@@ -14,6 +14,7 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/ssl/error.hpp>
 #include <boost/system/system_error.hpp>
 
 #include <algorithm>
@@ -47,12 +48,18 @@ inline std::string member_name(member_id id)
     return "member " + std::to_string(id);
 }
 
+inline bool is_of_tls(perdure::error_code const& ec)
+{
+    return ec.category() == boost::asio::error::get_ssl_category();
+}
+
 /// The last report of a member about itself.
 struct contact {
     std::string address{};
     std::optional<admin::report> report{};
     std::string trouble{}; ///< Why there is no report, with the remedy.
     bool is_connected = false;
+    bool is_distrusted = false; ///< The trouble is with a certificate.
 
     std::uint64_t asked = 0;  ///< The number of this look's request; 0: it is not sent yet.
     bool is_settled = false;  ///< This look need not wait for it.
@@ -88,7 +95,7 @@ public:
         for (auto& [id, c] : contacts_) {
             c.report.reset();
             c.asked = 0;
-            c.is_settled = false;
+            c.is_settled = c.is_distrusted = false;
         }
         do
             gather();
@@ -152,7 +159,7 @@ private:
             std::string const type = "tls_files::";
             throw failure(exit_code::error,
                           (text.starts_with(type) ? "--" + text.substr(type.size()) : text) +
-                              "; name a readable PEM file");
+                              "; name readable PEM files, and the certificate's own key");
         }
     }
 
@@ -187,9 +194,9 @@ private:
         for (auto const& p : all) {
             p->end(perdure::errc::timed_out);
             text += "\n  " + p->address + ": " + p->cause.message() + "; ";
-            if (security_)
-                text += "check the address, that the member uses TLS, and that both sides trust "
-                        "each other's certificate";
+            if (security_ && (p->was_connected || is_of_tls(p->cause)))
+                text += "check that the member uses TLS, that neither its certificate nor yours "
+                        "has expired, and that both sides trust each other's";
             else if (p->was_connected)
                 text += "check that this is a member's port, and if it uses TLS, give "
                         "--certificate, --key and --authorities";
@@ -263,11 +270,19 @@ private:
             if (c.is_mute)
                 settle(c, too_old);
         } else if (!c.is_connected && link.cause == perdure::errc::not_authentic) {
-            settle(c, "the role in a certificate is wrong; yours needs perdure:operator, and its "
-                      "own perdure:member:" +
-                          std::to_string(link.peer));
+            c.is_distrusted = true;
+            settle(c, "the role in a certificate is wrong; its own needs perdure:member:" +
+                          std::to_string(link.peer) + ", and yours perdure:operator");
+        } else if (!c.is_connected && is_of_tls(link.cause)) {
+            c.is_distrusted = true;
+            settle(c, link.cause.message() + "; check that its certificate has not expired, and "
+                                             "that both sides trust each other's");
+        } else if (!c.is_connected && link.cause == perdure::errc::wrong_cluster) {
+            settle(c, "its address belongs to another group; correct it, or after a restore empty "
+                      "the old member's directory");
         } else if (!c.is_connected && link.cause) {
-            settle(c, link.cause.message() + "; check that it runs, and its address");
+            settle(c, link.cause.message() + "; check that it runs, and its address, which "
+                                             "`member update` changes");
         } else if (!c.is_connected && c.is_missing) {
             settle(c, "it has no open group '" + arguments_.group + "'; check --group");
         }
@@ -290,7 +305,8 @@ private:
                 c.report->status.identity != s.identity && given_.contains(id) &&
                 given_.contains(s.self))
                 throw failure(exit_code::error, c.address + " and " + at(s.self).address +
-                                                    " belong to different groups; correct --at");
+                                                    " belong to different groups; correct --at, or "
+                                                    "after a restore empty the old directory");
         if (s.identity != 0)
             peers_->set_identity(s.identity);
         bool any = false;

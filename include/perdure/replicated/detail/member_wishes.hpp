@@ -79,9 +79,8 @@ public:
         auto const* const m = replica_->members().find(w.who);
         switch (w.what) {
         case member_wish::kind::add:
-            if (m && m->role == member_role::joining && w.role == member_role::voter &&
-                m->address == w.address)
-                return true; // It gets its vote when it has caught up.
+            if (awaits_vote(w))
+                return true;
             return fulfilled(w, now) ||
                    replica_->add(w.who, w.address, now, w.role) != change_outcome::refused;
         case member_wish::kind::remove:
@@ -119,12 +118,22 @@ private:
         std::uint64_t barrier = 0; ///< The ticket of its read.
         time_point began{}, deadline{}, next_try{};
         bool is_sent = false; ///< The leader may have begun it.
+        bool has_begun =
+            false; ///< The group has shown it. Sending it again could undo a later one.
         waiter_queue<void(error_code)> waiting;
     };
 
     bool is_outdated(member_wish const& w) const
     {
         return w.based_on != 0 && w.based_on != replica_->members().index;
+    }
+
+    /// Whether the member is added as asked, and gets its vote when it has caught up.
+    bool awaits_vote(member_wish const& w) const
+    {
+        auto const* const m = replica_->members().find(w.who);
+        return w.what == member_wish::kind::add && w.role == member_role::voter && m &&
+               m->role == member_role::joining && m->address == w.address;
     }
 
     bool fulfilled(member_wish const& w, time_point now) const
@@ -149,6 +158,7 @@ private:
         bool const is_late = now >= w.deadline;
         bool const is_current = w.barrier <= confirmed_;
         if (is_current && fulfilled(wish, now)) {
+            w.has_begun = wish.what != member_wish::kind::lead;
             if (wish.what == member_wish::kind::lead ||
                 (is_stored_by_quorum() && (is_late || others_know_members(now))))
                 return error_code();
@@ -156,6 +166,13 @@ private:
         }
         if (is_late || (is_current && is_outdated(wish)))
             return errc::timed_out;
+        if (is_current && awaits_vote(wish)) {
+            w.has_begun = true;
+            return std::nullopt;
+        }
+        if (w.has_begun)
+            return explained(errc::timed_out, "member " + std::to_string(wish.who) +
+                                                  ", which a later request has changed again");
         auto const leader = replica_->leader(now);
         if (!is_current || leader == 0 || now < w.next_try)
             return std::nullopt;
