@@ -221,7 +221,7 @@ TEST_CASE("command_times: it counts each command with few readings of the clock"
     batch(0, 0);
     CHECK(clock.readings == 2);
     CHECK(times.histogram().counts[4] == 1); // Above 1 ms.
-    CHECK(times.histogram().seconds == Approx(0.00101));
+    CHECK_THAT(times.histogram().seconds, Catch::Matchers::WithinRel(0.00101, 1e-9));
     for (int i = 0; i != 10; ++i) {
         batch(1000, 300);
         batch(7, 707);

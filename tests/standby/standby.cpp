@@ -1135,7 +1135,7 @@ TEST_CASE("standby: histograms show what the disk and the standby add to a comma
     CHECK(value("state_command_duration_seconds_bucket", ",le=\"0.25\"") == 5);
     CHECK(value("state_command_duration_seconds_bucket", ",le=\"0.5\"") == 6);
     CHECK(value("state_command_duration_seconds_count") == 6);
-    CHECK(value("state_command_duration_seconds_sum") == Approx(0.35).margin(0.05));
+    CHECK_THAT(value("state_command_duration_seconds_sum"), Catch::Matchers::WithinAbs(0.35, 0.05));
     CHECK(value("log_sync_duration_seconds_bucket", ",le=\"0.25\"") == value("log_syncs_total"));
     CHECK(value("log_sync_duration_seconds_count") >= 6);
     CHECK(value("log_sync_duration_seconds_sum") > 0);
