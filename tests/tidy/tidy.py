@@ -177,6 +177,8 @@ for path in tracked("include/*.hpp", "tests/*.hpp", "tests/*.cpp", "examples/*.h
     if path.suffix == ".hpp":
         check_guard(path, text)
     if path.suffix in (".hpp", ".cpp"):
+        if approx := re.search(r"\bApprox\(", text):
+            breach(path, text.count("\n", 0, approx.start()) + 1, "Catch2 3 has no Approx here; use WithinAbs or WithinRel")
         for number, name, header in standard_headers.missing(path.resolve()):
             breach(path, number, f"std::{name} needs <{header}>: python3 tests/tidy/standard_headers.py --mend {path.relative_to(root)}")
     if "include" in path.relative_to(root).parts[:1]:
