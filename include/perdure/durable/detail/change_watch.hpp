@@ -19,7 +19,7 @@
 
 namespace perdure::detail {
 
-/// What async_changed may report of a state now.
+/// The facts about a state that async_changed may report now.
 struct state_news {
     bool is_safe = false;    ///< The program may look at the state.
     position changed_at = 0; ///< Its last change.

@@ -21,7 +21,7 @@
 #include <optional>
 #include <span>
 
-// What a group and its backups know of each other: docs/formats/backup.md.
+// The interface between a group and its backups: docs/formats/backup.md.
 
 namespace perdure::detail {
 
