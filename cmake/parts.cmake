@@ -79,9 +79,10 @@ perdure_part(snapshot_s3 OPTIONAL PARTS snapshot EXTERNAL OpenSSL::SSL OpenSSL::
 perdure_part(durable PARTS wal snapshot availability)
 perdure_part(replicated PARTS durable)
 perdure_part(replicated_tls OPTIONAL PARTS replicated EXTERNAL OpenSSL::SSL OpenSSL::Crypto
-  HEADERS replicated/tls.hpp)
+  HEADERS replicated/tls.hpp replicated/link/tls.hpp)
 perdure_part(replicated_etcd OPTIONAL PARTS replicated EXTERNAL Boost::json
-  HEADERS replicated/etcd.hpp replicated/detail/etcd_engine.hpp replicated/detail/etcd_gateway.hpp replicated/detail/etcd_text.hpp)
+  HEADERS replicated/etcd.hpp replicated/coordination/etcd.hpp replicated/coordination/detail/etcd_engine.hpp
+    replicated/coordination/detail/etcd_gateway.hpp replicated/coordination/detail/etcd_text.hpp)
 perdure_part(standby PARTS replicated)
 perdure_part(workflow PARTS replicated retry)
 perdure_part(transaction PARTS replicated)

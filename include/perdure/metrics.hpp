@@ -7,7 +7,7 @@
 // write_metrics for all parts. Except for the detector, it only declares their classes: include the parts that you use as well.
 #include <perdure/detector/metrics.hpp>
 #include <perdure/durable/metrics.hpp>
-#include <perdure/replicated/metrics.hpp>
+#include <perdure/replicated/group/metrics.hpp>
 #include <perdure/retry/metrics.hpp>
 #include <perdure/standby/metrics.hpp>
 #include <perdure/transaction/metrics.hpp>

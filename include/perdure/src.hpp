@@ -88,11 +88,11 @@ template std::shared_ptr<backup_engine> make_backup_engine(any_world const&,
 #endif
 
 #if defined(PERDURE_COMPILE_GROUP)
-#include <perdure/replicated/detail/coordination_core.hpp>
-#include <perdure/replicated/detail/make_client_engine.hpp>
-#include <perdure/replicated/detail/make_group_founding.hpp>
-#include <perdure/replicated/detail/make_peer_engine.hpp>
-#include <perdure/replicated/detail/make_replicated_engine.hpp>
+#include <perdure/replicated/clients/detail/make_client_engine.hpp>
+#include <perdure/replicated/coordination/detail/coordination_core.hpp>
+#include <perdure/replicated/group/detail/make_group_founding.hpp>
+#include <perdure/replicated/group/detail/make_replicated_engine.hpp>
+#include <perdure/replicated/link/detail/make_peer_engine.hpp>
 
 namespace perdure::detail {
 

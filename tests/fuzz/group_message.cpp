@@ -9,9 +9,9 @@
 #include "fuzz/fuzz.hpp"
 #include "replicated/group_examples.hpp"
 #include <perdure/durable/detail/command_forms.hpp>
-#include <perdure/replicated/detail/admin_message.hpp>
-#include <perdure/replicated/detail/client_message.hpp>
-#include <perdure/replicated/detail/group_message.hpp>
+#include <perdure/replicated/clients/detail/client_message.hpp>
+#include <perdure/replicated/group/detail/admin_message.hpp>
+#include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/log_record.hpp>
 #include <perdure/replicated/message_codec.hpp>
 

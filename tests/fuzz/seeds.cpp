@@ -10,7 +10,7 @@
 #include <perdure/bytes/hash.hpp>
 #include <perdure/placement/placement_codec.hpp>
 #include <perdure/placement/placement_map.hpp>
-#include <perdure/replicated/detail/peer_outbox.hpp>
+#include <perdure/replicated/link/detail/peer_outbox.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/format.hpp>
 

@@ -205,7 +205,7 @@ void durable_operations(durable<account, long>& state)
     TRY(state.async_changed(1, token));
 }
 
-// Tries replicated/replicated.hpp replicated/group_member.hpp replicated/found_group.hpp
+// Tries replicated/group/replicated.hpp replicated/group/group_member.hpp replicated/group/found_group.hpp
 void group_operations(asio::io_context& io, replicated<account, long>& state,
                       durable<account, long>& alone)
 {
@@ -218,14 +218,14 @@ void group_operations(asio::io_context& io, replicated<account, long>& state,
     TRY(async_found_group(io, alone, {}, token));
 }
 
-// Tries replicated/client.hpp
+// Tries replicated/clients/client.hpp
 void client_operations(replicated_client<account, long>& client)
 {
     TRY(client.async_execute(1L, token));
     TRY(client.async_query(&account::balance)(token));
 }
 
-// Tries replicated/peer_link.hpp
+// Tries replicated/link/peer_link.hpp
 void link_operations(peer_link& link, std::span<std::byte const> message)
 {
     TRY(link.async_send(2, message, token));
@@ -233,7 +233,7 @@ void link_operations(peer_link& link, std::span<std::byte const> message)
     TRY(link.async_close(token));
 }
 
-// Tries replicated/any_coordination.hpp replicated/coordination_lease.hpp replicated/etcd.hpp
+// Tries replicated/coordination/any_coordination.hpp replicated/coordination/coordination_lease.hpp replicated/coordination/etcd.hpp
 void coordination_operations(etcd& shared, coordination_lease const& lease)
 {
     TRY(shared.async_get("key", token));

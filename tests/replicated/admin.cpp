@@ -6,7 +6,7 @@
 #include "replicated/group_examples.hpp"
 #include "replicated/site.hpp"
 #include "support/catch.hpp"
-#include <perdure/replicated/detail/admin_message.hpp>
+#include <perdure/replicated/group/detail/admin_message.hpp>
 #include <perdure/replicated/peer_link.hpp>
 
 #include <algorithm>

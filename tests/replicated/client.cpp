@@ -5,8 +5,8 @@
 #include "support/hex.hpp"
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/replicated/client.hpp>
-#include <perdure/replicated/detail/client_message.hpp>
-#include <perdure/replicated/detail/member_forms.hpp>
+#include <perdure/replicated/clients/detail/client_message.hpp>
+#include <perdure/replicated/group/detail/member_forms.hpp>
 #include <perdure/replicated/message_codec.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/replicated/detail/damaged_tail.hpp>
+#include <perdure/replicated/group/detail/damaged_tail.hpp>
 
 #include <algorithm>
 #include <array>

@@ -4,7 +4,7 @@
 #include "support/driver_contract.hpp"
 #include "support/seeds.hpp"
 #include <perdure/bytes/codec.hpp>
-#include <perdure/replicated/detail/peer_outbox.hpp>
+#include <perdure/replicated/link/detail/peer_outbox.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/simulation/cluster.hpp>
 

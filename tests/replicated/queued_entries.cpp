@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/replicated/detail/queued_entries.hpp>
+#include <perdure/replicated/group/detail/queued_entries.hpp>
 
 #include <cstdint>
 

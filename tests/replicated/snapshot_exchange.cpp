@@ -4,7 +4,7 @@
 #include "support/catch.hpp"
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
-#include <perdure/replicated/detail/snapshot_exchange.hpp>
+#include <perdure/replicated/group/detail/snapshot_exchange.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>

@@ -3,7 +3,7 @@
 
 #include "support/catch.hpp"
 #include <perdure/durable/versions.hpp>
-#include <perdure/replicated/detail/member_forms.hpp>
+#include <perdure/replicated/group/detail/member_forms.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 

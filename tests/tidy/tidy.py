@@ -68,6 +68,10 @@ def check_includes(path, text):
             runs = {"durable": ["snapshot", "wal"], "replicated": ["durable", "snapshot"], "standby": ["durable"], "transaction": ["durable"], "workflow": ["durable", "replicated"]}
             if other[1] != "world" and relative != "perdure/src.hpp" and other[1] not in runs.get(part, []):
                 breach(path, number, f"{what} is private to the part {other[1]}")
+        folder = re.match(r"perdure/replicated/(\w+)", what)
+        user = re.match(r"perdure/(standby|replicated/\w+(?=/))", relative)
+        if folder and user and not re.match(may_include[user[1]], what.removeprefix("perdure/replicated/")):
+            breach(path, number, f"{user[1]} includes only {may_include[user[1]]} of replicated/")
         if part in pure_parts and re.match(r"boost/(asio|beast)|perdure/(world|error)", what):
             breach(path, number, f"the part {part} includes no {what}")
         if part in ("ring", "bytes", "placement") and what.startswith("boost/"):
@@ -75,6 +79,16 @@ def check_includes(path, text):
 
 
 pure_parts = {"bytes", "ring", "placement", "availability"}
+
+# The layers of replicated/, from the lowest. ballot.hpp declares member_id, and coordination_lease.hpp only an interface.
+may_include = {
+    "replicated/consensus": "consensus/",
+    "replicated/link": "link/|consensus/ballot",
+    "standby": "link/|consensus/ballot|coordination/coordination_lease",
+    "replicated/group": "consensus/|link/|group/|clients/detail/client_service",
+    "replicated/clients": "consensus/|link/|group/|clients/",
+    "replicated/coordination": "consensus/|link/|group/|coordination/",
+}
 
 
 def check_forward(path, text):

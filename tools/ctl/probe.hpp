@@ -6,7 +6,7 @@
 
 #include <perdure/error.hpp>
 #include <perdure/replicated/ballot.hpp>
-#include <perdure/replicated/detail/peer_format.hpp>
+#include <perdure/replicated/link/detail/peer_format.hpp>
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/detail/host_port.hpp>
 

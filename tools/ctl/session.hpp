@@ -6,9 +6,9 @@
 
 #include "arguments.hpp"
 #include "probe.hpp"
-#include <perdure/replicated/detail/admin_message.hpp>
-#include <perdure/replicated/detail/link_share.hpp>
-#include <perdure/replicated/detail/peer_rights.hpp>
+#include <perdure/replicated/group/detail/admin_message.hpp>
+#include <perdure/replicated/group/detail/link_share.hpp>
+#include <perdure/replicated/link/detail/peer_rights.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/tls.hpp>
 

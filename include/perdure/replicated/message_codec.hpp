@@ -4,36 +4,6 @@
 #ifndef PERDURE_REPLICATED_MESSAGE_CODEC_HPP
 #define PERDURE_REPLICATED_MESSAGE_CODEC_HPP
 
-#include <perdure/error.hpp>
-#include <perdure/replicated/entry.hpp>
-#include <perdure/replicated/message.hpp>
-
-#include <cstddef>
-#include <vector>
-
-namespace perdure {
-
-/// Appends the message's bytes to `to`.
-inline void encode_message(message const& m, std::vector<std::byte>& to)
-{
-    detail::encode_with_entries(m, to);
-}
-
-/** Reads a message; its entries share the buffer.
- *
- *  Takes no more memory than the buffer's size warrants.
- *
- *  @param ec  success, unsupported_version or malformed; then the message is empty.
- */
-inline message decode_message(shared_bytes const& bytes, error_code& ec)
-{
-    auto m = detail::decode_with_entries<message>(bytes, ec);
-    if (!ec && (m.kind < message_kind::ask || m.kind > message_kind::hand_over || m.from == 0 ||
-                m.disk == 0))
-        ec = errc::malformed;
-    return ec ? message{} : m;
-}
-
-} // namespace perdure
+#include <perdure/replicated/consensus/message_codec.hpp>
 
 #endif

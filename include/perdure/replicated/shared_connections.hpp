@@ -4,39 +4,6 @@
 #ifndef PERDURE_REPLICATED_SHARED_CONNECTIONS_HPP
 #define PERDURE_REPLICATED_SHARED_CONNECTIONS_HPP
 
-#include <perdure/replicated/peer_link_options.hpp>
-
-#include <memory>
-#include <optional>
-
-namespace perdure {
-
-namespace detail {
-template <class World>
-class link_share;
-}
-
-/** Lets several groups of one process use one port, and one connection to each other process (multi-group, multi-Raft).
- *
- *      auto const one_port = std::make_shared<perdure::shared_connections>();
- *      perdure::replicated<shard, change> first(io, {.directory = "0", .self = 1, .members = all, .group = "0", .connections = one_port});
- *      perdure::replicated<shard, change> second(io, {.directory = "1", .self = 1, .members = all, .group = "1", .connections = one_port});
- *
- *  Each group keeps its log, its leader and its members, and opens and closes when it likes. The port is open while one of them is.
- *
- *  The groups run on one executor and have different names. A process has the same id and address in all of them. The connections have the
- *  `network` options of the group that was constructed first; each open group gets their events. If a group shares its connections, all its members must.
- *
- *  @par Thread safety  Distinct objects: safe. One object: construct and use its groups on their executor.
- */
-class shared_connections {
-    template <class>
-    friend class detail::link_share;
-
-    std::optional<peer_link_options> options_; ///< From the first group on.
-    std::weak_ptr<void> link_;                 ///< A shared_link, while a group is open.
-};
-
-} // namespace perdure
+#include <perdure/replicated/link/shared_connections.hpp>
 
 #endif

@@ -8,7 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
-#include <perdure/replicated/ballot.hpp>
+#include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>

@@ -4,8 +4,8 @@
 #ifndef PERDURE_WORKFLOW_WORK_POOL_HPP
 #define PERDURE_WORKFLOW_WORK_POOL_HPP
 
-#include <perdure/replicated/detail/pool_security.hpp>
-#include <perdure/replicated/peer_link.hpp>
+#include <perdure/replicated/link/detail/pool_security.hpp>
+#include <perdure/replicated/link/peer_link.hpp>
 #include <perdure/workflow/detail/task_board.hpp>
 #include <perdure/workflow/steps.hpp>
 #include <perdure/world/detail/ask.hpp>

@@ -7,7 +7,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/manifest.hpp>
-#include <perdure/replicated/peer_link.hpp>
+#include <perdure/replicated/link/peer_link.hpp>
 #include <perdure/standby/detail/guards.hpp>
 #include <perdure/standby/detail/primary_core.hpp>
 #include <perdure/standby/detail/primary_engine.hpp>

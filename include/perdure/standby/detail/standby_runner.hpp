@@ -9,7 +9,7 @@
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
-#include <perdure/replicated/peer_link.hpp>
+#include <perdure/replicated/link/peer_link.hpp>
 #include <perdure/standby/detail/damaged_log.hpp>
 #include <perdure/standby/detail/standby_core.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>

@@ -7,7 +7,7 @@
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
-#include <perdure/replicated/detail/replicated_engine.hpp>
+#include <perdure/replicated/group/detail/replicated_engine.hpp>
 #include <perdure/workflow/detail/workflow_state.hpp>
 #include <perdure/workflow/journal.hpp>
 #include <perdure/workflow/options.hpp>

@@ -4,8 +4,8 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_MAKE_GROUP_WORKFLOW_ENGINE_HPP
 #define PERDURE_WORKFLOW_DETAIL_MAKE_GROUP_WORKFLOW_ENGINE_HPP
 
-#include <perdure/replicated/detail/make_replicated_engine.hpp>
-#include <perdure/replicated/options.hpp>
+#include <perdure/replicated/group/detail/make_replicated_engine.hpp>
+#include <perdure/replicated/group/options.hpp>
 #include <perdure/workflow/detail/journal_store.hpp>
 #include <perdure/workflow/detail/workflow_driver.hpp>
 

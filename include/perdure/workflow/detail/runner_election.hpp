@@ -4,7 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_RUNNER_ELECTION_HPP
 #define PERDURE_WORKFLOW_DETAIL_RUNNER_ELECTION_HPP
 
-#include <perdure/replicated/status.hpp>
+#include <perdure/replicated/group/status.hpp>
 #include <perdure/time.hpp>
 #include <perdure/workflow/journal.hpp>
 

@@ -1,0 +1,47 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_ENGINE_HPP
+#define PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_ENGINE_HPP
+
+#include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/record.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/clients/client_options.hpp>
+#include <perdure/replicated/link/peer_link_event.hpp>
+#include <perdure/world/detail/waiter.hpp>
+
+#include <boost/asio/any_io_executor.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <vector>
+
+namespace perdure::detail {
+
+/// The engine of basic_replicated_client, whose functions document these.
+class client_engine {
+public:
+    /// Gets the result's bytes. Must not throw.
+    using answer_function = std::function<void(error_code, std::span<std::byte const>)>;
+
+    virtual ~client_engine() = default;
+    virtual asio::any_io_executor const& executor() const noexcept = 0;
+    /// As that of state_engine.
+    virtual void execute(waiting_operation&, any_command&, client_command const* from) = 0;
+    virtual void query(std::uint32_t number, std::vector<std::byte> arguments, answer_function) = 0;
+    virtual std::vector<peer_link_status> status() const = 0;
+    virtual void abandon() = 0;
+};
+
+/// Of the types, only those about commands are used. @throws std::invalid_argument naming field, value and rule.
+template <class World>
+std::shared_ptr<client_engine> make_client_engine(World const&, replicated_client_options&,
+                                                  durable_types const&);
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,126 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_MESSAGE_HPP
+#define PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_MESSAGE_HPP
+
+#include <perdure/bytes/codec.hpp>
+#include <perdure/detail/fields.hpp>
+#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/link/peer_link_options.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+// The messages between a client and a member, as docs/formats/replicated.md describes them.
+// Decoding starts after the first byte.
+
+namespace perdure::detail::client_message {
+
+using group_message::kind;
+
+/// Whether a client may send it.
+constexpr bool is_from_client(kind k) noexcept
+{
+    return k == kind::hello || k == kind::command || k == kind::query;
+}
+
+/// Identifies a configuration. Both fields are 0 while a member belongs to no group.
+struct configuration_id {
+    std::uint64_t group = 0;
+    std::uint64_t index = 0;
+};
+/// The answer to `hello`: this member serves clients. It is sent again when the members change.
+struct welcome {
+    member_id leader = 0;
+    std::vector<member_address> members{};
+    command_forms forms{}; ///< The schema versions that its program reads.
+    std::optional<configuration_id> configuration{}; ///< Members of perdure 0.3 send none.
+};
+/// A command or a query. The client has chosen its number.
+struct request {
+    kind what = kind::command;
+    std::uint64_t number = 0;
+    std::string_view state{};           ///< Of a query.
+    std::uint32_t query = 0;            ///< See listed_queries.hpp.
+    std::span<std::byte const> bytes{}; ///< The command's record, or the query's arguments.
+
+    static void fields(auto& io, auto& r)
+    {
+        io(r.number);
+        if (r.what == kind::query)
+            io(r.state, r.query);
+        io(r.bytes);
+    }
+};
+struct answer {
+    std::uint64_t number = 0;
+    member_id leader = 0;
+    error_code ec{}; ///< None, or one of perdure's.
+    std::span<std::byte const> result{};
+};
+
+inline std::vector<std::byte> encode(welcome const& w)
+{
+    auto bytes =
+        encode_fields(kind::welcome, w.leader, static_cast<std::uint32_t>(w.members.size()));
+    byte_writer out(bytes);
+    for (auto const& m : w.members)
+        field_writer<byte_writer>{out}(m.id, m.address);
+    out.sized_bytes(detail::encode(w.forms));
+    if (w.configuration)
+        field_writer<byte_writer>{out}(w.configuration->group, w.configuration->index);
+    return bytes;
+}
+inline std::optional<welcome> decode_welcome(std::span<std::byte const> bytes)
+{
+    byte_reader in(bytes);
+    welcome w{.leader = in.u32()};
+    for (auto count = in.u32(); count != 0 && in.ok(); --count) {
+        auto const id = in.u32();
+        w.members.push_back({id, std::string(in.sized_text(255))});
+    }
+    auto forms = decode_command_forms(in.sized_bytes(in.remaining()));
+    if (in.remaining() != 0)
+        w.configuration = configuration_id{.group = in.u64(), .index = in.u64()};
+    if (!in.ok() || !forms)
+        return std::nullopt;
+    w.forms = std::move(*forms);
+    return w;
+}
+
+inline std::vector<std::byte> encode(request const& r)
+{
+    return encode_fields(r.what, r);
+}
+inline std::optional<request> decode_request(kind what, std::span<std::byte const> bytes)
+{
+    return decode_fields(bytes, request{.what = what});
+}
+
+inline std::vector<std::byte> encode(answer const& a)
+{
+    return encode_fields(kind::answer, a.number, a.leader, static_cast<std::uint16_t>(a.ec.value()),
+                         a.result);
+}
+inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
+{
+    byte_reader in(bytes);
+    answer a{.number = in.u64(), .leader = in.u32()};
+    if (auto const error = in.u16(); error != 0)
+        a.ec = error_code(error, category());
+    a.result = in.bytes(in.remaining());
+    return in.ok() ? std::optional(a) : std::nullopt;
+}
+
+} // namespace perdure::detail::client_message
+
+#endif

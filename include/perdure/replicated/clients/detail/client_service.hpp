@@ -1,0 +1,224 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_SERVICE_HPP
+#define PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_SERVICE_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/durable/detail/thrown.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/clients/detail/client_message.hpp>
+#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/detail/member_forms.hpp>
+#include <perdure/replicated/link/detail/peer_engine.hpp>
+#include <perdure/snapshot/codec.hpp>
+#include <perdure/world/detail/waiter.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <exception>
+#include <map>
+#include <memory>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* A member's side of its clients: see basic_replicated_client.
+ *
+ * It decodes a command with the member's own program, and executes it like a local one. So the log
+ * never contains a client's bytes.
+ *
+ * Invariants:
+ * 1. A client is in `unsent_` only while refusals wait for it, at most unsent_max.
+ * 2. A client that has said hello was sent the present members, or is in `unwelcomed_`.
+ */
+template <class World>
+class client_service : public std::enable_shared_from_this<client_service<World>> {
+public:
+    client_service(World world, std::weak_ptr<state_engine> state,
+                   std::shared_ptr<replica const> consensus, std::shared_ptr<peer_engine> peers)
+        : world_(std::move(world)),
+          state_(std::move(state)),
+          replica_(std::move(consensus)),
+          peers_(std::move(peers))
+    {
+    }
+
+    /// @param what  hello, command or query
+    void received(member_id client, client_message::kind what, std::span<std::byte const> bytes)
+    {
+        auto const state = state_.lock();
+        if (!state)
+            return;
+        if (what == client_message::kind::hello)
+            return welcome(client);
+        if (auto const r = client_message::decode_request(what, bytes))
+            what == client_message::kind::query ? query(client, *r, *state)
+                                                : execute(client, *r, *state);
+    }
+
+    /// Sends the new configuration to all clients. Otherwise an idle client would lose the group
+    /// once all members that it knows have moved or left.
+    void members_changed()
+    {
+        for (auto const client : clients_)
+            welcome(client);
+    }
+
+    /// The connection may have room for messages that it did not take before.
+    void written(member_id client)
+    {
+        if (unwelcomed_.erase(client) != 0)
+            welcome(client);
+        auto const at = unsent_.find(client);
+        if (at == unsent_.end())
+            return;
+        auto& all = at->second;
+        BOOST_ASSERT(!all.empty() && all.size() <= unsent_max);
+        while (!all.empty() && peers_->send(client, 0, all.front()) != errc::overloaded)
+            all.pop_front();
+        if (all.empty())
+            unsent_.erase(at);
+    }
+    /// The client asks again.
+    void disconnected(member_id client)
+    {
+        clients_.erase(client);
+        unwelcomed_.erase(client);
+        unsent_.erase(client);
+    }
+
+private:
+    /// The most calls that a client can have in flight; see
+    /// replicated_client_options::under_way_max.
+    static constexpr std::size_t unsent_max = 4096;
+
+    void welcome(member_id client)
+    {
+        auto const state = state_.lock();
+        if (!state)
+            return;
+        auto const& known = replica_->members();
+        client_message::welcome w{.leader = replica_->leader(world_.now_with_suspend()),
+                                  .forms = forms_in(state->types()),
+                                  .configuration = {{known.group, known.index}}};
+        for (auto const& m : known.members)
+            w.members.push_back({m.id, m.address});
+        clients_.insert(client);
+        if (peers_->send(client, 0, client_message::encode(w)) == errc::overloaded)
+            unwelcomed_.insert(client);
+    }
+
+    /// Null for the first state, and for one that this program does not have.
+    static named_types const* named(state_engine const& state, std::string_view name)
+    {
+        auto const& all = *state.types().beside;
+        auto const at = all.find(std::string(name));
+        return at == all.end() ? nullptr : &*at;
+    }
+
+    void execute(member_id client, client_message::request const& r, state_engine& state)
+    {
+        struct given {
+            std::unique_ptr<any_command> command;
+            std::string key;
+        };
+        auto record = decode_durable_record(r.bytes);
+        if (!record || (!record->from && record->key.text.empty())) // Clients repeat commands.
+            return answer(client, r, errc::cannot_decode);
+        auto const* const type = named(state, record->state);
+        auto const g = std::make_shared<given>();
+        g->command.reset((type ? type->second : state.types()).new_command());
+        g->command->state = type;
+        char const* reason = "";
+        error_code ec;
+        decode_command(state.types(), *g->command, r.bytes, *record, reason, ec);
+        if (ec)
+            return answer(client, r, ec);
+        g->command->key.text = g->key = record->key.text;
+        auto done = [self = this->shared_from_this(), client, g,
+                     r = client_message::request{r.what, r.number}](error_code aborted) {
+            memory_sink result;
+            error_code why = aborted ? aborted : g->command->outcome(), lost;
+            if (!why)
+                translate_encode([&] { g->command->save_result(result); }, lost);
+            self->answer(client, r, lost ? errc::result_forgotten : why, result.bytes());
+        };
+        state.execute(make_arriving<>(std::move(done), state.executor()), *g->command,
+                      record->from ? &*record->from : nullptr);
+    }
+
+    void query(member_id client, client_message::request const& r, state_engine& state)
+    {
+        auto const* const type = named(state, r.state);
+        auto const function = (type ? type->second : state.types()).query;
+        if (!function || (!type && !r.state.empty()))
+            return answer(client, r, errc::unsupported_version);
+        state.when_current(
+            [self = this->shared_from_this(), &state, type, function, client,
+             r = client_message::request{r.what, r.number, {}, r.query},
+             arguments = std::vector(r.bytes.begin(), r.bytes.end())](error_code ec) {
+                memory_source in(arguments);
+                memory_sink result;
+                try {
+                    if (!ec && !function(type ? state.beside(type->first) : state.state(), r.query,
+                                         in, result))
+                        ec = errc::unsupported_version;
+                } catch (...) {
+                    ec = code_of(std::current_exception(), errc::query_threw);
+                }
+                self->answer(client, r, ec, result.bytes());
+            });
+    }
+
+    void answer(member_id client, client_message::request const& r, error_code ec,
+                std::span<std::byte const> result = {})
+    {
+        bool const is_query = r.what == client_message::kind::query;
+        if (ec == asio::error::operation_aborted)
+            ec = errc::timed_out;
+        else if (ec &&
+                 ec.category() != category()) // Its number means something else on another machine.
+            ec = is_query ? errc::query_threw : errc::apply_threw;
+        client_message::answer a{r.number, replica_->leader(world_.now_with_suspend()), ec};
+        if (!ec)
+            a.result = result;
+        auto const unsent = peers_->send(client, 0, client_message::encode(a));
+        if (unsent == errc::too_large)
+            a.ec = is_query ? errc::too_large : errc::result_forgotten;
+        else if (unsent ==
+                 errc::overloaded) // A client does not ask us again until we have answered.
+            a.ec = is_query ? errc::overloaded : errc::timed_out;
+        else
+            return; // If it is lost with the connection, the client asks again.
+        a.result = {};
+        auto& refusals = unsent_[client];
+        if (refusals.size() == unsent_max)
+            refusals.pop_front();
+        refusals.push_back(client_message::encode(a));
+        written(client);
+    }
+
+    World world_;
+    std::weak_ptr<state_engine> state_;
+    std::shared_ptr<replica const> replica_;
+    std::shared_ptr<peer_engine> peers_;
+    std::set<member_id> clients_;    ///< The connected clients that have said hello.
+    std::set<member_id> unwelcomed_; ///< Clients whose welcome waits for room in their connection.
+    /// Refusals that wait for room in their connection, by client.
+    std::map<member_id, std::deque<std::vector<std::byte>>> unsent_;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,175 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CONSENSUS_CONFIGURATION_HPP
+#define PERDURE_REPLICATED_CONSENSUS_CONFIGURATION_HPP
+
+#include <perdure/bytes/codec.hpp>
+#include <perdure/detail/fields.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/entry.hpp>
+#include <perdure/replicated/consensus/quorum.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+namespace perdure {
+
+/// A member's role in the group.
+enum class member_role : std::uint8_t {
+    voter = 1,    ///< It counts for quorums, and may lead.
+    joining = 2,  ///< It has no vote until it has caught up. Then it becomes a voter automatically.
+    observer = 3, ///< It receives all chosen entries, and never votes.
+};
+
+/// A member as the group knows it. With a new disk it counts as a different member, because the new
+/// disk lacks the old one's promises.
+struct configured_member {
+    /// The member's id.
+    member_id id = 0;
+    std::uint64_t disk = 0; ///< Its disk's id. 0: the first disk that appears with this id.
+    /// Whether it has a vote.
+    member_role role = member_role::voter;
+    std::string address{}; ///< For the driver; at most 255 bytes.
+
+    /// Lists the stored fields in order; see detail/fields.hpp.
+    static void fields(auto& io, auto& m) { io(m.id, m.disk, m.role); }
+    friend bool operator==(configured_member const&, configured_member const&) = default;
+};
+
+/// The members of a group, from one entry of the log until the next configuration.
+struct configuration {
+    std::uint64_t group = 0;                  ///< Identifies the group, from its founding on.
+    log_index index = 0;                      ///< The index of its own entry; 0: there is none yet.
+    quorum_sizes sizes{};                     ///< 0 stands for majorities.
+    std::vector<configured_member> members{}; ///< In ascending order of ids.
+
+    /// Null if there is no such member.
+    configured_member const* find(member_id id) const
+    {
+        auto const at = std::find_if(members.begin(), members.end(),
+                                     [id](configured_member const& m) { return m.id == id; });
+        return at == members.end() ? nullptr : &*at;
+    }
+    /// Null if there is no such member with this disk.
+    configured_member const* find(member_id id, std::uint64_t disk) const
+    {
+        auto const* const m = find(id);
+        return m && m->disk == disk ? m : nullptr;
+    }
+    configured_member* find(member_id id)
+    {
+        return const_cast<configured_member*>(static_cast<configuration const&>(*this).find(id));
+    }
+    /// The ids of those that vote, ascending.
+    std::vector<member_id> voters() const
+    {
+        std::vector<member_id> ids;
+        for (auto const& m : members)
+            if (m.role == member_role::voter)
+                ids.push_back(m.id);
+        return ids;
+    }
+
+    friend bool operator==(configuration const&, configuration const&) = default;
+};
+
+namespace detail {
+
+/// The number of voters for whose ids `counts` is true.
+template <class Predicate>
+std::size_t count_voters(configuration const& c, Predicate counts)
+{
+    return static_cast<std::size_t>(
+        std::ranges::count_if(c.members, [&](configured_member const& m) {
+            return m.role == member_role::voter && counts(m.id);
+        }));
+}
+
+/// Whether those voters are more than half of all voters.
+template <class Predicate>
+bool is_majority(configuration const& c, Predicate counts)
+{
+    return 2 * count_voters(c, counts) > count_voters(c, [](member_id) { return true; });
+}
+
+/// Whether those voters are enough both to elect a leader and to commit.
+template <class Predicate>
+bool is_quorum(configuration const& c, Predicate counts)
+{
+    auto const [promises, acceptances] = quorum_system(c.voters(), c.sizes).sizes();
+    return count_voters(c, counts) >= (std::max)(promises, acceptances);
+}
+
+} // namespace detail
+
+/** Whether `after` may follow `before`: every promise quorum of either intersects every acceptance
+ *  quorum of the other. A member that knows only one of them then still finds all entries that were
+ *  chosen under both.
+ *
+ *  With majorities, this holds if one voter is added or removed. A voter with a new disk is a
+ *  different voter.
+ */
+inline bool may_follow(configuration const& before, configuration const& after)
+try {
+    quorum_system const a(before.voters(), before.sizes), b(after.voters(), after.sizes);
+    auto all = a.members();
+    for (auto const id : b.members())
+        if (!all.insert(id) && before.find(id)->disk != after.find(id)->disk)
+            return false;
+    return a.sizes().promises + b.sizes().acceptances > all.size() &&
+           b.sizes().promises + a.sizes().acceptances > all.size();
+} catch (std::invalid_argument const&) { // No voter is left, or the sizes do not fit.
+    return false;
+}
+
+/* Its bytes: 8 group, 8 index, 4 promises, 4 acceptances, 4 number of members, and of each: the fields
+ * (detail/fields.hpp), 4 size of the address, and the address.
+ */
+/// The bytes of a configuration's entry.
+inline std::vector<std::byte> encode(configuration const& c)
+{
+    std::vector<std::byte> bytes;
+    byte_writer out(bytes);
+    out.u64(c.group);
+    out.u64(c.index);
+    out.u32(static_cast<std::uint32_t>(c.sizes.promises));
+    out.u32(static_cast<std::uint32_t>(c.sizes.acceptances));
+    out.u32(static_cast<std::uint32_t>(c.members.size()));
+    for (auto const& m : c.members) {
+        detail::put_fields(out, m);
+        out.sized_text(m.address);
+    }
+    return bytes;
+}
+
+/// Reads a configuration. @param ec success, or malformed: no group could work under it.
+inline configuration decode_configuration(std::span<std::byte const> bytes, error_code& ec)
+{
+    byte_reader in(bytes);
+    configuration c;
+    c.group = in.u64();
+    c.index = in.u64();
+    c.sizes.promises = in.u32();
+    c.sizes.acceptances = in.u32();
+    bool valid = true;
+    for (auto count = in.u32(); count != 0 && in.ok(); --count) {
+        auto const before = c.members.empty() ? 0 : c.members.back().id;
+        c.members.push_back(detail::get_fields<configured_member>(in));
+        auto& m = c.members.back();
+        m.address = in.sized_text(255);
+        valid &= m.id > before && m.role >= member_role::voter && m.role <= member_role::observer;
+    }
+    ec = in.ok() && valid && may_follow(c, c) ? error_code() : errc::malformed;
+    return ec ? configuration{} : c;
+}
+
+} // namespace perdure
+
+#endif

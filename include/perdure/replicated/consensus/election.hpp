@@ -1,0 +1,134 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CONSENSUS_ELECTION_HPP
+#define PERDURE_REPLICATED_CONSENSUS_ELECTION_HPP
+
+#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/time.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+namespace perdure {
+
+/** The election timer: decides when a member may campaign.
+ *
+ *  A member holds back while any member knows of a leader that is in touch with a quorum. Hearing
+ *  the leader is not the test. So members pass on the highest leader that they know, and when it
+ *  was last certainly in touch with a quorum. If a leader is cut off from the quorum in either
+ *  direction, all members forget it an election timeout later. A leader that only some members can
+ *  reach stays. If enough members report that they cannot reach it, the election starts without
+ *  that wait.
+ *
+ *  @par Source         The idea that being connected to a quorum decides, and not being heard, is
+ *                      that of Ng, Haridi and Carbone, "Omni-Paxos: Breaking the barriers of
+ *                      partial connectivity", EuroSys 2023.
+ *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
+ */
+class election {
+public:
+    /// `random` seeds the jitter, which decides which candidate waits longer.
+    election(std::chrono::nanoseconds timeout, std::uint64_t random)
+        : timeout_(timeout), random_(random | 1)
+    {
+        draw();
+    }
+
+    /// The leader with this ballot was in touch with a quorum at `when`, or began to try for one.
+    void seen(ballot leader, time_point when)
+    {
+        if (leader < leader_ || (leader == leader_ && when <= seen_))
+            return;
+        if (leader != leader_) {
+            draw();
+            not_missed();
+        }
+        leader_ = leader;
+        seen_ = when;
+    }
+
+    /** Reports that the leader has lost its quorum, because too many members cannot reach it.
+     *
+     *  @param turn  How many others try first. Each has some time for that, so that no two disturb
+     *               each other.
+     */
+    void missed(time_point now, std::size_t turn)
+    {
+        if (missed_ <= seen_)
+            missed_ = now;
+        turn_ = turn;
+    }
+
+    /// Withdraws missed(): the leader may be in touch with a quorum after all.
+    void not_missed() { missed_ = (time_point::min)(); }
+
+    /// The ballot of the last leader that is known; the default if there was none.
+    ballot leader() const { return leader_; }
+    /// When that leader was certainly in touch with a quorum.
+    time_point last_seen() const { return seen_; }
+    /// Whether there is a leader, as far as any member knows.
+    bool led(time_point now) const { return leader_ && missed_ <= seen_ && now < seen_ + timeout_; }
+    /// The time from which this member may campaign.
+    time_point due() const
+    {
+        auto const silent = seen_ + timeout_ + wait_;
+        if (missed_ <= seen_)
+            return silent;
+        return (std::min)(silent, missed_ + timeout_ / 8 * static_cast<std::int64_t>(turn_));
+    }
+
+    /// Grants a read lease. Until `until`, only the leader with ballot `to` may get a promise, so
+    /// that it can answer reads alone. A default ballot means that the holder is no longer known.
+    /// A late request of an earlier leader has no effect.
+    void lease(ballot to, time_point until)
+    {
+        if (to && to < leased_to_)
+            return;
+        leased_to_ = to;
+        leased_until_ = until;
+    }
+    /// The time from which a promise to `who` breaks no lease. `agreed` is the ballot whose leader
+    /// gave up its lease for that member, or the default.
+    time_point free_at(member_id who, ballot agreed) const
+    {
+        return who == leased_to_.member || (agreed && agreed == leased_to_) ? (time_point::min)()
+                                                                            : leased_until_;
+    }
+
+    // -- for programs written for 0.2
+
+    /// Grants the lease to a leader, whatever its ballot.
+    void lease(member_id to, time_point until)
+    {
+        leased_to_ = {1, to};
+        leased_until_ = until;
+    }
+    /// Whether free_at() has come.
+    bool free_for(member_id who, time_point now) const { return now >= free_at(who, {}); }
+
+private:
+    void draw()
+    {
+        random_ ^= random_ << 13; // xorshift
+        random_ ^= random_ >> 7;
+        random_ ^= random_ << 17;
+        wait_ = timeout_ / 2 / 1024 * static_cast<std::int64_t>(random_ >> 54);
+    }
+
+    std::chrono::nanoseconds timeout_;
+    std::uint64_t random_;
+    ballot leader_{};
+    time_point seen_ = (time_point::min)();
+    std::chrono::nanoseconds wait_{0};
+    time_point missed_ = (time_point::min)();
+    std::size_t turn_ = 0;
+    ballot leased_to_{};
+    time_point leased_until_ = (time_point::min)();
+};
+
+} // namespace perdure
+
+#endif

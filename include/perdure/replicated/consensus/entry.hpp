@@ -1,0 +1,163 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CONSENSUS_ENTRY_HPP
+#define PERDURE_REPLICATED_CONSENSUS_ENTRY_HPP
+
+#include <perdure/bytes/codec.hpp>
+#include <perdure/detail/fields.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/consensus/ballot.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <utility>
+#include <vector>
+
+namespace perdure {
+
+/// The number of an entry of a replicated log, from 1: the same on every member.
+using log_index = std::uint64_t;
+
+/// Immutable bytes with shared ownership.
+/// @par Thread safety  As std::shared_ptr's.
+class shared_bytes {
+public:
+    shared_bytes() = default;
+    /// Takes a buffer over.
+    explicit shared_bytes(std::vector<std::byte> bytes)
+    {
+        auto const owner = std::make_shared<std::vector<std::byte> const>(std::move(bytes));
+        data_ = {owner, owner->data()};
+        size_ = owner->size();
+    }
+    /// A copy, in one allocation.
+    static shared_bytes copy(std::span<std::byte const> bytes)
+    {
+        shared_bytes made;
+        if (!bytes.empty()) {
+            std::shared_ptr<std::byte[]> const owner(new std::byte[bytes.size()]);
+            std::copy(bytes.begin(), bytes.end(), owner.get());
+            made.data_ = {owner, owner.get()};
+            made.size_ = bytes.size();
+        }
+        return made;
+    }
+    /// A part of these bytes, which keeps all of them. Precondition: it lies inside.
+    shared_bytes part(std::span<std::byte const> inside) const
+    {
+        shared_bytes made;
+        made.data_ = {data_, inside.data()};
+        made.size_ = inside.size();
+        return made;
+    }
+
+    /// The bytes; valid while any copy holds them.
+    std::span<std::byte const> view() const noexcept { return {data_.get(), size_}; }
+    std::size_t size() const noexcept { return size_; }
+
+private:
+    std::shared_ptr<std::byte const> data_;
+    std::size_t size_ = 0;
+};
+
+/// The kind of a log_entry.
+enum class entry_kind : std::uint8_t {
+    lost = 0, ///< The disk has lost this entry. This kind is neither stored nor sent.
+    command = 1,
+    configuration = 2, ///< The group's members from the next entry on.
+};
+
+/// The origin and sequence number of a command, so that a command that is sent twice takes effect
+/// once.
+struct command_source {
+    std::uint64_t disk = 0;   ///< The disk of the submitting member; see configured_member.
+    std::uint64_t number = 0; ///< Counts from 1 after each start of the member's process.
+    std::uint32_t boot = 0;   ///< Counts the starts of that process, from 1.
+
+    friend bool operator==(command_source const&, command_source const&) = default;
+};
+
+/** One entry of a replicated log.
+ *
+ *  Two entries with the same index and ballot are equal, and so are all entries before them. A
+ *  ballot belongs to one leader, which proposes one entry for each index.
+ */
+struct log_entry {
+    ballot proposed{}; ///< The ballot at which it was first proposed.
+    /// A command or a configuration.
+    entry_kind kind = entry_kind::command;
+    /// The origin, if it is a command.
+    command_source from{};
+    /// The command, or the encoded configuration.
+    shared_bytes bytes{};
+
+    /// Lists the stored and sent fields in order; see detail/fields.hpp.
+    static void fields(auto& io, auto& e)
+    {
+        io(e.kind, e.proposed, e.from.disk, e.from.boot, e.from.number);
+    }
+};
+
+namespace detail {
+
+// The size of an entry in messages and records, without its bytes.
+inline constexpr std::size_t entry_overhead = 2 + 33 + 4;
+
+/* Messages and records are a struct and its entries:
+ *
+ *     1 major version (1), 1 minor version (0), the struct's fields (detail/fields.hpp),
+ *     4 number of entries, and of each: its fields, 4 size of its bytes, and the bytes
+ */
+template <class T>
+void encode_with_entries(T const& value, std::vector<std::byte>& to)
+{
+    auto size = to.size() + 200;
+    for (auto const& e : value.entries)
+        size += entry_overhead + e.bytes.size();
+    to.reserve(size);
+    byte_writer out(to);
+    out.u8(1);
+    out.u8(0);
+    put_fields(out, value);
+    out.u32(static_cast<std::uint32_t>(value.entries.size()));
+    for (auto const& e : value.entries) {
+        put_fields(out, e);
+        out.sized_bytes(e.bytes.view());
+    }
+}
+
+/// The entries' bytes are parts of `whole`. @param ec  success, unsupported_version or malformed.
+template <class T>
+T decode_with_entries(shared_bytes const& whole, error_code& ec)
+{
+    byte_reader in(whole.view());
+    auto const major = in.u8();
+    in.u8();
+    ec = in.ok() && major != 1 ? errc::unsupported_version : errc::malformed;
+    auto value = get_fields<T>(in);
+    std::size_t const count = in.u32();
+    if (major != 1 || count > in.remaining() / entry_overhead)
+        return {};
+    value.entries.reserve(count);
+    for (std::size_t i = 0; i != count; ++i) {
+        value.entries.push_back(get_fields<log_entry>(in));
+        auto& e = value.entries.back();
+        e.bytes = whole.part(in.sized_bytes(in.remaining()));
+        if (e.kind != entry_kind::command && e.kind != entry_kind::configuration)
+            return {};
+    }
+    if (!in.finished())
+        return {};
+    ec = {};
+    return value;
+}
+
+} // namespace detail
+
+} // namespace perdure
+
+#endif

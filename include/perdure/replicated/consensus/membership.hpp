@@ -1,0 +1,118 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CONSENSUS_MEMBERSHIP_HPP
+#define PERDURE_REPLICATED_CONSENSUS_MEMBERSHIP_HPP
+
+#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/entry.hpp>
+#include <perdure/replicated/consensus/leadership.hpp>
+#include <perdure/replicated/consensus/pulse.hpp>
+#include <perdure/time.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+// Computes a group's next configuration. The caller checks that it may follow the present one, and
+// gets it chosen.
+
+namespace perdure {
+
+/** Bootstraps a group. All first members must be up, and none may ever have belonged to a group.
+ *  The member with the lowest id does it.
+ *
+ *  @param first  ids, addresses and sizes.
+ *  @param since  a member that has not answered since this time counts as down.
+ *  @returns      the first configuration; without an index if it is not the time, or not this
+ *                member's turn.
+ */
+inline configuration founded(configuration first, member_id self, std::uint64_t disk,
+                             pulse const& others, time_point since)
+{
+    first.group = disk;
+    for (auto& m : first.members) {
+        m.role = member_role::voter;
+        m.disk = disk;
+        if (m.id < self)
+            return first;
+        if (m.id == self)
+            continue;
+        auto const* const r = others.find(m.id);
+        if (!r || r->asked < since || r->group != 0 || r->length != 0)
+            return first;
+        m.disk = r->disk;
+    }
+    first.index = 1;
+    return first;
+}
+
+/// Adds a member, which gets its vote when it has caught up. For an existing member, changes its
+/// address or role.
+inline configuration with_member(configuration c, member_id id, std::string address,
+                                 member_role role)
+{
+    auto* m = c.find(id);
+    if (!m) {
+        auto const at =
+            std::find_if(c.members.begin(), c.members.end(),
+                         [id](configured_member const& other) { return other.id > id; });
+        m = &*c.members.insert(at,
+                               {.id = id, .disk = 0, .role = member_role::joining, .address = {}});
+    }
+    if (role != member_role::voter)
+        m->role = role;
+    else if (m->role == member_role::observer)
+        m->role = member_role::joining;
+    m->address = std::move(address);
+    return c;
+}
+
+/// Removes a member.
+inline configuration without_member(configuration c, member_id id)
+{
+    std::erase_if(c.members, [id](configured_member const& m) { return m.id == id; });
+    return c;
+}
+
+/** The next step towards a configuration that lists every member's present disk, and gives joining
+ *  members their votes.
+ *
+ *  A member with a new disk replaces its old entry and joins anew, once the old disk has been
+ *  silent for four times `timeout`. A member that has caught up gets its vote.
+ *
+ *  @param chosen  the entries that count as caught up. Under load, a member with a slower disk
+ *                 never has the latest commit index, so pass that of a moment ago.
+ *  @returns       the same members if there is nothing to do.
+ */
+inline configuration tended(configuration const& c, leadership const& lead, log_index chosen,
+                            pulse const& others, time_point now, std::chrono::nanoseconds timeout)
+{
+    for (auto const& m : c.members) {
+        auto next = c;
+        auto& changed = *next.find(m.id);
+        auto const* const r = others.find(m.id);
+        auto const* const f = lead.find(m.id, m.disk);
+        if (r && r->disk != m.disk && r->asked >= now - timeout &&
+            (m.disk == 0 || r->known < now - 4 * timeout)) {
+            changed.disk = r->disk;
+            if (m.role == member_role::voter)
+                changed.role = member_role::joining;
+            return next;
+        }
+        bool const has_all =
+            m.id == lead.attempt().member || (f && f->synced && f->through >= chosen);
+        if (m.role == member_role::joining && has_all) {
+            changed.role = member_role::voter;
+            return next;
+        }
+    }
+    return c;
+}
+
+} // namespace perdure
+
+#endif

@@ -1,0 +1,162 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CONSENSUS_OUTBOX_HPP
+#define PERDURE_REPLICATED_CONSENSUS_OUTBOX_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/entry.hpp>
+#include <perdure/replicated/consensus/log.hpp>
+#include <perdure/replicated/consensus/message.hpp>
+#include <perdure/replicated/consensus/on_disk.hpp>
+#include <perdure/replicated/consensus/replica_effects.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <utility>
+
+namespace perdure {
+
+/** Collects a member's outgoing messages and records. A message that reports a change of the log
+ *  waits until that change is on disk.
+ *
+ *  Invariants:
+ *  1. The promise and the commit index only grow from one change to the next.
+ *  2. Held messages wait in the order of their changes, and each of those gets written.
+ *  3. No prepare, promise or acceptance leaves before its ballot is on disk.
+ *
+ *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
+ */
+class outbox {
+public:
+    /// For the member with this id.
+    explicit outbox(member_id self) : self_(self) {}
+
+    /// The sender of these messages.
+    member_id self() const { return self_; }
+    /// Messages name this group from now on.
+    void join(std::uint64_t group) { group_ = group; }
+
+    /// Makes a message with the sender's identity and the state of its log.
+    message make(message_kind kind, replicated_log const& log) const
+    {
+        message m;
+        m.kind = kind;
+        m.from = self_;
+        m.disk = log.disk();
+        m.group = group_;
+        m.attempt = log.promised();
+        m.length = log.length();
+        m.chosen = log.chosen();
+        m.leader = log.proposed(log.chosen());
+        return m;
+    }
+
+    /// Sends a message at once. It must report no change that is not on disk.
+    void send(member_id to, message m) { next_.messages.push_back({to, std::move(m)}); }
+    /// Sends a message once the log's present contents are on disk.
+    void send_stored(member_id to, message m, replicated_log const& log)
+    {
+        held_.emplace_back(outgoing_message{to, std::move(m)}, change_ + (log.changed() ? 1 : 0));
+        BOOST_ASSERT(held_.front().change() <= held_.back().change());
+    }
+
+    /// Keeps the member from sending and receiving until the log, as of the end of this step, is on
+    /// disk.
+    void be_silent() { silent_until_ = change_ + 1; }
+    /// Whether the member must stay silent, because this start of the process is not on disk yet.
+    bool silent() const { return !written_.covers(silent_until_); }
+
+    /// Reports that changes have reached the disk.
+    void stored(on_disk written)
+    {
+        written_ = written;
+        for (; !saves_.empty() && written.covers(saves_.front().change); saves_.pop_front())
+            last_ = saves_.front();
+    }
+    /// The highest promised ballot that is on disk.
+    ballot stored_promise() const { return last_.promised; }
+    /// The commit index that is on disk.
+    log_index stored_chosen() const { return last_.chosen; }
+    /// The count of starts that is on disk; see replicated_log::boot.
+    std::uint32_t stored_boot() const { return last_.boot; }
+    /// How much of the log that was accepted at this ballot is on disk.
+    log_index stored_length(ballot accepted) const
+    {
+        return last_.accepted == accepted ? last_.length : 0;
+    }
+
+    /// The effects of this step, to which callers may add.
+    replica_effects& next() { return next_; }
+
+    /// Ends a step. `size` is the approximate size of a record. For `part`, see
+    /// replicated_log::take_records.
+    replica_effects finish(replicated_log& log, std::size_t size, std::size_t part = 0)
+    {
+        if (log.rewrites() && written_.covers(last_part_) && !silent()) {
+            log.rewrite_more();
+            last_part_ = change_ + 1;
+        }
+        if (log.changed()) {
+            BOOST_ASSERT(log.promised() >= (saves_.empty() ? last_ : saves_.back()).promised);
+            BOOST_ASSERT(log.chosen() >= (saves_.empty() ? last_ : saves_.back()).chosen);
+            next_.begins_anew = log.begins_anew();
+            next_.trim = log.take_records(size, next_.records, part);
+            next_.change = ++change_;
+            saves_.push_back(
+                {change_, log.promised(), log.accepted(), log.length(), log.chosen(), log.boot()});
+        }
+        for (; !held_.empty(); held_.pop_front()) {
+            auto* const m = held_.front().message(written_);
+            if (!m)
+                break;
+            next_.messages.push_back(std::move(*m));
+        }
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        return std::exchange(next_, {});
+    }
+
+private:
+    struct save {
+        std::uint64_t change = 0;
+        ballot promised{};
+        ballot accepted{};
+        log_index length = 0;
+        log_index chosen = 0;
+        std::uint32_t boot = 0;
+    };
+
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        if (!saves_.empty() && saves_.front().promised < last_.promised)
+            return 1;
+        if (!held_.empty() && held_.back().change() > change_)
+            return 2;
+        for (auto const& sent : next_.messages) {
+            auto const kind = sent.message.kind;
+            bool const votes = kind == message_kind::prepare || kind == message_kind::promise ||
+                               kind == message_kind::accepted;
+            if (votes && !written_.covers(change_) && sent.message.attempt > last_.promised)
+                return 3;
+        }
+        return 0;
+    }
+
+    member_id self_;
+    std::uint64_t group_ = 0;
+    std::uint64_t change_ = 0; // the last one that was given out to be written
+    std::uint64_t silent_until_ = 1;
+    std::uint64_t last_part_ = 0; // the change that wrote entries again
+    on_disk written_{};
+    std::deque<save> saves_; // not on disk yet
+    save last_;              // the last one that is on disk
+    std::deque<after_write<outgoing_message>> held_;
+    replica_effects next_;
+};
+
+} // namespace perdure
+
+#endif

@@ -1,0 +1,85 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CONSENSUS_REPLICA_EFFECTS_HPP
+#define PERDURE_REPLICATED_CONSENSUS_REPLICA_EFFECTS_HPP
+
+#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/entry.hpp>
+#include <perdure/replicated/consensus/message.hpp>
+#include <perdure/time.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+namespace perdure {
+
+/// A message and its recipient.
+struct outgoing_message {
+    /// The recipient.
+    member_id to = 0;
+    perdure::message message{}; ///< The message to send.
+};
+
+/// A command to be applied to the state.
+struct chosen_command {
+    /// Its place in the log, the same on every member.
+    log_index index = 0;
+    /// The ticket from replica::execute(), if this member submitted the command; else 0.
+    std::uint64_t ticket = 0;
+    /// The bytes that were given to replica::execute().
+    std::span<std::byte const> bytes{};
+};
+
+/// A command of this member that it will not see applied.
+struct ended_command {
+    /// The ticket from replica::execute().
+    std::uint64_t ticket = 0;
+    /// True: it took effect, and its result is at best in a snapshot. False: it had no effect and
+    /// will have none.
+    bool took_effect = false;
+};
+
+/** The actions that a replica asks of its driver. Where order matters, it is that of the fields.
+ *
+ *  Views are valid until the next call of a function of the replica that is not const.
+ */
+struct replica_effects {
+    /// Append these to this member's log as one group. When they are on disk, call
+    /// replica::stored(on_disk(change)).
+    std::vector<std::vector<std::byte>> records{};
+    /// The change number of `records`, for on_disk.
+    std::uint64_t change = 0;
+    /// Once `records` are on disk, the log may be trimmed before the record with which it began anew last. Without
+    /// replica_options::rewrite_bytes, that is the first of them.
+    bool trim = false;
+
+    /// Messages to send. Any of them may be lost.
+    std::vector<outgoing_message> messages{};
+
+    /// Commands to apply, in this order.
+    std::vector<chosen_command> commands{};
+    /// Commands of this member whose results it will not see.
+    std::vector<ended_command> ended{};
+    /// With `commands` applied, reads up to this ticket may be answered from the state.
+    std::uint64_t reads = 0;
+    /// The configuration has changed: see replica::members().
+    bool members_changed = false;
+
+    /// If it is not 0, fetch the snapshot at this index from `fetch_from`, and then call
+    /// replica::install().
+    log_index fetch = 0;
+    /// The member that has that snapshot.
+    member_id fetch_from = 0;
+
+    /// Call replica::step() at this time, even if nothing happens before.
+    time_point deadline{};
+    /// With the first of `records` the log begins anew: see `trim`.
+    bool begins_anew = false;
+};
+
+} // namespace perdure
+
+#endif

@@ -1,0 +1,122 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_COORDINATION_COORDINATION_LEASE_HPP
+#define PERDURE_REPLICATED_COORDINATION_COORDINATION_LEASE_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/error.hpp>
+#include <perdure/time.hpp>
+#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/waiter_queue.hpp>
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/async_result.hpp>
+#include <boost/asio/deferred.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+
+namespace perdure {
+
+namespace detail {
+
+/// Renews leases.
+struct lease_keeper {
+    virtual ~lease_keeper() = default;
+    /// Counts the time that the machine sleeps.
+    virtual time_point now() const = 0;
+    virtual void end(std::uint64_t lease) = 0;
+};
+
+/// A lease of this process. It is renewed as long as a coordination_lease refers to it.
+struct kept_lease {
+    explicit kept_lease(asio::any_io_executor const& e) : home(e), lost(e) {}
+    kept_lease(kept_lease const&) = delete;
+    kept_lease& operator=(kept_lease const&) = delete;
+    ~kept_lease()
+    {
+        if (auto const keeper = by.lock())
+            keeper->end(id);
+    }
+
+    asio::any_io_executor const& executor() const noexcept { return home; }
+    bool held() const
+    {
+        auto const keeper = by.lock();
+        return keeper && keeper->now() < until;
+    }
+
+    std::weak_ptr<lease_keeper> by{};
+    std::uint64_t id = 0;
+    std::string queue{};
+    std::chrono::nanoseconds ttl{};
+    time_point until{}; ///< From this time on, others may hold its lock or office.
+    time_point asked{}; ///< When its last renewal was requested.
+    asio::any_io_executor home;
+    waiter_queue<void(error_code)> lost;
+};
+
+} // namespace detail
+
+/** A lease from a coordination: a lock, a won election, or a lease for values. It lasts while this
+ *  process lives and reaches the others.
+ *
+ *  It is renewed in the background. It ends when the last copy of this object is gone or the
+ *  coordination is closed, which others see at once. If its process dies, freezes or is cut off,
+ *  others can take over after its time to live.
+ *
+ *  @par Thread safety  That of the coordination that granted it. It may outlive that coordination.
+ */
+class coordination_lease {
+public:
+    /// An empty lease, which holds nothing.
+    coordination_lease() = default;
+    /// Used by a coordination to grant a lease.
+    explicit coordination_lease(std::shared_ptr<detail::kept_lease> l) : lease_(std::move(l)) {}
+
+    /// Whether this process certainly still holds it, by this machine's clock. It may end right
+    /// afterwards.
+    bool held() const { return lease_ && lease_->held(); }
+
+    /** The fencing token, which is larger than that of every earlier holder. 0 if the lease is
+     *  empty.
+     *
+     *  Send it with each request to the resource that the lease protects. The resource must refuse
+     *  epochs below the highest that it has seen, because a holder that was frozen does not know
+     *  that it has lost the lease.
+     */
+    std::uint64_t epoch() const noexcept { return lease_ ? lease_->id : 0; }
+
+    /** Completes when the lease is no longer held; at once if it is already lost.
+     *
+     *  Precondition: a coordination gave it.
+     *
+     *  @par Completion signature        void(error_code)
+     *  @par Errors                      operation_aborted: the last copy is gone.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
+     */
+    template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_lost(Token&& token = {}) const
+    {
+        BOOST_ASSERT(lease_ && "this lease holds nothing that could be lost");
+        return asio::async_initiate<Token, void(error_code)>(
+            detail::initiation(lease_,
+                               [](auto handler, std::shared_ptr<detail::kept_lease> const& l) {
+                                   l->lost.push(std::move(handler));
+                                   if (!l->held())
+                                       l->lost.complete_all({});
+                               }),
+            token);
+    }
+
+private:
+    std::shared_ptr<detail::kept_lease> lease_;
+};
+
+} // namespace perdure
+
+#endif

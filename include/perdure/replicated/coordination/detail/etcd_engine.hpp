@@ -1,0 +1,541 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_COORDINATION_DETAIL_ETCD_ENGINE_HPP
+#define PERDURE_REPLICATED_COORDINATION_DETAIL_ETCD_ENGINE_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/replicated/coordination/coordination_lease.hpp>
+#include <perdure/replicated/coordination/coordination_state.hpp>
+#include <perdure/replicated/coordination/detail/coordination_service.hpp>
+#include <perdure/replicated/coordination/detail/etcd_gateway.hpp>
+#include <perdure/replicated/coordination/detail/etcd_text.hpp>
+#include <perdure/time.hpp>
+#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/attached.hpp>
+#include <perdure/world/detail/run_on.hpp>
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/awaitable.hpp>
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/error.hpp>
+#include <boost/asio/redirect_error.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <boost/system/system_error.hpp>
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <cstdint>
+#include <exception>
+#include <list>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace perdure::detail {
+
+/* Settings, locks and elections that an etcd keeps.
+ *
+ *  Locks and elections use the keys of etcd's own clients: "name/" and the lease's id in
+ *  hexadecimal. The key that was created first holds the lock. That revision is the epoch.
+ */
+class etcd_engine final : public coordination_service,
+                          public std::enable_shared_from_this<etcd_engine> {
+    template <class Result>
+    using eventually = asio::awaitable<std::pair<error_code, Result>>;
+
+    /// A lease that this process holds.
+    struct held_lease {
+        held_lease(any_world const& w, std::weak_ptr<kept_lease> l, std::uint64_t n, std::string k)
+            : lease(std::move(l)), number(n), key(std::move(k)), beat(w)
+        {
+        }
+        std::weak_ptr<kept_lease> lease;
+        std::uint64_t number; ///< Etcd's.
+        std::string key;      ///< Of its place in a queue; empty: it has none.
+        any_world::timer beat;
+    };
+
+public:
+    etcd_engine(any_world const& world, etcd_gateway::settings s)
+        : world_(world),
+          etcd_(world, std::move(s)),
+          self_(world.entropy()),
+          running_(world.get_executor())
+    {
+    }
+
+    asio::any_io_executor executor() const override { return world_.get_executor(); }
+    time_point now() const override { return world_.now_with_suspend(); }
+
+    void get(std::string key, waiting<coordinated_value> who) override
+    {
+        run(who, find(std::move(key)));
+    }
+    void elected(std::string office, waiting<coordinated_value> who) override
+    {
+        run(who, find_first(office + '/'));
+    }
+    void change(coordination_command c, waiting<std::uint64_t> who) override
+    {
+        run(who, write(std::move(c)));
+    }
+    void watch(std::string prefix, std::uint64_t after, waiting<coordinated_values> who) override
+    {
+        run(who, follow(std::move(prefix), after, who));
+    }
+    void lease(std::string queue, std::string value, std::chrono::nanoseconds ttl,
+               waiting<coordination_lease> who) override
+    {
+        run(who, take(std::move(queue), std::move(value), ttl, who));
+    }
+
+    void end(std::uint64_t epoch) override
+    {
+        if (auto const found = held_.extract(epoch)) {
+            found.mapped()->beat.cancel();
+            ended_.insert(found.mapped()->number);
+            start(revoke());
+        }
+    }
+
+    void abandon() override { stop(asio::error::operation_aborted); }
+
+    /// Releases this process's leases, and ends all waiting operations.
+    void close(waiting<> const& who)
+    {
+        for (auto const& [epoch, h] : held_)
+            ended_.insert(h->number);
+        stop(errc::closed);
+        start(revoke(), [who](std::exception_ptr const&) { who->complete_all({}); });
+    }
+
+    /// Every write also stores its writer's mark under this key.
+    static constexpr std::string_view mark_key = "perdure/last-change";
+
+private:
+    // -- running operations
+
+    void start(asio::awaitable<void> work)
+    {
+        start(std::move(work), [](std::exception_ptr const&) {});
+    }
+    template <class Done>
+    void start(asio::awaitable<void> work, Done done)
+    {
+        auto* const running = running_.get();
+        if (!running)
+            return; // The loop is gone.
+        auto const at = running->emplace(running->end());
+        asio::co_spawn(executor(), std::move(work),
+                       asio::bind_cancellation_slot(
+                           at->slot(), [self = shared_from_this(), at,
+                                        done = std::move(done)](std::exception_ptr const& e) {
+                               auto* const all = self->running_.get();
+                               if (all && !self->stopped_by_)
+                                   all->erase(at);
+                               done(e);
+                           }));
+    }
+
+    template <class Result>
+    void run(waiting<Result> const& who, eventually<Result> work)
+    {
+        if (stopped_by_)
+            return who->complete_all(stopped_by_, {});
+        start(tell(who, std::move(work)), [self = shared_from_this(),
+                                           who](std::exception_ptr const& e) {
+            if (e) // It was stopped.
+                who->complete_all(self->stopped_by_ ? self->stopped_by_
+                                                    : error_code(asio::error::operation_aborted),
+                                  {});
+        });
+    }
+    template <class Result>
+    static asio::awaitable<void> tell(waiting<Result> who, eventually<Result> work)
+    {
+        auto const [ec, result] = co_await std::move(work);
+        who->complete_all(ec, result);
+    }
+
+    void stop(error_code ec)
+    {
+        if (!stopped_by_)
+            stopped_by_ = ec;
+        for (auto const& [epoch, h] : std::exchange(held_, {}))
+            if (auto const l = h->lease.lock())
+                lose(*l);
+        auto* const running = running_.get();
+        if (!running)
+            return;
+        for (auto& signal : *running)
+            signal.emit(asio::cancellation_type::terminal);
+        // The cancellations may finish later, and need the signals until then.
+        run_on(executor(), [self = shared_from_this()] {});
+    }
+
+    // -- values
+
+    asio::awaitable<etcd_answer> ask(std::string_view path, json::object const& request)
+    {
+        return ask(path, request, world_.now() + etcd_.patience());
+    }
+    /** Sends a linearizable request, whose revision cannot be lower than any seen before.
+     *
+     *  A lower one means that the etcd was restored from older files. Epochs would then repeat, and
+     *  watches would miss changes, until it has reached the newest revision again.
+     */
+    asio::awaitable<etcd_answer> ask(std::string_view path, json::object const& request,
+                                     time_point until)
+    {
+        auto const newest = newest_;
+        auto answer = co_await etcd_.ask(path, request, until);
+        if (!answer.ec && answer.revision() < newest)
+            answer.ec = errc::acknowledged_data_lost;
+        newest_ = (std::max)(newest_, answer.revision());
+        co_return answer;
+    }
+    /// Probes the etcd with a request that any watcher of these keys is permitted to send.
+    asio::awaitable<error_code> look(json::object const& keys)
+    {
+        auto request = keys;
+        request["limit"] = 1;
+        auto const answer = co_await ask("/v3/kv/range", request);
+        co_return answer.ec;
+    }
+
+    eventually<coordinated_value> find(std::string key)
+    {
+        json::object const request{{"key", to_base64(key)}};
+        auto const answer = co_await ask("/v3/kv/range", request);
+        auto const& found = array_in(answer.body, "kvs");
+        co_return std::pair(answer.ec,
+                            found.empty() ? coordinated_value{key} : value_of(first_in(found)));
+    }
+
+    eventually<coordinated_value> find_first(std::string prefix)
+    {
+        auto request = keys_under(prefix);
+        request["sort_target"] = "CREATE";
+        request["limit"] = 1;
+        auto const answer = co_await ask("/v3/kv/range", request);
+        auto const& first = first_in(array_in(answer.body, "kvs"));
+        auto found = value_of(first);
+        found.lease = number_in(first, "create_revision");
+        co_return std::pair(answer.ec, found);
+    }
+
+    eventually<coordinated_values> follow(std::string prefix, std::uint64_t after,
+                                          waiting<coordinated_values> who)
+    {
+        auto const keys = keys_under(prefix);
+        if (after > newest_) { // Another process has seen that revision.
+            auto const ec = co_await look(keys);
+            if (ec || after > newest_)
+                co_return std::pair(ec ? ec : error_code(errc::acknowledged_data_lost),
+                                    coordinated_values());
+        }
+        for (;;) {
+            if (after != 0) {
+                auto const event =
+                    co_await next_event(keys, after + 1, [&] { return who->empty(); });
+                if (event.ec)
+                    co_return std::pair(event.ec, coordinated_values());
+            }
+            auto const answer = co_await ask("/v3/kv/range", keys);
+            coordinated_values now{answer.revision(), {}};
+            for (auto const& kv : array_in(answer.body, "kvs"))
+                if (auto v = value_of(kv.as_object()); v.key != mark_key)
+                    now.values.push_back(std::move(v));
+            if (after == 0 ||
+                (answer.ec ? answer.ec != condition::transient : now.revision > after))
+                co_return std::pair(answer.ec, now);
+        }
+    }
+
+    /// As etcd_gateway::next_event, but retries transient errors until `left` returns true.
+    template <class Left>
+    asio::awaitable<etcd_answer> next_event(json::object const& keys, std::uint64_t from, Left left)
+    {
+        for (bool refused = false;;) {
+            auto event = co_await etcd_.next_event(keys, from);
+            bool const again =
+                std::exchange(refused, event.ec == boost::system::errc::permission_denied);
+            if ((event.ec != condition::transient && (!refused || again)) || left())
+                co_return event;
+            // The member may be cut off from the others, or the token may be old. The probe finds a
+            // connected member, and renews the token.
+            auto const ec = co_await look(keys);
+            if (ec && ec != condition::transient) {
+                event.ec = ec;
+                co_return event;
+            }
+        }
+    }
+
+    eventually<std::uint64_t> write(coordination_command c)
+    {
+        if (c.lease == 0)
+            co_return co_await write(c, 0);
+        auto const held = held_.find(c.lease);
+        if (held == held_.end())
+            co_return std::pair(error_code(errc::lease_expired), std::uint64_t(0));
+        co_return co_await write(c, held->second->number);
+    }
+
+    /** Writes conditionally on the key's revision, so that the request can be repeated if its
+     *  outcome is unknown.
+     *
+     *  An unconditional command uses the newest known revision, and retries with a newer one if
+     *  that fails. Each change also writes a mark that identifies its writer.
+     */
+    eventually<std::uint64_t> write(coordination_command const& c, std::uint64_t lease)
+    {
+        bool const any = c.seen == coordination_command::any;
+        bool const erase = c.what == coordination_command::kind::erase;
+        auto const key = to_base64(c.key);
+        auto const mark = to_base64(std::to_string(self_) + '-' + std::to_string(++changes_));
+        json::object const sign{{"request_put", {{"key", to_base64(mark_key)}, {"value", mark}}}};
+        for (auto seen = any ? newest_ : c.seen;;) {
+            json::object as_seen{
+                {"key", key}, {"target", "MOD"}, {"mod_revision", std::to_string(seen + any)}};
+            if (any)
+                as_seen["result"] = "LESS";
+            json::object change{{"key", key}};
+            if (!erase) {
+                change["value"] = to_base64(c.value);
+                if (lease != 0)
+                    change["lease"] = std::to_string(lease);
+            }
+            json::object const change_it{
+                {erase ? "request_delete_range" : "request_put", std::move(change)}};
+            json::object const look{{"request_range", {{"key", key}}}};
+            json::object const request{{"compare", json::array{as_seen}},
+                                       {"success", json::array{change_it, sign}},
+                                       {"failure", json::array{look}}};
+            auto const answer = co_await ask("/v3/kv/txn", request);
+            if (answer.ec)
+                co_return std::pair(answer.ec == errc::unavailable && answer.unsure
+                                        ? error_code(errc::timed_out)
+                                        : answer.ec,
+                                    std::uint64_t(0));
+            auto const& response = first_in(array_in(answer.body, "responses"));
+            if (answer.body.contains("succeeded")) {
+                auto const& erased = object_in(response, "response_delete_range");
+                bool const idle = erase && number_in(erased, "deleted") == 0;
+                co_return std::pair(error_code(), idle ? 0 : answer.revision());
+            }
+            if (answer.unsure) { // It may be an earlier attempt that changed it.
+                auto const& now = first_in(array_in(object_in(response, "response_range"), "kvs"));
+                auto const from = seen == 0 ? number_in(now, "create_revision") : seen + 1;
+                auto const [ec, revision] = co_await find_change(key, from, mark);
+                if (ec || revision != 0)
+                    co_return std::pair(ec, revision);
+            }
+            if (!any)
+                co_return std::pair(error_code(), std::uint64_t(0));
+            seen = answer.revision();
+        }
+    }
+
+    /// The revision of a key's first change from `from` on, if it has this mark; else 0. timed_out:
+    /// the answer cannot be found.
+    eventually<std::uint64_t> find_change(std::string_view key, std::uint64_t from,
+                                          std::string_view mark)
+    {
+        json::object const changed{{"key", key}};
+        auto const limit = now() + etcd_.patience();
+        auto const event = co_await next_event(changed, from, [&] { return now() >= limit; });
+        auto const revision = number_in(object_in(event.body, "kv"), "mod_revision");
+        json::object const then{{"key", to_base64(mark_key)},
+                                {"revision", std::to_string(revision)}};
+        auto const signs = co_await ask("/v3/kv/range", then);
+        if (event.ec || revision == 0 || signs.ec) // It was compacted meanwhile.
+            co_return std::pair(error_code(errc::timed_out), std::uint64_t(0));
+        bool const ours = text_in(first_in(array_in(signs.body, "kvs")), "value") == mark;
+        co_return std::pair(error_code(), ours ? revision : 0);
+    }
+
+    // -- leases
+
+    /// Etcd counts whole seconds, and its clock may be faster than ours.
+    static std::string seconds_of(std::chrono::nanoseconds ttl)
+    {
+        auto const longer = ttl + ttl / 100;
+        return std::to_string(std::chrono::ceil<std::chrono::seconds>(longer).count());
+    }
+
+    eventually<coordination_lease> take(std::string queue, std::string value,
+                                        std::chrono::nanoseconds ttl,
+                                        waiting<coordination_lease> who)
+    {
+        if (auto const refused = check_lease_time(ttl))
+            co_return std::pair(refused, coordination_lease());
+        for (;;) {
+            auto const l = std::make_shared<kept_lease>(executor());
+            l->queue = queue;
+            l->ttl = ttl;
+            l->asked = now();
+            l->until = l->asked + ttl;
+            json::object const request{{"TTL", seconds_of(ttl)}};
+            auto const granted = co_await ask("/v3/lease/grant", request);
+            error_code ec = granted.ec;
+            auto const number = l->id = number_in(granted.body, "ID");
+            coordination_command place;
+            if (!queue.empty() && !ec) {
+                place.key = queue + '/' + hexadecimal(number);
+                place.value = value;
+                place.seen = 0;
+                auto const [failed, created] = co_await write(place, number);
+                ec = failed;
+                l->id = created;
+            }
+            if (!ec) {
+                l->by = weak_from_this();
+                auto const held = std::make_shared<held_lease>(world_, l, number, place.key);
+                held_[l->id] = held;
+                start(keep(held));
+                if (!queue.empty())
+                    ec = co_await come_first(l, who);
+            }
+            if (ec != errc::lease_expired) // Else its place is gone, and it queues up again.
+                co_return std::pair(ec, ec ? coordination_lease() : coordination_lease(l));
+        }
+    }
+
+    static std::string hexadecimal(std::uint64_t n)
+    {
+        char text[16];
+        auto const end = std::to_chars(text, text + sizeof text, n, 16).ptr;
+        return {text, end};
+    }
+
+    /// Waits until a lease is first in its queue. lease_expired: it is no longer in the queue.
+    asio::awaitable<error_code> come_first(std::shared_ptr<kept_lease> l,
+                                           waiting<coordination_lease> who)
+    {
+        auto request = keys_under(l->queue + '/');
+        request["max_create_revision"] = std::to_string(l->id);
+        request["sort_target"] = "CREATE";
+        request["sort_order"] = "DESCEND";
+        request["limit"] = 2;
+        for (;;) {
+            auto const answer = co_await ask("/v3/kv/range", request);
+            if (answer.ec)
+                co_return answer.ec;
+            auto const& last = array_in(answer.body, "kvs");
+            if (!l->held() || number_in(first_in(last), "create_revision") != l->id)
+                co_return errc::lease_expired;
+            if (last.size() == 1)
+                co_return error_code();
+            json::object const before{{"key", text_in(last[1].as_object(), "key")}};
+            auto const event = co_await next_event(before, answer.revision() + 1,
+                                                   [&] { return who->empty() || !l->held(); });
+            if (who->empty())
+                co_return asio::error::operation_aborted;
+            if (event.ec && event.ec != condition::transient)
+                co_return event.ec;
+        }
+    }
+
+    /// Renews a lease until it is given back or lost.
+    asio::awaitable<void> keep(std::shared_ptr<held_lease> h)
+    {
+        for (;;) {
+            auto l = h->lease.lock();
+            if (!l)
+                co_return;
+            h->beat.expires_at(timer_time(world_, (std::min)(l->asked + l->ttl / 3, l->until)));
+            l.reset();
+            error_code given_back;
+            co_await h->beat.async_wait(asio::redirect_error(asio::use_awaitable, given_back));
+            l = h->lease.lock();
+            if (!l)
+                co_return;
+            auto const asked = l->asked = now();
+            auto const until = timer_time(world_, l->until);
+            l.reset();
+            auto const ec = co_await renew(*h, until);
+            l = h->lease.lock();
+            if (!l)
+                co_return;
+            if (ec == errc::lease_expired || !l->held()) {
+                held_.erase(l->id);
+                lose(*l);
+                co_return;
+            }
+            if (!ec)
+                l->until = asked + l->ttl;
+        }
+    }
+
+    /** Renews it once.
+     *
+     *  A member that was frozen may answer although a new leader never saw the renewal. So the
+     *  renewal counts only if a majority confirms a later read in the same term.
+     */
+    asio::awaitable<error_code> renew(held_lease const& h, time_point until)
+    {
+        json::object const lease{{"ID", std::to_string(h.number)}};
+        json::object const place{{"key", to_base64(h.key.empty() ? mark_key : h.key)}};
+        for (;;) {
+            auto const renewed = co_await etcd_.ask("/v3/lease/keepalive", lease, until);
+            if (renewed.ec)
+                co_return renewed.ec;
+            auto const& result = object_in(renewed.body, "result");
+            if (number_in(result, "TTL") == 0)
+                co_return errc::lease_expired;
+            auto const confirmed = co_await ask("/v3/kv/range", place, until);
+            if (confirmed.ec)
+                co_return confirmed.ec;
+            if (!h.key.empty() && array_in(confirmed.body, "kvs").empty())
+                co_return errc::lease_expired;
+            if (term_of(result) == term_of(confirmed.body))
+                co_return error_code();
+            etcd_.leave();
+        }
+    }
+    static std::uint64_t term_of(json::object const& answer)
+    {
+        return number_in(object_in(answer, "header"), "raft_term");
+    }
+
+    static void lose(kept_lease& l)
+    {
+        l.by.reset();
+        l.until = (time_point::min)();
+        l.lost.complete_all({});
+    }
+
+    asio::awaitable<void> revoke()
+    {
+        while (!ended_.empty()) {
+            auto const number = *ended_.begin();
+            json::object const lease{{"ID", std::to_string(number)}};
+            co_await ask("/v3/lease/revoke", lease); // Else it expires.
+            ended_.erase(number);
+        }
+    }
+
+    any_world world_;
+    etcd_gateway etcd_;
+    std::uint64_t self_;        ///< Identifies this process in marks.
+    std::uint64_t changes_ = 0; ///< Numbers its changes in marks.
+    std::uint64_t newest_ = 0;  ///< The highest revision seen.
+    std::map<std::uint64_t, std::shared_ptr<held_lease>> held_; ///< By epoch.
+    std::set<std::uint64_t> ended_; ///< Ids of ended leases that are not revoked yet.
+    error_code stopped_by_;
+    attached<std::list<asio::cancellation_signal>> running_; ///< One for each running coroutine.
+};
+
+} // namespace perdure::detail
+
+#endif

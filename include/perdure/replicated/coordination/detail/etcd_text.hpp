@@ -1,0 +1,165 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_COORDINATION_DETAIL_ETCD_TEXT_HPP
+#define PERDURE_REPLICATED_COORDINATION_DETAIL_ETCD_TEXT_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/replicated/coordination/coordination_state.hpp>
+
+#include <boost/archive/iterators/base64_from_binary.hpp>
+#include <boost/archive/iterators/binary_from_base64.hpp>
+#include <boost/archive/iterators/dataflow_exception.hpp>
+#include <boost/archive/iterators/transform_width.hpp>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/value.hpp>
+#include <boost/system/errc.hpp>
+
+#include <algorithm>
+#include <charconv>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+// The responses of etcd's JSON gateway, and its encoding of bytes and numbers:
+// https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/
+
+namespace perdure::detail {
+
+namespace json = boost::json;
+
+inline std::string to_base64(std::string_view bytes)
+{
+    namespace i = boost::archive::iterators;
+    using text = i::base64_from_binary<i::transform_width<std::string_view::const_iterator, 6, 8>>;
+    std::string result(text(bytes.begin()), text(bytes.end()));
+    return result.append((3 - bytes.size() % 3) % 3, '=');
+}
+
+/// Empty if it is none.
+inline std::string from_base64(std::string_view text)
+{
+    namespace i = boost::archive::iterators;
+    using bytes = i::transform_width<i::binary_from_base64<std::string_view::const_iterator>, 8, 6>;
+    while (text.ends_with('='))
+        text.remove_suffix(1);
+    std::string result;
+    try {
+        bytes at(text.begin());
+        for (auto left = text.size() * 6 / 8; left != 0; --left)
+            result += *at++;
+    } catch (i::dataflow_exception const&) {
+        return {};
+    }
+    return result;
+}
+
+// -- fields that may be missing, because the gateway omits values that are 0, false or empty
+
+inline json::object const& object_in(json::object const& from, std::string_view name)
+{
+    static json::object const none;
+    auto const* const found = from.if_contains(name);
+    return found && found->is_object() ? found->get_object() : none;
+}
+inline json::array const& array_in(json::object const& from, std::string_view name)
+{
+    static json::array const none;
+    auto const* const found = from.if_contains(name);
+    return found && found->is_array() ? found->get_array() : none;
+}
+inline std::string_view text_in(json::object const& from, std::string_view name)
+{
+    auto const* const found = from.if_contains(name);
+    return found && found->is_string() ? std::string_view(found->get_string()) : std::string_view();
+}
+/// 64 bits come as a text, fewer as a number.
+inline std::uint64_t number_in(json::object const& from, std::string_view name)
+{
+    auto const* const found = from.if_contains(name);
+    if (found && found->is_int64())
+        return static_cast<std::uint64_t>(found->get_int64());
+    auto const text = text_in(from, name);
+    std::uint64_t n = 0;
+    std::from_chars(text.data(), text.data() + text.size(), n);
+    return n;
+}
+inline json::object const& first_in(json::array const& all)
+{
+    static json::object const none;
+    return !all.empty() && all[0].is_object() ? all[0].get_object() : none;
+}
+
+/// A "KeyValue".
+inline coordinated_value value_of(json::object const& kv)
+{
+    return {from_base64(text_in(kv, "key")), from_base64(text_in(kv, "value")),
+            number_in(kv, "mod_revision"), number_in(kv, "lease")};
+}
+
+/// All keys that begin with a prefix, as fields of a request.
+inline json::object keys_under(std::string_view prefix)
+{
+    std::string end(prefix);
+    while (!end.empty() && end.back() == '\xff')
+        end.pop_back();
+    if (!end.empty())
+        ++end.back();
+    std::string const zero(1, '\0'); // As an end it stands for all that follow.
+    return {{"key", to_base64(prefix.empty() ? zero : prefix)},
+            {"range_end", to_base64(end.empty() ? zero : end)}};
+}
+
+// -- errors
+
+/// Whether a refusal concerns a recognised user, so that another token would not help.
+inline bool lacks_rights(json::object const& body)
+{
+    return number_in(body, "code") == 7;
+}
+
+/// The error code for a status other than 200. With condition::transient, another try or another
+/// member may succeed.
+inline error_code error_of_etcd(unsigned status, json::object const& body)
+{
+    namespace errors = boost::system::errc;
+    auto const& inner = object_in(body, "error"); // Streaming endpoints nest their errors.
+    auto const& told = inner.empty() ? body : inner;
+    auto const code = (std::max)(number_in(told, "code"), number_in(told, "grpc_code"));
+    auto const text = text_in(told, "message");
+    auto const says = [&](std::string_view what) { return text.find(what) != text.npos; };
+    if (says("lease not found"))
+        return errc::lease_expired;
+    if (says("too large") || status == 413)
+        return errc::too_large;
+    if (says("space exceeded"))
+        return errc::no_space;
+    // The last case is a client certificate with a name, which the gateway would have to take for a
+    // user's.
+    if (says("auth") || says("user name") || says("permission") || says("CommonName"))
+        return make_error_code(errors::permission_denied);
+    switch (code) { // Of gRPC.
+    case 3:
+        return make_error_code(errors::invalid_argument);
+    case 7:
+    case 16:
+        return make_error_code(errors::permission_denied);
+    case 8: // Other exhausted resources mean the message size limit, in several wordings.
+        return says("too many requests") ? errc::unavailable : errc::too_large;
+    case 9: // This member cannot do it now, for example as a learner.
+        return errc::unavailable;
+    case 11: // Of a revision that was compacted.
+        return errc::position_out_of_range;
+    default:
+        if (status == 401 || status == 403) // A proxy may say so.
+            return make_error_code(errors::permission_denied);
+        return status >= 500 || status == 429 || status == 408
+                   ? make_error_code(errc::unavailable)
+                   : make_error_code(errors::protocol_error);
+    }
+}
+
+} // namespace perdure::detail
+
+#endif

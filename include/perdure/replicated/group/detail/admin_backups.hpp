@@ -1,0 +1,158 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_ADMIN_BACKUPS_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_ADMIN_BACKUPS_HPP
+
+#include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/committed_log.hpp>
+#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/snapshot_files.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/group/detail/admin_message.hpp>
+#include <perdure/replicated/group/options.hpp>
+#include <perdure/time.hpp>
+#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/explained.hpp>
+#include <perdure/world/detail/run_on.hpp>
+#include <perdure/world/detail/waiter.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* A member's side of `perdure-ctl backup`. It takes a snapshot that has every command that was
+ * acknowledged before the request, and lets the caller read its files as they are, even encrypted.
+ *
+ * The files stay open while the caller reads them, because newer snapshots may replace them.
+ */
+class admin_backups : public std::enable_shared_from_this<admin_backups> {
+public:
+    using reply = std::function<void(error_code, std::vector<std::byte>)>;
+
+    admin_backups(any_world world, std::weak_ptr<state_engine> state)
+        : world_(std::move(world)), state_(std::move(state))
+    {
+    }
+
+    /// Replies with an admin_message::backup_list.
+    void begin(member_id caller, reply const& done)
+    {
+        auto const state = state_.lock();
+        if (auto const ec = state ? check_backup_encryption(state->options()) : errc::closed)
+            return done(ec, {});
+        state->when_current([self = shared_from_this(), caller, done](error_code ec) {
+            if (ec)
+                return done(ec, {});
+            // A read may run amid a batch of commands, and a snapshot may not.
+            run_on(self->world_.get_executor(), [self, caller, done] { self->save(caller, done); });
+        });
+    }
+
+    void read(member_id caller, admin_message::request const& r, reply const& done)
+    {
+        auto const of = held_.find(caller);
+        auto const all = of == held_.end() ? nullptr : of->second;
+        if (!all || !all->files.contains({r.file, r.is_pack}))
+            return done(explained(asio::error::invalid_argument,
+                                  "it no longer holds the files of this backup; begin again"),
+                        {});
+        all->used = world_.now_with_suspend();
+        world_.file_job(
+            [all, r](any_files&, error_code& ec) {
+                auto& file = all->files.at({r.file, r.is_pack});
+                std::vector<std::byte> bytes(r.offset < file.size(ec) ? snapshot_part_bytes : 0);
+                if (!ec && !bytes.empty())
+                    bytes.resize(file.read_at(r.offset, bytes, ec));
+                return ec ? std::vector<std::byte>() : bytes;
+            },
+            done);
+    }
+
+    void release_unused(time_point now)
+    {
+        std::erase_if(held_, [now](auto const& h) { return now - h.second->used > unused_max; });
+    }
+
+private:
+    static constexpr std::size_t callers_max = 4;
+    static constexpr std::chrono::minutes unused_max{2};
+
+    struct held_files {
+        std::map<std::pair<std::uint64_t, bool>, any_files::file> files; ///< By id and is_pack.
+        time_point used{};
+    };
+
+    void save(member_id caller, reply const& done)
+    {
+        auto const state = state_.lock();
+        auto const* const log = state && state->log() ? state->log()->committed() : nullptr;
+        if (auto const ec = log ? log->refusal() : errc::closed)
+            return done(ec, {});
+        auto m = state->manifest();
+        m.log = log->id();
+        auto saved = [self = shared_from_this(), caller, done, m = manifest_format::encode(m),
+                      directory = state->directory() + "/snapshots/"](error_code ec,
+                                                                      snapshot_info const& info) {
+            if (ec)
+                return done(ec, {});
+            self->hold(caller, directory, info.id, {.last = info.position, .manifest = m}, done);
+        };
+        state->group_snapshot(make_arriving<snapshot_info>(std::move(saved), state->executor()),
+                              false);
+    }
+
+    void hold(member_id caller, std::string const& directory, std::uint64_t snapshot,
+              admin_message::backup_list const& front, reply const& done)
+    {
+        auto const all = std::make_shared<held_files>();
+        world_.file_job(
+            [all, directory, snapshot, front](any_files& files, error_code& ec) {
+                auto list = front;
+                auto const open = [&](std::uint64_t id, bool is_pack) -> any_files::file& {
+                    auto& file = all->files[{id, is_pack}];
+                    file = files.open(directory + snapshot_files::name_of({id, is_pack}),
+                                      open_mode::read, ec);
+                    list.files.insert(list.files.begin(), {id, is_pack, ec ? 0 : file.size(ec)});
+                    return file;
+                };
+                auto& file = open(snapshot, false);
+                auto const frame = ec ? snapshot_frame() : read_frame(file, list.files[0].size, ec);
+                for (auto const& c : frame.chunks)
+                    if (!ec && c.pack != 0 && !all->files.contains({c.pack, true}))
+                        open(c.pack, true);
+                return encode(list);
+            },
+            [self = shared_from_this(), caller, all, done](error_code ec,
+                                                           std::vector<std::byte> list) {
+                if (ec)
+                    return done(ec, {});
+                all->used = self->world_.now_with_suspend();
+                self->held_[caller] = all;
+                if (self->held_.size() > callers_max)
+                    self->held_.erase(std::ranges::min_element(
+                        self->held_, {}, [](auto const& h) { return h.second->used; }));
+                done({}, std::move(list));
+            });
+    }
+
+    any_world world_;
+    std::weak_ptr<state_engine> state_;
+    std::map<member_id, std::shared_ptr<held_files>> held_; ///< By caller.
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,170 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_ADMIN_CORE_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_ADMIN_CORE_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/membership.hpp>
+#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/detail/admin_message.hpp>
+#include <perdure/replicated/group/detail/working_voters.hpp>
+#include <perdure/replicated/group/options.hpp>
+#include <perdure/time.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Decides which requests of remote operators a member carries out.
+ *
+ * A request that relies on the other voters waits until a quorum of them has answered a heartbeat
+ * that was sent after it came. So a member that was stopped just before does not count. The proof
+ * holds for one configuration, so a change that rests on it fails if another change comes first.
+ *
+ * Invariants:
+ * 1. Each request gets one verdict.
+ * 2. At most requests_max requests wait here or are being carried out.
+ */
+class admin_core {
+public:
+    using outcome = admin_message::outcome;
+    static constexpr std::size_t requests_max = 16;
+
+    struct verdict {
+        member_id caller = 0;
+        admin_message::request request{};
+        /// `done`: carry it out, and then call finished(). Otherwise, answer with this.
+        outcome result = outcome::done;
+        std::string reason{};
+        log_index proved_for = 0; ///< See member_wish::based_on.
+    };
+
+    admin_core(replica const& r, working_voters const& voters, replicated_options const& o)
+        : replica_(r),
+          voters_(voters),
+          is_enabled_(o.remote_admin),
+          gives_backups_(o.remote_backup),
+          patience_(o.consensus.election_timeout)
+    {
+    }
+
+    /// @param is_client  the caller's certificate names it as a client
+    /// @returns the verdict; nothing if it comes from a later step().
+    std::optional<verdict> receive(member_id caller, bool is_client, admin_message::request r,
+                                   time_point now)
+    {
+        using enum admin_message::command;
+        verdict v{caller, std::move(r)};
+        auto const& asked = v.request;
+        auto const decline = [&v](outcome result, char const* reason) {
+            v.result = result;
+            v.reason = reason;
+            return std::optional(std::move(v));
+        };
+        if (!is_enabled_)
+            return decline(outcome::forbidden, "its program does not allow remote administration; "
+                                               "set replicated_options::remote_admin there");
+        if (is_client)
+            return decline(
+                outcome::forbidden,
+                "this certificate is a client's; use one with the role perdure:operator");
+        if (asked.version != admin_message::version || asked.what < status ||
+            asked.what > backup_part)
+            return decline(outcome::unsupported,
+                           "its perdure is too old for this request; upgrade it");
+        if (asked.what >= backup && !gives_backups_)
+            return decline(outcome::forbidden, "its program does not allow remote backups; set "
+                                               "replicated_options::remote_backup there");
+        if (asked.what >= can_stop && asked.what <= hand_over && asked.who == 0)
+            return decline(outcome::refused, "a member's id must not be 0");
+        if (asked.what == add && asked.role != member_role::voter &&
+            asked.role != member_role::observer)
+            return decline(outcome::refused, "a member's role must be voter or observer");
+        // A status is answered at once, so it needs no room.
+        if (asked.what != status && waiting_.size() + running_ >= requests_max)
+            return decline(outcome::unfinished,
+                           "it has too many requests in progress; try again later");
+        if (asked.what == can_stop || asked.what == add || asked.what == remove) {
+            waiting_.push_back({std::move(v), now});
+            return std::nullopt;
+        }
+        ++running_;
+        return v;
+    }
+
+    /// Call it after every step of the replica. @returns the verdicts that are due.
+    std::vector<verdict> step(time_point now)
+    {
+        std::vector<verdict> due;
+        for (auto& w : std::exchange(waiting_, {}))
+            if (decide(w, now))
+                due.push_back(std::move(w.pending));
+            else
+                waiting_.push_back(std::move(w));
+        return due;
+    }
+
+    /// A request whose verdict was `done` has its answer.
+    void finished()
+    {
+        BOOST_ASSERT(running_ != 0);
+        --running_;
+    }
+
+private:
+    struct waiting_request {
+        verdict pending;
+        time_point began;
+    };
+
+    /// @returns false if the request must wait longer.
+    bool decide(waiting_request& w, time_point now)
+    {
+        auto& v = w.pending;
+        auto const& r = v.request;
+        auto const& members = replica_.members();
+        bool const stops = r.what == admin_message::command::can_stop;
+        if (stops && members.index != 0 && !members.find(r.who)) {
+            v.result = outcome::refused;
+            v.reason = "the group has no member " + std::to_string(r.who) + "; check the id";
+            return true;
+        }
+        auto const after = stops ? members
+                           : r.what == admin_message::command::remove
+                               ? without_member(members, r.who)
+                               : with_member(members, r.who, r.address, r.role);
+        // The leader refuses a configuration that is impossible, and names its own reason.
+        bool const needs_proof =
+            stops || (after.voters() != members.voters() && may_follow(members, after));
+        auto const without = stops ? r.who : 0;
+        if (!needs_proof || voters_.are_quorum(after, without, now, w.began)) {
+            v.proved_for = needs_proof ? members.index : 0;
+            ++running_;
+            return true;
+        }
+        if (now < w.began + patience_)
+            return false;
+        v.result = outcome::refused;
+        v.reason = "too few voters would work without member " + std::to_string(r.who) + ": " +
+                   voters_.why_no_quorum(after, without, now, w.began);
+        return true;
+    }
+
+    replica const& replica_;
+    working_voters const& voters_;
+    bool is_enabled_, gives_backups_;
+    std::chrono::nanoseconds patience_; ///< The time that voters get to answer.
+    std::vector<waiting_request> waiting_;
+    std::size_t running_ = 0;
+};
+
+} // namespace perdure::detail
+
+#endif

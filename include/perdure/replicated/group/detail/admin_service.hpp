@@ -1,0 +1,171 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_ADMIN_SERVICE_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_ADMIN_SERVICE_HPP
+
+#include <perdure/config.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/group/detail/admin_backups.hpp>
+#include <perdure/replicated/group/detail/admin_core.hpp>
+#include <perdure/replicated/group/detail/admin_message.hpp>
+#include <perdure/replicated/group/detail/replicated_engine.hpp>
+#include <perdure/replicated/link/detail/peer_engine.hpp>
+#include <perdure/time.hpp>
+#include <perdure/world/detail/waiter.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// A member's side of perdure-ctl. It carries out the verdicts of an admin_core, with the same
+/// functions that the program can call. An answer may be lost, so callers repeat their requests.
+class admin_service : public std::enable_shared_from_this<admin_service> {
+public:
+    /// Only the group calls this object. Its handlers may outlive the group, and do not use it.
+    admin_service(replicated_group& group, replica const& r, working_voters const& voters,
+                  std::weak_ptr<state_engine> state, std::shared_ptr<peer_engine> peers)
+        : group_(group),
+          state_(std::move(state)),
+          peers_(std::move(peers)),
+          core_(r, voters, group.options()),
+          backups_(std::make_shared<admin_backups>(group.world(), state_))
+    {
+    }
+
+    void received(member_id caller, bool is_client, std::span<std::byte const> bytes,
+                  time_point now)
+    {
+        if (auto r = admin_message::decode_request(bytes))
+            if (auto const v = core_.receive(caller, is_client, std::move(*r), now))
+                carry_out(*v);
+    }
+    void step(time_point now)
+    {
+        backups_->release_unused(now);
+        for (auto const& v : core_.step(now))
+            carry_out(v);
+    }
+
+private:
+    using outcome = admin_message::outcome;
+
+    /// The handler of an operation that a request has started.
+    struct completion {
+        std::shared_ptr<admin_service> self;
+        member_id caller;
+        std::uint64_t number;
+
+        void operator()(error_code ec, snapshot_info const& = {}) const { answer(ec, {}); }
+        void answer(error_code ec, std::vector<std::byte> data) const
+        {
+            self->core_.finished();
+            self->send(caller, {number, outcome_of(ec), ec ? reason_of(ec) : std::string(),
+                                std::nullopt, std::move(data)});
+        }
+    };
+
+    void carry_out(admin_core::verdict const& v)
+    {
+        auto const& r = v.request;
+        if (v.result != outcome::done)
+            return send(v.caller, {r.number, v.result, v.reason});
+        completion const done{shared_from_this(), v.caller, r.number};
+        auto const change = [&](member_wish::kind what, member_role role, std::string address) {
+            group_.change({what, r.who, role, std::move(address), v.proved_for},
+                          make_arriving<>(done, group_.executor()));
+        };
+        auto const with_data = [done](error_code ec, std::vector<std::byte> data) {
+            done.answer(ec, std::move(data));
+        };
+        switch (r.what) {
+        case admin_message::command::status:
+            core_.finished();
+            return send(v.caller, {.number = r.number, .state = report()});
+        case admin_message::command::can_stop:
+            return done({});
+        case admin_message::command::add:
+            return change(member_wish::kind::add, r.role, r.address);
+        case admin_message::command::remove:
+            return change(member_wish::kind::remove, member_role::voter, {});
+        case admin_message::command::hand_over:
+            return change(member_wish::kind::lead, member_role::voter, {});
+        case admin_message::command::snapshot:
+            return group_.snapshot(make_arriving<snapshot_info>(done, group_.executor()));
+        case admin_message::command::backup:
+            return backups_->begin(v.caller, with_data);
+        case admin_message::command::backup_part:
+            return backups_->read(v.caller, r, with_data);
+        }
+    }
+
+    admin_message::report report() const
+    {
+        admin_message::report r{.status = group_.status(),
+                                .release = PERDURE_VERSION_MAJOR * 1'000'000 +
+                                           PERDURE_VERSION_MINOR * 1'000 + PERDURE_VERSION_PATCH,
+                                .snapshot = group_.newest_snapshot()};
+        if (auto const state = state_.lock()) {
+            r.apply_version = state->types().forms().apply;
+            if (auto const ec = state->snapshot_error())
+                r.snapshot_error = reason_of(ec);
+        }
+        if (auto const& security = group_.options().network.security)
+            r.certificate_expires =
+                security->expires().value_or(std::chrono::sys_seconds()).time_since_epoch().count();
+        return r;
+    }
+
+    static outcome outcome_of(error_code ec)
+    {
+        if (ec == asio::error::invalid_argument)
+            return outcome::refused;
+        if (ec == condition::transient && ec != errc::no_space)
+            return outcome::unfinished;
+        if (ec == errc::closed || ec == asio::error::operation_aborted)
+            return outcome::unfinished;
+        return ec ? outcome::failed : outcome::done;
+    }
+    static std::string reason_of(error_code ec)
+    {
+        auto text = explanation_of(ec);
+        if (text.empty())
+            return ec.message();
+        return ec == asio::error::invalid_argument || ec == errc::unavailable
+                   ? text
+                   : ec.message() + ": " + text;
+    }
+    /// The text that explained() has added; empty if there is none.
+    static std::string explanation_of(error_code const& ec)
+    {
+        std::string const text = ec.has_location() ? ec.location().file_name() : "";
+        auto const end = text.rfind(" -- ");
+        return end == text.npos ? std::string() : text.substr(0, end);
+    }
+
+    void send(member_id to, admin_message::answer const& a)
+    {
+        peers_->send(to, 0, admin_message::encode(a));
+    }
+
+    replicated_group& group_;
+    std::weak_ptr<state_engine> state_;
+    std::shared_ptr<peer_engine> peers_;
+    admin_core core_;
+    std::shared_ptr<admin_backups> backups_;
+};
+
+} // namespace perdure::detail
+
+#endif

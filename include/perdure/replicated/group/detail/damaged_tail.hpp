@@ -1,0 +1,99 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_DAMAGED_TAIL_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_DAMAGED_TAIL_HPP
+
+#include <perdure/detail/fields.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/error.hpp>
+#include <perdure/wal/format.hpp>
+#include <perdure/wal/recovery_report.hpp>
+#include <perdure/world/detail/small_file.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string>
+#include <vector>
+
+/* File jobs that tell a damaged tail of a member's log from a torn one.
+ *
+ * The log drops both alike, because nothing later proves that they were durable. But a torn write
+ * was never acknowledged, while damage may hit a write that was. A crash leaves a sector of the
+ * write blank, so a bad frame without such a sector counts as damaged. tail_recovery.hpp has the
+ * consequences. A damaged record that itself fills a sector with zeros cannot be told from a torn
+ * one.
+ */
+namespace perdure::detail {
+
+/// Whether a blank sector explains the first bad frame of the group that begins at `group`.
+template <class File>
+bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
+{
+    using namespace wal_format;
+    constexpr std::uint64_t sector = 512, seal_reserved = 8;
+    auto const size = file.size(ec);
+    auto const read = [&](std::uint64_t from, std::uint64_t to) {
+        std::vector<std::byte> bytes(static_cast<std::size_t>(to - from));
+        if (!ec)
+            file.read_at(from, bytes, ec);
+        return bytes;
+    };
+    auto frame = group, end = group;
+    std::uint64_t zeros = 0; // These end the frame in any case, so their sector proves nothing.
+    for (;; frame = end) {
+        end = frame + frame_bytes;
+        auto const header = decode_frame(read(frame, end).data());
+        if (ec || !header)
+            break;
+        end = frame + header->frame_size();
+        if (end > size)
+            break;
+        auto const payload = read(frame + frame_bytes, frame + frame_bytes + header->size);
+        if (header->type == frame_type::seal)
+            zeros = seal_reserved;
+        if (header->type == frame_type::seal ||
+            (payload_checksum(checksum_kind::crc32c, payload) != header->checksum &&
+             payload_checksum(checksum_kind::xxh3, payload) != header->checksum))
+            break;
+    }
+    for (auto at = frame / sector * sector; at < end - zeros && end <= size && !ec; at += sector)
+        if (std::ranges::all_of(read((std::max)(at, group), at + sector),
+                                [](std::byte b) { return b == std::byte{}; }))
+            return true;
+    return end > size;
+}
+
+/** Whether this opening, or an earlier one, has found a damaged tail, and the member has written
+ *  nothing since. Run it before the log cuts the tail off, because it records the finding in the
+ *  file `damaged-tail`.
+ *
+ *  @param disk, boot  of the last intact record. The next start changes one of them, which makes
+ *                     the file obsolete.
+ */
+template <class Files>
+bool note_damaged_tail(Files& files, std::string const& directory, recovery_report const& found,
+                       std::uint64_t disk, std::uint32_t boot, error_code& ec)
+{
+    std::string const name = "damaged-tail";
+    auto const note = encode_fields(disk, boot);
+    if (read_small_file(files, directory + '/' + name, ec) == note)
+        return true;
+    if (ec == boost::system::errc::no_such_file_or_directory)
+        ec = {};
+    if (ec || found.outcome != recovery_outcome::torn_tail || found.reason == wal_damage::blank ||
+        found.reason == wal_damage::ends_inside)
+        return false;
+    auto file =
+        files.open(state_directory(directory).log() + '/' + found.segment, open_mode::read, ec);
+    if (ec || is_torn_write(file, found.offset, ec) || ec)
+        return false;
+    write_small_file(files, directory, name, note, ec);
+    return true;
+}
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,168 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_BEGINNING_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_BEGINNING_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/replicated/consensus/detail/tail_recovery.hpp>
+#include <perdure/replicated/consensus/log_point.hpp>
+#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/options.hpp>
+#include <perdure/time.hpp>
+
+#include <optional>
+#include <string>
+#include <utility>
+
+namespace perdure::detail {
+
+/* Decides when a replica starts to take part.
+ *
+ * One or two founders first listen whether a group exists that has them as members. Their disks may
+ * be new, and their list of members may be that of the group's first day.
+ *
+ * A member with a damaged tail first hears the others, as tail_recovery says.
+ *
+ * Invariant: only a replica that has not started and has no entries joins.
+ */
+class group_beginning {
+public:
+    group_beginning(replica& r, replicated_options const& options) : replica_(r), options_(options)
+    {
+    }
+
+    /// The log has dropped a damaged tail. Call it before open().
+    void lost_tail(configuration newest, time_point now)
+    {
+        if (newest.index != 0)
+            tail_.emplace(std::move(newest), options_.self, options_.consensus.election_timeout,
+                          now);
+    }
+    /// Null unless it waits because of a damaged tail.
+    tail_recovery const* tail() const noexcept { return tail_ ? &*tail_ : nullptr; }
+
+    /// @param incomplete  This disk has lost a part of the log.
+    void open(time_point now, bool incomplete)
+    {
+        if (tail_) {
+            begins_at_ = (time_point::max)();
+            return recover_tail(now);
+        }
+        // Others call again after retry_max at the latest.
+        auto const to_be_called = options_.network.retry_max + options_.consensus.election_timeout;
+        if (may_found(1)) {
+            begins_at_ = incomplete ? (time_point::max)() : now + to_be_called;
+            return;
+        }
+        if (may_found(2)) // Two founders are a minority of a group that has grown to five.
+            replica_.found_after(now + to_be_called);
+        begin(now);
+    }
+
+    void begin_if_due(time_point now)
+    {
+        if (!begun_ && now >= begins_at_)
+            begin(now);
+    }
+
+    /// Handles a message that arrives before the replica has begun.
+    void hear(message const& m, time_point now)
+    {
+        if (tail_) {
+            tail_->hear(m, now);
+            recover_tail(now);
+        } else if (m.group != 0) {
+            join(m, now);
+        }
+    }
+    /// The heartbeat of a member with a damaged tail, if one is due.
+    std::optional<message> heartbeat(time_point now)
+    {
+        if (!tail_ || now < next_heartbeat_)
+            return std::nullopt;
+        next_heartbeat_ = now + options_.consensus.election_timeout / 4;
+        return message{.kind = message_kind::ask,
+                       .from = options_.self,
+                       .disk = replica_.log().disk(),
+                       .group = tail_->members().group,
+                       .attempt = replica_.log().promised(),
+                       .asked = now.time_since_epoch().count(),
+                       .flag = true};
+    }
+
+    bool begun() const noexcept { return begun_; }
+    /// Until then it listens; the maximum: until a member calls.
+    time_point begins_at() const noexcept { return begins_at_; }
+    /// Empty once it has begun.
+    std::string why_it_waits() const
+    {
+        if (begun_)
+            return "";
+        if (tail_ && tail_->silent_voters().empty())
+            return "the end of this disk's log is damaged, so it waits for the others to elect a "
+                   "leader";
+        if (tail_)
+            return "the end of this disk's log is damaged, so it waits for member " +
+                   tail_->silent_voters() +
+                   "; if that one is gone for good, delete the file damaged-tail and restart, "
+                   "which may lose commands";
+        return begins_at_ == (time_point::max)()
+                   ? "the log of this disk is lost, and no other member has called"
+                   : "it listens whether there is a group that has this member";
+    }
+
+private:
+    /// Whether it may found a group of this size, at an address that an earlier group may know.
+    bool may_found(std::size_t founders) const
+    {
+        return replica_.members().index == 0 && replica_.log().length() == 0 &&
+               options_.joins == 0 && options_.members.size() == founders &&
+               !options_.network.listen.empty() && !options_.network.listen.ends_with(":0");
+    }
+
+    /// A member of this group calls. It has the log, or the listed members have it.
+    void join(message const& m, time_point now)
+    {
+        BOOST_ASSERT(!begun_ && replica_.log().length() == 0);
+        log_point known;
+        known.members = {
+            .group = m.group, .index = 1, .sizes = {}, .members = options_.consensus.members};
+        if (!known.members.find(m.from))
+            known.members = with_member(known.members, m.from, {}, member_role::voter);
+        replica_.restore(std::move(known));
+        begin(now);
+    }
+
+    void recover_tail(time_point now)
+    {
+        auto const verdict = tail_->decide(now);
+        if (verdict == tail_recovery::verdict::wait)
+            return;
+        if (verdict == tail_recovery::verdict::new_disk)
+            replica_.replay_gap();
+        else
+            replica_.outbid(tail_->highest(), tail_->intact_voters() == 0
+                                                  ? now
+                                                  : now + 10 * options_.consensus.election_timeout);
+        tail_.reset();
+        begin(now);
+    }
+
+    void begin(time_point now)
+    {
+        begun_ = true;
+        replica_.start(now);
+    }
+
+    replica& replica_;
+    replicated_options const& options_;
+    bool begun_ = false;
+    time_point begins_at_{};
+    std::optional<tail_recovery> tail_;
+    time_point next_heartbeat_ = (time_point::min)();
+};
+
+} // namespace perdure::detail
+
+#endif

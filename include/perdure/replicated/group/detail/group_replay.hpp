@@ -1,0 +1,183 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_REPLAY_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_REPLAY_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/command_log.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/consensus/log_point.hpp>
+#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/detail/restored_log.hpp>
+#include <perdure/replicated/group/options.hpp>
+#include <perdure/wal/position.hpp>
+
+#include <boost/core/demangle.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <typeinfo>
+#include <vector>
+
+namespace perdure::detail {
+
+/// Brings a replica back to where it was, from the snapshot and the log on this member's disk.
+///
+/// Invariant: the replica gets no record after one has failed.
+class group_replay {
+public:
+    explicit group_replay(replica& r) : replica_(r) {}
+
+    /// @param resume  of the snapshot that was loaded; empty if there is none.
+    /// @param first  the position of the log's first record.
+    error_code begin(std::vector<std::byte> const& resume, position first,
+                     std::type_info const& state, durable_report& report)
+    {
+        report_ = &report;
+        error_code ec;
+        if (!resume.empty())
+            replica_.restore(decode_log_point(resume, ec));
+        else if (std::ranges::any_of(report.snapshots.passed, [](passed_over const& s) {
+                     return s.reason == errc::cannot_decode && !s.crashed_before;
+                 })) {
+            ec = errc::cannot_decode;
+            report.detail = "snapshots: the type " + boost::core::demangle(state.name()) +
+                            " cannot be read from them";
+        }
+        if (!ec)
+            loaded_ = replica_.point().index;
+        next_ = first;
+        return ec;
+    }
+
+    void take(position at, std::span<std::byte const> record, log_owner& owner)
+    {
+        if (failed_)
+            return;
+        if (restored_log::owns(record)) {
+            if (!restored_)
+                restored_.emplace(replica_.point());
+            next_ = at + 1;
+            failed_ = restored_->take(at, record, owner);
+            return;
+        }
+        restored_.reset(); // The new group was founded.
+        pass_gap(at);
+        next_ = at + 1;
+        replica_.replay(record, failed_);
+        if (failed_ == errc::malformed) // Its checksum is right: another program wrote it.
+            failed_ = errc::wrong_type;
+        if (failed_)
+            report_->detail = "log: record " + std::to_string(at) +
+                              " is none of a replicated state, or of a newer program";
+    }
+
+    /// @param next  the position after the log's last record.
+    error_code end(position next, log_owner& owner, replicated_options const& options)
+    {
+        if (!failed_ && restored_) {
+            replica_.restore({}); // It never takes part in the lost group.
+            return restored_->end(options, owner, report_->detail);
+        }
+        if (!failed_) {
+            pass_gap(next);
+            examine_commands(owner);
+        }
+        if (!failed_)
+            examine_disk(options.self, options.joins);
+        // The replica would note each entry in between as lost. A snapshot that does not list this
+        // disk may be from before a restore, at which indexes leap by millions.
+        bool const is_own = replica_.members().find(options.self, replica_.log().disk()) != nullptr;
+        if (!failed_ && !is_own && replica_.log().base() > loaded_ + (log_index{1} << 24)) {
+            failed_ = errc::no_good_snapshot;
+            report_->detail = "its log continues from a snapshot that is lost; start this member "
+                              "with an empty directory";
+        }
+        return failed_;
+    }
+
+    /// Null unless the directory comes from a backup, and this opening must found a group.
+    restored_log const* restored() const noexcept { return restored_ ? &*restored_ : nullptr; }
+
+    /// The last configuration on this disk, which may not be chosen.
+    configuration newest_members() const
+    {
+        auto const& all = replica_.log();
+        auto newest = replica_.members();
+        error_code ignored;
+        for (auto i = (std::max)(all.base(), loaded_); i++ < all.length();)
+            if (all[i].kind == entry_kind::configuration)
+                newest = decode_configuration(all[i].bytes.view(), ignored);
+        return newest;
+    }
+
+    /// The last entry of the snapshot.
+    log_index loaded() const noexcept { return loaded_; }
+    /// Whether this disk has lost a part of the log.
+    bool incomplete() const noexcept { return incomplete_; }
+
+private:
+    void pass_gap(position until)
+    {
+        BOOST_ASSERT(report_ && !failed_);
+        if (next_ == until)
+            return;
+        replica_.replay_gap();
+        incomplete_ = true;
+    }
+
+    /// Refuses a log whose commands have another type. Commands of a newer program pass, because
+    /// they may never be chosen.
+    void examine_commands(log_owner& owner)
+    {
+        auto const& all = replica_.log();
+        for (auto i = (std::max)(all.base(), loaded_); i++ < all.length() && !failed_;) {
+            std::string reason;
+            if (all[i].kind == entry_kind::command)
+                owner.examine(all[i].bytes.view(), reason, failed_);
+            if (failed_ == errc::unsupported_version)
+                failed_ = {};
+            if (failed_)
+                report_->detail = "log: entry " + std::to_string(i) + " " + reason;
+        }
+    }
+
+    /// Refuses another member's directory. With it, this member's disk would count as lost, and two
+    /// members would give their commands the same numbers.
+    void examine_disk(member_id self, std::uint64_t joins)
+    {
+        auto const& all = replica_.log();
+        auto const newest = newest_members();
+        if (joins != 0 && newest.group != 0 && newest.group != joins) {
+            failed_ = errc::wrong_cluster;
+            report_->detail = "it is a directory of group " + std::to_string(newest.group) +
+                              ", but joins is " + std::to_string(joins) +
+                              "; correct joins, or give this member an empty directory";
+            return;
+        }
+        for (auto const& m : newest.members)
+            if (m.id != self && m.disk != 0 && m.disk == all.disk()) {
+                failed_ = errc::wrong_member;
+                report_->detail = "it is the directory of member " + std::to_string(m.id) +
+                                  ", but self is " + std::to_string(self) +
+                                  "; give each member its own, and a new member an empty one";
+            }
+    }
+
+    replica& replica_;
+    durable_report* report_ = nullptr;
+    position next_ = 1;
+    error_code failed_;
+    log_index loaded_ = 0;
+    bool incomplete_ = false;
+    std::optional<restored_log> restored_;
+};
+
+} // namespace perdure::detail
+
+#endif

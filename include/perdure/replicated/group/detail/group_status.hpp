@@ -1,0 +1,111 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_STATUS_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_STATUS_HPP
+
+#include <perdure/replicated/consensus/quorum.hpp>
+#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/consensus/replica_options.hpp>
+#include <perdure/replicated/group/status.hpp>
+#include <perdure/time.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <string>
+
+namespace perdure::detail {
+
+/// The reason why a member with an empty disk has no group yet. Empty if a founding is to come.
+inline std::string why_not_joined(replica const& r, replica_options const& o, time_point now)
+{
+    if (o.joins != 0)
+        return "this member is empty, and waits for a member of group " + std::to_string(o.joins);
+    auto group = r.called_by(now);
+    for (auto const& other : r.others().reports())
+        if (other.group != 0)
+            return "this member is empty, and joins the group of member " +
+                   std::to_string(other.id);
+        else if (group == 0)
+            group = other.called_by;
+    if (group == 0)
+        return {};
+    return "group " + std::to_string(group) +
+           " has a member at an address of this list; to join it, set `joins`, and to found a new "
+           "group, remove that member there";
+}
+
+/// @param lost  the number of voters whose disk is not the one that the group knows
+inline std::string why_no_leader(replica const& r, member_id self, std::size_t all,
+                                 std::size_t reachable, std::size_t lost)
+{
+    auto const& members = r.members();
+    auto const of = std::to_string(reachable) + " of " + std::to_string(all) + " members ";
+    if (members.index == 0)
+        return "this member's directory is empty, and " + of +
+               "answer; it joins its group when it reaches one of that group's members, and a new "
+               "group needs all; start the others, or correct their addresses";
+    if (!members.find(self))
+        return "this member does not belong to the group";
+    quorum_system const quorum(members.voters(), members.sizes);
+    if (lost > members.voters().size() - quorum.sizes().promises)
+        return std::to_string(lost) + " of " + std::to_string(members.voters().size()) +
+               " members have lost their disks: see `perdure-inspect alone`";
+    if (!members.find(self, r.log().disk()))
+        return "this disk does not belong to the group yet";
+    if (reachable < quorum.sizes().promises)
+        return "no quorum: " + of + "answer, " + std::to_string(quorum.sizes().promises) +
+               " are needed";
+    return "an election is under way";
+}
+
+/// A member's view of its group. `stands_still` is the reason why it is paused, or empty.
+inline replicated_status status_of(replica const& r, replica_options const& o, time_point now,
+                                   std::string const& stands_still)
+{
+    bool const open = stands_still.empty();
+    auto const& members = r.members();
+    replicated_status s;
+    s.self = o.self;
+    s.identity = members.group;
+    s.leader = open ? r.leader(now) : 0;
+    s.applied = r.point().index;
+    s.chosen = r.log().chosen();
+    if (r.as_of() > (time_point::min)())
+        s.age = now - r.as_of();
+    for (auto const& other : r.others().reports())
+        s.chosen = (std::max)(s.chosen, other.chosen);
+    std::size_t reachable = 0, lost = 0;
+    for (auto const& m : members.index == 0 ? o.members : members.members) {
+        auto& one = s.members.emplace_back();
+        one.id = m.id;
+        one.address = m.address;
+        one.role = m.role;
+        one.length = r.log().length();
+        one.reachable = open;
+        if (m.id == o.self && members.index != 0 && m.disk != r.log().disk() &&
+            m.role == member_role::voter)
+            one.role = member_role::joining;
+        if (m.id != o.self) {
+            auto const* const said = r.others().find(m.id);
+            one.length = said ? said->length : 0;
+            one.reachable = said && said->asked >= now - o.election_timeout;
+            one.differs = said ? said->diverged : 0;
+            if (one.reachable && said->disk != m.disk)
+                one.role = member_role::joining; // The voter was this machine's previous disk.
+        }
+        lost += m.role == member_role::voter && members.index != 0 && one.role != m.role;
+        one.lag = s.chosen - (std::min)(s.chosen, one.length);
+        reachable += one.reachable && m.role == member_role::voter;
+    }
+    if (s.leader == 0 && open && members.index == 0)
+        s.why_no_leader = why_not_joined(r, o, now);
+    if (s.leader == 0 && s.why_no_leader.empty())
+        s.why_no_leader =
+            open ? why_no_leader(r, o.self, s.members.size(), reachable, lost) : stands_still;
+    return s;
+}
+
+} // namespace perdure::detail
+
+#endif

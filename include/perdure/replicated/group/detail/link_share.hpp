@@ -1,0 +1,190 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_LINK_SHARE_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_LINK_SHARE_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/replicated/group/detail/shared_link.hpp>
+#include <perdure/replicated/group/options.hpp>
+#include <perdure/replicated/link/detail/make_peer_engine.hpp>
+#include <perdure/replicated/link/detail/peer_engine.hpp>
+#include <perdure/replicated/link/shared_connections.hpp>
+#include <perdure/world/detail/explained.hpp>
+
+#include <boost/asio/any_io_executor.hpp>
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// The greetings of shared connections have this name in place of a group.
+inline constexpr char shared_cluster_name[] = "perdure groups";
+
+/* One group's share of a shared_link. The first group that opens creates the link, and the last
+ *  one that leaves ends it.
+ */
+template <class World>
+class link_share final : public peer_engine {
+public:
+    /// @throws std::invalid_argument if the group does not fit to those that came before.
+    link_share(World world, replicated_options const& o, peer_listener& listener)
+        : world_(std::move(world)),
+          executor_(world_.get_executor()),
+          options_(o.network),
+          shared_(o.connections),
+          group_(
+              std::make_shared<linked_group>(linked_group{o.group, &listener, o.network.on_event}))
+    {
+        auto const require = [&o](bool holds, std::string const& what) {
+            if (!holds)
+                throw std::invalid_argument(
+                    "group '" + o.group +
+                    "' shares its connections, so replicated_options::" + what);
+        };
+        require(!o.group.empty(), "group must name it");
+        auto& first = shared_->options_;
+        if (!first) {
+            first = options_;
+            first->cluster = shared_cluster_name;
+            first->peers.clear();
+            first->on_event = nullptr;
+            first->message_bytes_max = (std::min)(first->message_bytes_max + link::header_bytes,
+                                                  peer_format::message_bytes_limit);
+        }
+        require(o.self == first->self, "self must be " + std::to_string(first->self) +
+                                           " as in the others, not " + std::to_string(o.self));
+        require(options_.listen == first->listen, "listen must be '" + first->listen +
+                                                      "' as in the others, not '" +
+                                                      options_.listen + "'");
+        require(!options_.security || first->security,
+                "network.security must be given to the first group, too");
+        require(options_.message_bytes_max <= first->message_bytes_max,
+                "network.message_bytes_max of the first group must be at least " +
+                    std::to_string(options_.message_bytes_max));
+        for (auto const& p : options_.peers)
+            put_peer(p, {});
+    }
+    link_share(link_share const&) = delete;
+    link_share& operator=(link_share const&) = delete;
+    ~link_share() override { stop(); }
+
+    /// The options of the first group; the defaults if there is none yet.
+    static peer_link_options options_of(shared_connections const& c)
+    {
+        return c.options_.value_or(peer_link_options());
+    }
+
+    asio::any_io_executor const& executor() const noexcept override { return executor_; }
+    peer_link_options const& options() const noexcept override { return options_; }
+    std::string address() const override { return link_ ? link_->engine().address() : ""; }
+
+    void open(error_code& ec) override
+    {
+        auto l = std::static_pointer_cast<link>(shared_->link_.lock());
+        if (!l || l->is_over()) {
+            l = std::make_shared<link>(world_, *shared_->options_);
+            l->engine().open(ec);
+            ec = explained(ec, "shared connections that listen at " + options_.listen +
+                                   "; choose a free port of this machine");
+        }
+        if (!ec && l->engine().executor() != executor_)
+            ec = explained(asio::error::invalid_argument,
+                           "shared connections that are open on another executor; give all their "
+                           "groups and clients the same one");
+        if (!ec && !l->join(group_))
+            ec = explained(asio::error::address_in_use,
+                           "shared connections on which group '" + group_->name +
+                               "' is open already; give each group or client another name, or its "
+                               "own connections");
+        if (!ec)
+            shared_->link_ = link_ = std::move(l);
+    }
+    void close() override
+    {
+        if (link_)
+            link_->leave(group_, true);
+    }
+    void stop() override
+    {
+        group_->listener = nullptr;
+        if (auto const l = std::exchange(link_, nullptr))
+            l->leave(group_, false);
+    }
+
+    error_code send(member_id to, std::uint8_t channel, std::span<std::byte const> message) override
+    {
+        return link_ ? link_->send(*group_, to, channel, message) : errc::closed;
+    }
+    channel_progress progress(member_id to, std::uint8_t channel) const override
+    {
+        return link_ ? link_->engine().progress(to, link::channel_of(*group_, channel))
+                     : channel_progress();
+    }
+    void set_reading(bool yes) override
+    {
+        if (link_)
+            link_->listen(group_, yes);
+    }
+
+    void set_identity(std::uint64_t identity) override
+    {
+        if (std::exchange(group_->identity, identity) != identity && link_)
+            link_->list_changed();
+    }
+
+    void put_peer(member_address const& m, std::string const& or_at) override
+    {
+        if (m.id == options_.self)
+            return;
+        std::pair const where(m.address, or_at);
+        if (std::exchange(group_->peers[m.id], where) != where && link_)
+            link_->find_address(m.id, *group_);
+    }
+    void remove_peer(member_id id) override
+    {
+        if (group_->peers.erase(id) != 0 && link_)
+            link_->find_address(id, *group_);
+    }
+    std::vector<peer_link_status> status() const override
+    {
+        auto all = link_ ? link_->engine().status() : std::vector<peer_link_status>();
+        std::erase_if(all, [this](auto const& s) { return !group_->peers.contains(s.peer); });
+        for (auto& s : all)
+            s.connected = group_->connected.contains(s.peer);
+        return all;
+    }
+
+private:
+    using link = shared_link<World>;
+
+    World world_;
+    asio::any_io_executor executor_;
+    peer_link_options options_;
+    std::shared_ptr<shared_connections> shared_;
+    std::shared_ptr<linked_group> group_;
+    std::shared_ptr<link> link_; ///< From open() to stop().
+};
+
+/// The connections of a group: its own, or its share of those of several.
+template <class World>
+std::shared_ptr<peer_engine> make_group_peers(World const& world, replicated_options const& o,
+                                              peer_listener& listener)
+{
+    if (o.connections)
+        return std::make_shared<link_share<World>>(world, o, listener);
+    return make_peer_engine(world, o.network, listener);
+}
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,188 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_MAKE_GROUP_FOUNDING_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_MAKE_GROUP_FOUNDING_HPP
+
+#include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/usual_snapshots.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/consensus/log_point.hpp>
+#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/detail/founding_mark.hpp>
+#include <perdure/replicated/group/detail/founding_point.hpp>
+#include <perdure/replicated/group/detail/group_founding.hpp>
+#include <perdure/snapshot/detail/make_snapshot_engine.hpp>
+#include <perdure/wal/basic_wal.hpp>
+
+#include <boost/asio/bind_executor.hpp>
+#include <boost/system/errc.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Writes the disk of a group's first member from a durable state: a snapshot, and then a log that
+ * begins after it. The snapshot alone founds no group, so a founding that crashes between the two
+ * can be repeated.
+ */
+template <class World>
+class group_founding_of final : public group_founding,
+                                public std::enable_shared_from_this<group_founding_of<World>> {
+public:
+    group_founding_of(World world, replicated_options options, std::shared_ptr<state_engine> state,
+                      durable_types const& types)
+        : world_(std::move(world)),
+          executor_(world_.get_executor()),
+          options_(std::move(options)),
+          state_(std::move(state)),
+          types_(types)
+    {
+        if (options_.members.size() != 1)
+            throw std::invalid_argument("replicated_options::members has " +
+                                        std::to_string(options_.members.size()) +
+                                        "; a group that goes on from a durable state begins with "
+                                        "one, and the others are added later");
+    }
+
+    asio::any_io_executor const& executor() const noexcept override { return executor_; }
+
+    void begin(waiting<> who) override
+    {
+        who_ = std::move(who);
+        world_.async_file_job(
+            [mark = mark_](auto& files, error_code& ec) { mark.set_if_new(files, ec); },
+            on_loop([self = this->shared_from_this()](error_code ec) {
+                if (ec)
+                    self->end(ec);
+                else
+                    self->open_log();
+            }));
+    }
+
+private:
+    void open_log()
+    {
+        auto options = options_.storage.log;
+        options.directory = options_.directory + "/log";
+        log_.emplace(world_, std::move(options));
+        log_->async_open(
+            on_loop([self = this->shared_from_this()](error_code ec, recovery_report const&) {
+                if (!ec && self->log_->next_position() != 1)
+                    self->unmark(make_error_code(boost::system::errc::file_exists));
+                else if (ec)
+                    self->end(ec);
+                else
+                    self->end_commands();
+            }));
+    }
+
+    /// Ends a founding whose log has its first record.
+    void unmark(error_code result)
+    {
+        world_.async_file_job(
+            [mark = mark_](auto& files, error_code&) { mark.remove(files); },
+            on_loop([self = this->shared_from_this(), result](error_code) { self->end(result); }));
+    }
+
+    template <class F>
+    auto on_loop(F f)
+    {
+        return asio::bind_executor(executor_, std::move(f));
+    }
+
+    void end(error_code ec)
+    {
+        log_.reset();
+        snapshots_ = nullptr;
+        if (ec && may_go_on_)
+            state_->follow(false);
+        who_->complete_all(ec);
+    }
+
+    /// Refuses further commands, because they would be missing in the group.
+    void end_commands()
+    {
+        state_->follow(true);
+        may_go_on_ = true;
+        state_->when_current([self = this->shared_from_this()](error_code ec) {
+            if (ec)
+                self->end(ec);
+            else
+                self->save();
+        });
+    }
+
+    void save()
+    {
+        disk_ = world_.entropy() | 1;
+        point_ =
+            founding_point(options_.consensus, disk_, (std::max)(state_->applied(), position(1)));
+        snapshots_ = std::make_unique<usual_snapshots<durable_codec>>(
+            make_snapshot_engine(world_, options_.directory + "/snapshots",
+                                 options_.storage.snapshots),
+            durable_codec{types_, options_.storage.archive, snapshot_layout::of_member()});
+        state_->save_to(*snapshots_, encode(point_),
+                        [me = this->shared_from_this()](error_code ec, snapshot_info const&) {
+                            if (ec)
+                                me->end(ec);
+                            else
+                                me->name_disk();
+                        });
+    }
+
+    void name_disk()
+    {
+        replica first(options_.consensus, disk_);
+        first.restore(point_);
+        first.start(world_.now());
+        first.step(world_.now());
+        records_ = first.take_records();
+        std::vector<std::span<std::byte const>> const group(records_.begin(), records_.end());
+        log_->async_append_group(
+            std::span(group),
+            on_loop([self = this->shared_from_this()](error_code ec, position at) {
+                if (at != 0)
+                    self->may_go_on_ = false; // The record may be on disk, so the group may exist.
+                if (ec)
+                    return self->end(ec);
+                self->log_->async_close(self->on_loop([self](error_code) { self->unmark({}); }));
+            }));
+    }
+
+    World world_;
+    asio::any_io_executor executor_;
+    replicated_options options_;
+    std::shared_ptr<state_engine> state_;
+    durable_types types_;
+    founding_mark mark_{options_.directory};
+    waiting<> who_;
+    std::optional<basic_wal<World>> log_;
+    std::unique_ptr<durable_snapshots> snapshots_;
+    bool may_go_on_ = false; ///< If the founding fails, the state accepts commands again.
+    std::uint64_t disk_ = 0; ///< The new disk's id.
+    log_point point_{};
+    std::vector<std::vector<std::byte>> records_;
+};
+
+template <class World>
+std::shared_ptr<group_founding> make_group_founding(World const& world, replicated_options& options,
+                                                    std::shared_ptr<state_engine> const& state,
+                                                    durable_types const& types)
+{
+    return std::make_shared<group_founding_of<World>>(world, checked(std::move(options)), state,
+                                                      types);
+}
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,46 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_MAKE_REPLICATED_ENGINE_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_MAKE_REPLICATED_ENGINE_HPP
+
+#include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/snapshot_trials.hpp>
+#include <perdure/durable/detail/state_runner.hpp>
+#include <perdure/durable/detail/wait_for_space.hpp>
+#include <perdure/replicated/group/detail/group_log.hpp>
+#include <perdure/replicated/group/detail/replicated_engine.hpp>
+#include <perdure/replicated/group/detail/state_beside.hpp>
+
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+namespace perdure::detail {
+
+template <class World>
+replicated_engine make_replicated_engine(World const& world, replicated_options& given,
+                                         durable_types const& types)
+{
+    auto options = checked(std::move(given));
+    auto& storage = options.storage;
+    // A member fetches lost records from the others, and must not skip commands that they applied.
+    storage.lost_ranges = nullptr;
+    storage.skip_commands.clear();
+    storage.on_progress = nullptr;
+    wait_for_space(storage, "the log of this member");
+    durable_codec codec{types, storage.archive, snapshot_layout::of_member()};
+    codec.types.beside = std::make_shared<std::map<std::string, durable_types>>();
+    auto const trials = try_snapshots(storage, codec);
+    auto const log = std::make_shared<group_log<World>>(world, options, codec, trials);
+    auto const state = std::make_shared<state_runner<World>>(
+        world, storage, codec, log, [log](durable_options const&) { return log->make_snapshots(); },
+        trials);
+    log->serve_clients(state);
+    return {state, log};
+}
+
+} // namespace perdure::detail
+
+#endif

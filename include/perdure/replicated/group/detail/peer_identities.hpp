@@ -1,0 +1,49 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_PEER_IDENTITIES_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_PEER_IDENTITIES_HPP
+
+#include <perdure/replicated/consensus/ballot.hpp>
+
+#include <cstdint>
+#include <map>
+#include <utility>
+
+namespace perdure::detail {
+
+/* The group and the disk that each peer has named last. A link knows only ids, and another group's
+ * member may have the same id at a reused address. Most messages of the driver name no group, so
+ * they count as those of the group that their connection has named.
+ */
+class peer_identities {
+public:
+    /// 0: it has no group, or has not named it.
+    std::uint64_t group_of(member_id peer) const
+    {
+        auto const known = all_.find(peer);
+        return known == all_.end() ? 0 : known->second.group;
+    }
+    void names_group(member_id peer, std::uint64_t group) { all_[peer].group = group; }
+    /// @returns whether it had another disk before.
+    bool names_disk(member_id peer, std::uint64_t disk)
+    {
+        auto const before = std::exchange(all_[peer].disk, disk);
+        return before != 0 && before != disk;
+    }
+    void disconnected(member_id peer)
+    {
+        if (auto const known = all_.find(peer); known != all_.end())
+            known->second.group = 0;
+    }
+
+private:
+    struct identity {
+        std::uint64_t group = 0, disk = 0;
+    };
+    std::map<member_id, identity> all_;
+};
+
+} // namespace perdure::detail
+
+#endif

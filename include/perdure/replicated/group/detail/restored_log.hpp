@@ -1,0 +1,115 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_RESTORED_LOG_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_RESTORED_LOG_HPP
+
+#include <perdure/bytes/codec.hpp>
+#include <perdure/detail/fields.hpp>
+#include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/committed_log.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/entry.hpp>
+#include <perdure/replicated/consensus/log_point.hpp>
+#include <perdure/replicated/group/options.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <span>
+#include <string>
+#include <utility>
+
+namespace perdure::detail {
+
+/* Replays the log that a restore has written: the lost group's committed entries at their indexes,
+ * and a record that marks the end.
+ *
+ * The member then founds a new group as async_found_group does: a snapshot, and then the first
+ * record of its own, which commits the founding. After a crash before that, it founds it again.
+ *
+ * Nobody knows how far the lost group went after its backup. So the new group's indexes and fencing
+ * tokens begin at the number of microseconds since 1970. That is above those of all earlier groups,
+ * even of others that came from this backup, unless they averaged a million entries a second.
+ */
+class restored_log {
+public:
+    /// @param loaded  the point of the snapshot
+    explicit restored_log(log_point loaded) : point_(std::move(loaded)) {}
+
+    static bool owns(std::span<std::byte const> record)
+    {
+        return !record.empty() && (record[0] == backup_entry_tag || record[0] == backup_end_tag);
+    }
+
+    /// Returns why the state cannot be opened.
+    error_code take(position at, std::span<std::byte const> record, log_owner& owner)
+    {
+        is_complete_ = record[0] == backup_end_tag && at <= point_.index + 1;
+        if (record[0] == backup_end_tag || at != point_.index + 1)
+            return {}; // The snapshot has it, or an earlier record is lost.
+        entry_kind kind{};
+        command_source from;
+        std::span<std::byte const> bytes;
+        byte_reader in(record.subspan(1));
+        field_reader{in}(kind, from.disk, from.boot, from.number, bytes);
+        if (!in.ok() || (kind != entry_kind::command && kind != entry_kind::configuration))
+            return errc::unsupported_version;
+        point_.index = at;
+        if (kind == entry_kind::command && point_.take(from)) {
+            decided_command const c{.at = at, .record = bytes};
+            return owner.decided({&c, 1});
+        }
+        error_code ec;
+        if (kind == entry_kind::configuration)
+            point_.members = decode_configuration(bytes, ec);
+        owner.pass_over(at);
+        return ec;
+    }
+
+    /// After the last record. Returns why this member must not found the group.
+    error_code end(replicated_options const& o, log_owner const& owner, std::string& detail)
+    {
+        using namespace std::chrono;
+        auto const& clock = o.storage.wall_clock;
+        auto const now = clock ? nanoseconds(clock()) : system_clock::now().time_since_epoch();
+        first_ =
+            static_cast<log_index>((std::max)(floor<microseconds>(now), microseconds()).count());
+        auto const founder = std::ranges::min(o.members, {}, &member_address::id).id;
+        auto const refuse = [&](error_code ec, std::string const& text) {
+            detail = "it was restored from a backup, but " + text;
+            return ec;
+        };
+        if (!is_complete_ || !owner.whole())
+            return refuse(errc::acknowledged_data_lost,
+                          "its log or snapshot is damaged or unreadable; restore it again");
+        if (o.self != founder) // Each restored directory would found its own group.
+            return refuse(errc::wrong_member,
+                          "only the listed member with the lowest id may open it, which is " +
+                              std::to_string(founder) +
+                              "; start all others with empty directories");
+        if (o.joins != 0)
+            return refuse(
+                errc::wrong_cluster,
+                "joins names a group; set it to 0, because the new group has a new identity");
+        if (first_ <= point_.index)
+            return refuse(asio::error::invalid_argument,
+                          "fencing tokens would go back; correct this machine's clock");
+        return {};
+    }
+
+    /// The index at which the new group begins, once end() has succeeded.
+    log_index first() const noexcept { return first_; }
+
+private:
+    log_point point_; ///< In the lost group.
+    bool is_complete_ = false;
+    log_index first_ = 0;
+};
+
+} // namespace perdure::detail
+
+#endif

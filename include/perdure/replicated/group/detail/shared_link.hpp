@@ -1,0 +1,427 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_SHARED_LINK_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_SHARED_LINK_HPP
+
+#include <perdure/bytes/codec.hpp>
+#include <perdure/detail/invariant.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/link/detail/make_peer_engine.hpp>
+#include <perdure/replicated/link/detail/peer_engine.hpp>
+#include <perdure/replicated/link/peer_link_options.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// A group on a shared_link.
+struct linked_group {
+    std::string name;
+    peer_listener* listener = nullptr; ///< Null after the group has stopped.
+    std::function<void(peer_link_event const&)> on_event{};
+    /// Address, and where it may be instead; see peer_engine::put_peer.
+    std::map<member_id, std::pair<std::string, std::string>> peers{};
+    /// The number under which others send to it; 0 while it does not listen.
+    std::uint32_t number = 0;
+    std::uint64_t identity = 0; ///< See peer_engine::set_identity.
+
+    struct numbers {
+        std::uint32_t here, there;
+    };
+    std::map<member_id, numbers> connected{}; ///< As reported to the listener.
+};
+
+/* One peer_engine for several groups.
+ *
+ * A message begins with 4 bytes: the number that its receiver has given the group. Number 0 is the list of the sender's groups: for each
+ * 4 number, 4 size and the name. A process sends it when it connects and when it changes. Members are connected while both lists name their
+ * group, and a new number is a new connection. The list goes over channel 0, so a group's first message there comes after it.
+ *
+ * The identities of the groups go ahead of each list, under a number that older releases skip. A
+ * group with another identity counts as missing from the list.
+ *
+ * Invariants:
+ * 1. A group listens only while it is open, under its own number.
+ * 2. Numbers only grow, so none is used twice.
+ */
+template <class World>
+class shared_link final : private peer_listener,
+                          public std::enable_shared_from_this<shared_link<World>> {
+public:
+    using group_ptr = std::shared_ptr<linked_group>;
+    static constexpr std::uint32_t header_bytes = 4;
+    static constexpr std::uint32_t identities_number = 0xffff'ffff;
+
+    shared_link(World const& world, peer_link_options options) : soon_(world)
+    {
+        options.on_event = [this](peer_link_event const& e) {
+            tell_all([&e](linked_group& g) {
+                if (g.on_event)
+                    g.on_event(e);
+            });
+        };
+        engine_ = make_peer_engine(world, std::move(options), *this);
+    }
+    shared_link(shared_link const&) = delete;
+    shared_link& operator=(shared_link const&) = delete;
+    ~shared_link() { engine_->stop(); }
+
+    peer_engine& engine() const noexcept { return *engine_; }
+    /// The last group has left, and it takes no others.
+    bool is_over() const noexcept { return groups_.empty(); }
+
+    /// @returns false, without effect, if a group of this name is open.
+    bool join(group_ptr const& g)
+    {
+        if (!groups_.emplace(g->name, g).second)
+            return false;
+        for (auto const& [id, where] : g->peers)
+            find_address(id, *g);
+        listen(g, true);
+        return true;
+    }
+    /// With `closes`, the group's queued messages are written, and it gets peers_closed().
+    void leave(group_ptr const& g, bool closes)
+    {
+        if (g == last_ && !closes)
+            engine_->stop();
+        if (!has(*g))
+            return;
+        listen(g, false);
+        BOOST_ASSERT(g->number == 0);
+        groups_.erase(g->name);
+        g->connected.clear();
+        if (groups_.empty()) {
+            last_ = g;
+            return closes ? engine_->close() : engine_->stop();
+        }
+        left_.push_back(g);
+        look_soon();
+    }
+
+    /// A group that does not listen is not connected: it must not hold up the others.
+    void listen(group_ptr const& g, bool yes)
+    {
+        if (yes == (g->number != 0) || !has(*g))
+            return;
+        BOOST_ASSERT(yes || listening_.contains(g->number));
+        listening_.erase(g->number);
+        g->number = yes ? ++last_number_ : 0;
+        if (yes)
+            listening_[g->number] = g;
+        list_changed();
+    }
+    void list_changed()
+    {
+        for (auto& [id, p] : peers_)
+            p.knows_list = false;
+        look_soon();
+    }
+
+    /// A process is dialled while any group names it. The addresses of `newest` are tried first.
+    void find_address(member_id id, linked_group const& newest)
+    {
+        std::vector<std::string> places;
+        auto const add = [&](linked_group const& g) {
+            if (auto const p = g.peers.find(id); p != g.peers.end())
+                for (auto const& place : {p->second.first, p->second.second})
+                    if (!place.empty() && std::ranges::find(places, place) == places.end())
+                        places.push_back(place);
+        };
+        if (has(newest))
+            add(newest);
+        for (auto const& [name, g] : groups_)
+            add(*g);
+        places.resize(2);
+        engine_->put_peer({id, places[0]}, places[1]);
+    }
+
+    /// The groups' logs are spread over channels, so that a long entry holds up only some groups.
+    static std::uint8_t channel_of(linked_group const& g, std::uint8_t channel)
+    {
+        if (channel != group_message::log_channel)
+            return channel;
+        return static_cast<std::uint8_t>(channel + g.number % (peer_format::channels - channel));
+    }
+
+    error_code send(linked_group const& g, member_id to, std::uint8_t channel,
+                    std::span<std::byte const> message)
+    {
+        auto const there = g.connected.find(to);
+        if (there == g.connected.end())
+            return asio::error::not_connected;
+        buffer_.clear();
+        byte_writer out(buffer_);
+        out.u32(there->second.there);
+        out.bytes(message);
+        auto const ec = engine_->send(to, channel_of(g, channel), buffer_);
+        if (auto const p = ec == errc::overloaded ? peers_.find(to) : peers_.end();
+            p != peers_.end())
+            p->second.without_room.insert(g.number);
+        return ec;
+    }
+
+private:
+    /// A process that is connected.
+    struct peer {
+        std::uint64_t boot = 0;
+        bool knows_list = false;                           ///< It has our present list of groups.
+        std::uint32_t told_up_to = 0;                      ///< The newest number that it was sent.
+        std::optional<group_message::group_list> groups{}; ///< Its groups, once it has sent them.
+        std::map<std::uint32_t, std::uint64_t> identities{}; ///< Of its groups, by their numbers.
+        /// The numbers of our groups that found its connection full. Only they hear peer_written().
+        std::set<std::uint32_t> without_room{};
+    };
+
+    // The number of the first invariant that does not hold; 0 if all do.
+    int check_invariants() const
+    {
+        for (auto const& [number, g] : listening_) {
+            if (g->number != number || !has(*g))
+                return 1;
+            if (number > last_number_)
+                return 2;
+        }
+        return 0;
+    }
+
+    bool has(linked_group const& g) const
+    {
+        auto const at = groups_.find(g.name);
+        return at != groups_.end() && at->second.get() == &g;
+    }
+
+    /// Defers look(), so that no group is notified inside its own call, and groups that open
+    /// together send one list. It uses a timer, which may outlive its loop.
+    void look_soon()
+    {
+        if (std::exchange(looks_soon_, true))
+            return;
+        soon_.expires_after({});
+        soon_.async_wait([weak = this->weak_from_this()](error_code) {
+            if (auto const self = weak.lock())
+                self->look();
+        });
+    }
+    void look()
+    {
+        BOOST_ASSERT(looks_soon_);
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        looks_soon_ = false;
+        for (auto const& [id, p] : peers_) // Only the engine's calls change which there are.
+            compare_lists(id);
+        for (auto const& g : std::exchange(left_, {})) {
+            for (auto const& [id, where] : g->peers)
+                if (!is_over())
+                    find_address(id, *g);
+            if (g->listener) // It has closed, and not stopped.
+                g->listener->peers_closed();
+        }
+    }
+
+    /// Sends our list if that is due, and notifies each group of its changes.
+    void compare_lists(member_id id)
+    {
+        auto& p = peers_.at(id);
+        if (!p.knows_list && send_identities(id)) {
+            group_message::group_list own;
+            for (auto const& [number, g] : listening_)
+                own[g->name] = number;
+            buffer_.assign(header_bytes, {});
+            byte_writer(buffer_).bytes(group_message::encode(own));
+            p.knows_list = !engine_->send(id, 0, buffer_); // Else again when there is room.
+            if (p.knows_list)
+                p.told_up_to = last_number_;
+        }
+        if (!p.groups)
+            return;
+        engine_->set_unused(id, may_be_wrong_process(id, p));
+        tell_all([&](linked_group& g) { compare(g, id, p); });
+    }
+    /// @returns false if they must wait for room.
+    bool send_identities(member_id to)
+    {
+        buffer_.clear();
+        byte_writer out(buffer_);
+        out.u32(identities_number);
+        for (auto const& [number, g] : listening_)
+            if (g->identity != 0) {
+                out.u32(number);
+                out.u64(g->identity);
+            }
+        return buffer_.size() == header_bytes || !engine_->send(to, 0, buffer_);
+    }
+    /// The number that a process has given this group; 0: it does not have the group.
+    static std::uint32_t number_there(linked_group const& g, peer const& p)
+    {
+        auto const there = p.groups->find(g.name);
+        if (there == p.groups->end())
+            return 0;
+        auto const its = p.identities.find(there->second);
+        bool const differs =
+            g.identity != 0 && its != p.identities.end() && its->second != g.identity;
+        return differs ? 0 : there->second;
+    }
+    /// Our groups expect a member there, but the process has only other groups.
+    bool may_be_wrong_process(member_id id, peer const& p) const
+    {
+        bool is_expected = false;
+        for (auto const& [name, g] : groups_) {
+            if (number_there(*g, p) != 0)
+                return false;
+            is_expected = is_expected || g->peers.contains(id);
+        }
+        return is_expected && !p.groups->empty();
+    }
+    static void compare(linked_group& g, member_id id, peer const& p)
+    {
+        auto const there = number_there(g, p);
+        auto const known = g.connected.find(id);
+        if (known != g.connected.end() && known->second.here == g.number &&
+            known->second.there == there)
+            return;
+        if (g.connected.erase(id) != 0)
+            g.listener->peer_disconnected(id);
+        if (!g.listener || g.number == 0 || g.number > p.told_up_to)
+            return;
+        if (there != 0) {
+            g.connected[id] = {g.number, there};
+            g.listener->peer_connected(id, p.boot + there);
+        } else if (g.peers.contains(id)) {
+            g.listener->peer_unreachable(id);
+        }
+    }
+
+    /// Calls `f` for each group. It works on a copy, because a listener may open, close and destroy
+    /// groups.
+    template <class F>
+    void tell_all(F f)
+    {
+        auto const self = this->shared_from_this();
+        std::vector<group_ptr> all;
+        all.reserve(groups_.size());
+        for (auto const& [name, g] : groups_)
+            all.push_back(g);
+        for (auto const& g : all)
+            if (g->listener)
+                f(*g);
+    }
+
+    void peer_connected(member_id id, std::uint64_t boot) override
+    {
+        peers_[id] = {.boot = boot};
+        compare_lists(id);
+    }
+    void peer_disconnected(member_id id) override
+    {
+        peers_.erase(id);
+        tell_all([id](linked_group& g) {
+            if (g.connected.erase(id) != 0)
+                g.listener->peer_disconnected(id);
+        });
+    }
+    void peer_unreachable(member_id id) override
+    {
+        tell_all([id](linked_group& g) {
+            if (g.peers.contains(id))
+                g.listener->peer_unreachable(id);
+        });
+    }
+    void peer_written(member_id id) override
+    {
+        auto const p = peers_.find(id);
+        if (p == peers_.end())
+            return;
+        if (!p->second.knows_list)
+            look_soon();
+        auto const self = this->shared_from_this();
+        for (auto const number : std::exchange(p->second.without_room, {}))
+            if (auto const g = listening_.find(number); g != listening_.end())
+                g->second->listener->peer_written(id);
+    }
+    bool serves_clients() const override { return true; }
+    void message_received(member_id from, std::span<std::byte const> message) override
+    {
+        request_received(from, peer_rights::member, message);
+    }
+    void request_received(member_id from, peer_rights rights,
+                          std::span<std::byte const> message) override
+    {
+        auto const self = this->shared_from_this();
+        byte_reader in(message);
+        auto const number = in.u32();
+        if (in.ok() && number == 0)
+            return read_list(from, message.subspan(header_bytes));
+        if (number == identities_number)
+            return read_identities(from, in);
+        auto const to = listening_.find(number);
+        if (to == listening_.end())
+            return; // It was sent before the group closed.
+        auto const g = to->second;
+        if (std::ranges::find(heard_, g) == heard_.end())
+            heard_.push_back(g);
+        if (rights == peer_rights::member)
+            g->listener->message_received(from, message.subspan(header_bytes));
+        else
+            g->listener->request_received(from, rights, message.subspan(header_bytes));
+    }
+    void read_identities(member_id from, byte_reader& in)
+    {
+        auto& all = peers_.at(from).identities;
+        all.clear();
+        while (in.remaining() >= sizeof(std::uint32_t) + sizeof(std::uint64_t)) {
+            auto const number = in.u32();
+            all[number] = in.u64();
+        }
+    }
+    void read_list(member_id from, std::span<std::byte const> bytes)
+    {
+        peers_.at(from).groups = group_message::decode_groups(bytes);
+        compare_lists(from);
+    }
+    void messages_end() override
+    {
+        auto const self = this->shared_from_this();
+        for (auto const& g : std::exchange(heard_, {}))
+            if (g->listener)
+                g->listener->messages_end();
+    }
+    void peers_closed() override
+    {
+        auto const self = this->shared_from_this();
+        BOOST_ASSERT(last_);
+        if (last_->listener)
+            last_->listener->peers_closed();
+    }
+
+    std::shared_ptr<peer_engine> engine_;
+    typename World::timer soon_;
+    bool looks_soon_ = false;
+    std::map<std::string, group_ptr> groups_;      ///< The open groups.
+    std::map<std::uint32_t, group_ptr> listening_; ///< Of them, by their numbers.
+    std::uint32_t last_number_ = 0;
+    std::vector<group_ptr> heard_; ///< The groups that received messages in this batch.
+    std::vector<group_ptr> left_;  ///< Since the last look.
+    group_ptr last_;               ///< Waits for the connections to end.
+    std::map<member_id, peer> peers_;
+    std::vector<std::byte> buffer_;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,199 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_STATE_BESIDE_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_STATE_BESIDE_HPP
+
+#include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/durable/detail/state_parts.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/group/detail/replicated_engine.hpp>
+#include <perdure/world/detail/ask.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* A named state, which shares a group's log with the first state. The first state's engine runs it,
+ * so this class keeps only its own reads and whether it is closed.
+ */
+class state_beside final : public state_engine, public std::enable_shared_from_this<state_beside> {
+public:
+    /// @param any  any state of the group
+    explicit state_beside(std::shared_ptr<state_engine> const& any)
+        : group_(any->host() ? any->host() : any)
+    {
+    }
+    std::shared_ptr<state_engine> host() const override { return group_; }
+
+    /// Before the group is opened. @throws std::invalid_argument naming the state and the rule.
+    void begin(std::string const& name, durable_types const& types)
+    {
+        auto const refuse = [&name](char const* why) {
+            throw std::invalid_argument("the state '" + name + "' " + why);
+        };
+        auto const& all = group_->types().beside;
+        auto* const parts = group_->unopened_parts();
+        if (!all)
+            refuse("cannot stand beside this one");
+        if (!parts)
+            refuse("was added after the group was opened; construct all states before");
+        if (name.empty() || name.size() > 255)
+            refuse("needs a name of 1 to 255 bytes");
+        auto const [type, is_new] = all->emplace(name, types);
+        if (!is_new)
+            refuse("was added before; each needs a name of its own");
+        parts->state.add(*type);
+        group_->forward_changes(weak_from_this());
+        type_ = &*type;
+        state_ = &group_->beside(name);
+    }
+
+    asio::any_io_executor const& executor() const noexcept override { return group_->executor(); }
+    void open(arriving<durable_report>& who) override { group_->join(who); }
+    void join(arriving<durable_report>& who) override { group_->join(who); }
+
+    void execute(waiting_operation& who, any_command& command, client_command const* from) override
+    {
+        if (has_ended()) {
+            command.conclude(errc::closed);
+            return post_waiter(who);
+        }
+        command.state = type_;
+        group_->execute(who, command, from);
+    }
+
+    void when_current(shared_function<void(error_code)> f) override
+    {
+        if (has_ended())
+            return f(errc::closed);
+        auto const number = ++last_question_;
+        questions_.emplace(number, std::move(f));
+        group_->when_current([weak = weak_from_this(), number](error_code ec) {
+            auto const self = weak.lock();
+            if (auto const asked = self ? self->questions_.extract(number) : nothing())
+                asked.mapped()(ec);
+        });
+    }
+
+    void when_answered(shared_function<void(error_code)> f) override
+    {
+        group_->when_answered(std::move(f));
+    }
+    void snapshot(arriving<snapshot_info>& who) override { group_->snapshot(who); }
+
+    state_news news() override
+    {
+        if (is_abandoned_)
+            return {.end = asio::error::operation_aborted};
+        auto all = group_->news();
+        all.changed_at = last_change_.value_or(state().changed_at);
+        if (last_change_)
+            all.end = errc::closed;
+        return all;
+    }
+    void watch(shared_function<void()> look) override
+    {
+        group_->watch(look);
+        state_engine::watch(std::move(look));
+    }
+
+    /// Closes only this state. The group continues.
+    void close(arriving<>& who) override
+    {
+        auto const waits = as_waiting(who, executor());
+        if (has_ended())
+            return waits->complete_all(errc::closed);
+        tell_change(errc::closed);                  // A listener may submit a last command.
+        auto const both = std::make_shared<int>(2); // One for the commands, one for the reads.
+        auto const done = [weak = weak_from_this(), waits, both](error_code) {
+            if (--*both != 0)
+                return;
+            if (auto const self = weak.lock()) {
+                self->last_change_ = self->state().changed_at;
+                self->tell_watchers();
+            }
+            waits->complete_all({});
+        };
+        when_answered(done);
+        questions_.empty() ? done({}) : when_current(done);
+        closed_ = true;
+    }
+
+    void abandon() override
+    {
+        changed_ = nullptr;
+        closed_ = is_abandoned_ = true;
+        tell_watchers();
+        group_->leave(*type_);
+        for (auto const& [number, f] : std::exchange(questions_, {}))
+            f(asio::error::operation_aborted);
+    }
+
+    position applied() const noexcept override { return group_->applied(); }
+    std::size_t under_way() const noexcept override { return group_->under_way(); }
+    std::size_t clients() const noexcept override { return group_->clients(); }
+    error_code snapshot_error() const noexcept override { return group_->snapshot_error(); }
+    std::optional<std::chrono::duration<double>> snapshot_interval() const override
+    {
+        return group_->snapshot_interval();
+    }
+    wal_counters log_counters() const override { return group_->log_counters(); }
+    latency_histogram sync_times() const override { return group_->sync_times(); }
+    latency_histogram const& command_latency() const override { return group_->command_latency(); }
+    bool log_is_full() const override { return group_->log_is_full(); }
+    durable_options const& options() const noexcept override { return group_->options(); }
+    durable_types const& types() const noexcept override { return group_->types(); }
+    std::shared_ptr<command_log> const& log() const noexcept override { return group_->log(); }
+    detail::manifest const& manifest() const noexcept override { return group_->manifest(); }
+    void follow(bool yes) override { group_->follow(yes); }
+    void save_to(durable_snapshots& to, std::vector<std::byte> resume,
+                 shared_function<void(error_code, snapshot_info)> done) override
+    {
+        group_->save_to(to, std::move(resume), std::move(done));
+    }
+
+    state_parts<durable_types>* unopened_parts() override { return group_->unopened_parts(); }
+    void leave(named_types const& type) override { group_->leave(type); }
+
+private:
+    using question_map = std::map<std::uint64_t, shared_function<void(error_code)>>;
+    static question_map::node_type nothing() { return {}; }
+
+    /// Whether this state or the first one has closed.
+    bool has_ended() const noexcept { return closed_ || !group_->log(); }
+
+    std::shared_ptr<state_engine> group_;
+    named_types const* type_ = nullptr;
+    bool closed_ = false;
+    bool is_abandoned_ = false;
+    std::optional<position>
+        last_change_; ///< Before its close ended. The group continues to change it.
+    std::uint64_t last_question_ = 0;
+    question_map questions_; ///< They may refer to the owner, so they end with it.
+};
+
+template <class World>
+replicated_engine make_state_beside(World const&, replicated_engine const& group,
+                                    std::string const& name, durable_types const& types)
+{
+    auto const made = std::make_shared<state_beside>(group.state);
+    made->begin(name, types);
+    return {made, group.group};
+}
+
+} // namespace perdure::detail
+
+#endif

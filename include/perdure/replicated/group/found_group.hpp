@@ -1,0 +1,71 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_FOUND_GROUP_HPP
+#define PERDURE_REPLICATED_GROUP_FOUND_GROUP_HPP
+
+#include <perdure/durable/durable.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/group/detail/group_founding.hpp>
+#include <perdure/replicated/group/options.hpp>
+#include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/world_edge.hpp>
+
+#include <boost/asio/async_result.hpp>
+#include <boost/asio/deferred.hpp>
+
+#include <memory>
+#include <utility>
+
+namespace perdure {
+
+/** Makes an open durable state the first member of a group, with all its commands and the results
+ *  that it remembers.
+ *
+ *      perdure::replicated_options first{.directory = "group", .self = 1, .members = {{1, "10.0.0.1:7001"}}};
+ *      co_await perdure::async_found_group(io, counter, first);
+ *      perdure::replicated<counter_state, long> shared(io, first); // In place of the durable state
+ *      co_await shared.async_open();
+ *      co_await shared.async_add_member({2, "10.0.0.2:7001"});
+ *
+ *  It writes a new directory, and leaves that of the durable state as it is. From then on the
+ *  durable state refuses commands with errc::read_only, until it is reopened, because commands that
+ *  it took then would be missing in the group. If a founding is interrupted, the group refuses to
+ *  open with asio::error::in_progress, until another call has finished it.
+ *
+ *  @param source   as that of the state.
+ *  @param options  those of the basic_replicated that continues from here. `members` has this
+ *                  member alone.
+ *  @throws std::invalid_argument naming field, value and rule.
+ *  @par Completion signature        void(error_code)
+ *  @par Errors                      file_exists: the directory has the log of a group already. The
+ *                                   errors of opening a log and saving a snapshot report. The
+ *                                   durable state then continues, and another attempt may follow.
+ *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and the founding
+ *                                   continues.
+ *  @par Executor                    the handler's associated executor, else that of the state;
+ *                                   never inline.
+ */
+template <class Source, class State, class Command, class World, class Codec,
+          asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
+    requires world_source<Source, World>
+[[nodiscard]] auto async_found_group(Source&& source,
+                                     basic_durable<State, Command, World, Codec>& state,
+                                     replicated_options options, Token&& token = {})
+{
+    return detail::ask<>(
+        detail::make_group_founding(detail::erase_source<World>(std::forward<Source>(source)),
+                                    options, detail::durable_access::engine(state),
+                                    detail::types_of<State, Command, Codec>()),
+        [](detail::group_founding& f, auto who) { f.begin(std::move(who)); },
+        std::forward<Token>(token));
+}
+
+} // namespace perdure
+
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/replicated/group/detail/make_group_founding.hpp>
+#include <perdure/world/detail/make_system_world.hpp>
+#endif
+
+#endif

@@ -1,0 +1,169 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_GROUP_MEMBER_HPP
+#define PERDURE_REPLICATED_GROUP_GROUP_MEMBER_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/group/detail/replicated_engine.hpp>
+#include <perdure/replicated/group/status.hpp>
+#include <perdure/replicated/link/peer_link_options.hpp>
+#include <perdure/snapshot/report.hpp>
+#include <perdure/world/detail/co_await_bug.hpp>
+#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/waiter.hpp>
+
+#include <boost/asio/async_result.hpp>
+#include <boost/asio/deferred.hpp>
+
+#include <memory>
+#include <string>
+#include <utility>
+
+namespace perdure {
+
+/** An operator's functions for a group, which work on any of its members. Every class that runs on
+ *  a group has these functions: `replicated`, `coordination`, `replicated_workflows`,
+ *  `replicated_transactional` and `replicated_transactions`.
+ *
+ *  @par Thread safety  As that of the derived class.
+ */
+class group_member {
+    template <class Token>
+    auto wish(detail::member_wish w, Token&& token)
+    {
+        return asio::async_initiate<Token, void(error_code)>(
+            detail::initiation(
+                group_,
+                [](auto handler, std::shared_ptr<detail::replicated_group> const& group,
+                   detail::member_wish const& what) {
+                    group->change(what,
+                                  detail::make_arriving<>(std::move(handler), group->executor()));
+                }),
+            token, std::move(w));
+    }
+
+public:
+    /** Adds a member, or gives it another address or role. Completes when the group has it (a
+     *  voter: when it has caught up), and a quorum of the new voters has stored that. Within
+     *  `patience`, it also waits for the other voters that answer.
+     *
+     *  Start the new member with itself and the others in its options. To replace a machine that is
+     *  gone, start a new one with the old id and an empty directory: the group adds it by itself.
+     *
+     *  @par Completion signature        void(error_code)
+     *  @par Errors                      timed_out: the change is not complete yet; asking again is
+     *                                   safe. asio::error::invalid_argument: it cannot be, and
+     *                                   nothing was changed; what() gives the reason. closed.
+     *  @par Per-operation cancellation  none. `patience` limits the wait.
+     */
+    template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_add_member(member_id who, std::string address,
+                                        member_role role = member_role::voter, Token&& token = {})
+    {
+        return wish({detail::member_wish::kind::add, who, role, std::move(address)},
+                    std::forward<Token>(token));
+    }
+    /// The same. In a coroutine, pass a variable: GCC 12 corrupts memory in `co_await async_add_member({4, "..."})`.
+    template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_add_member(member_address const& member,
+                                        member_role role = member_role::voter, Token&& token = {})
+    {
+        return async_add_member(member.id, member.address, role, std::forward<Token>(token));
+    }
+    /// @cond
+    template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
+    [[nodiscard]] PERDURE_WARNING_CALL auto async_add_member(member_address&& member,
+                                                             member_role role = member_role::voter,
+                                                             Token&& token = {})
+    {
+        detail::warn_of_co_await_bug<
+            detail::may_be_awaited<decltype(wish({}, std::forward<Token>(token)))>>();
+        return async_add_member(member.id, member.address, role, std::forward<Token>(token));
+    }
+    /// @endcond
+
+    /// Removes a member. As async_add_member.
+    template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_remove_member(member_id who, Token&& token = {})
+    {
+        return wish({detail::member_wish::kind::remove, who, member_role::voter, {}},
+                    std::forward<Token>(token));
+    }
+    /// Transfers leadership to a voter, for example before the leader's machine is taken down. As
+    /// async_add_member.
+    template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_hand_over(member_id to, Token&& token = {})
+    {
+        return wish({detail::member_wish::kind::lead, to, member_role::voter, {}},
+                    std::forward<Token>(token));
+    }
+
+    /** Takes a snapshot of all states of this member now, and trims its log. Other members take
+     *  their own.
+     *
+     *  @par Completion signature        void(error_code, snapshot_info)
+     *  @par Errors                      as snapshot_store::async_save. overloaded: one is being
+     *                                   taken or fetched, or the state is catching up. unavailable:
+     *                                   this member takes no part in a group yet. closed.
+     *  @par Per-operation cancellation  none.
+     */
+    template <asio::completion_token_for<void(error_code, snapshot_info)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_snapshot(Token&& token = {})
+    {
+        return asio::async_initiate<Token, void(error_code, snapshot_info)>(
+            detail::initiation(
+                group_,
+                [](auto handler, std::shared_ptr<detail::replicated_group> const& group) {
+                    group->snapshot(detail::make_arriving<snapshot_info>(std::move(handler),
+                                                                         group->executor()));
+                }),
+            token);
+    }
+
+    /** Waits until `status().leader` differs from `known`, and gives it; 0: there is none. Pass the
+     *  last result, or 0 at first. Changes between two calls are not queued.
+     *
+     *  This is one member's view, and another one may lead already. For work that only one member
+     *  may do, take a lock of a `coordination`.
+     *
+     *  @par Completion signature        void(error_code, member_id)
+     *  @par Errors                      closed, or the error that has stopped this member.
+     *  @par Per-operation cancellation  terminal, partial and total.
+     */
+    template <asio::completion_token_for<void(error_code, member_id)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_leader_changed(member_id known, Token&& token = {})
+    {
+        return asio::async_initiate<Token, void(error_code, member_id)>(
+            detail::initiation(
+                group_,
+                [](auto handler, std::shared_ptr<detail::replicated_group> const& group,
+                   member_id leader) { group->leaders().wait(leader, std::move(handler)); }),
+            token, known);
+    }
+
+    /// The leader, each member's lag, whether it is safe to stop it, and the reason if there is no
+    /// leader.
+    replicated_status status() const { return group_->status(); }
+
+    /// The address at which other members connect, as their options name it. It is useful if the
+    /// system chose the port.
+    std::string address() const { return group_->address(); }
+
+protected:
+    /// Takes the group's engine.
+    explicit group_member(std::shared_ptr<detail::replicated_group> group)
+        : group_(std::move(group))
+    {
+    }
+    /// The group's engine.
+    std::shared_ptr<detail::replicated_group> const& group() const noexcept { return group_; }
+
+private:
+    std::shared_ptr<detail::replicated_group> group_;
+};
+
+} // namespace perdure
+
+#endif

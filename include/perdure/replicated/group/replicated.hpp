@@ -1,0 +1,161 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_REPLICATED_HPP
+#define PERDURE_REPLICATED_GROUP_REPLICATED_HPP
+
+#include <perdure/durable/archive_command_codec.hpp>
+#include <perdure/durable/detail/durable_types_of.hpp>
+#include <perdure/durable/kept_state.hpp>
+#include <perdure/durable/state_machine.hpp>
+#include <perdure/error.hpp>
+#include <perdure/fwd.hpp>
+#include <perdure/replicated/group/detail/replicated_engine.hpp>
+#include <perdure/replicated/group/group_member.hpp>
+#include <perdure/replicated/group/options.hpp>
+#include <perdure/replicated/group/report.hpp>
+#include <perdure/replicated/group/status.hpp>
+#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/world_edge.hpp>
+
+#include <boost/asio/async_result.hpp>
+#include <boost/asio/deferred.hpp>
+
+#include <memory>
+#include <string>
+#include <utility>
+
+namespace perdure {
+
+/** A state that survives the loss of machines: each member of a group has a copy, and a command
+ *  counts once a majority has it on disk.
+ *
+ *  State and Command are those of a `durable` state; see state_machine.hpp. `apply` must have the
+ *  same outcome on every machine: it depends on state and command alone, not on time, random
+ *  numbers, addresses or the order of an unordered container.
+ *
+ *      perdure::replicated<counter, long> total(io, {.directory = "counter", .self = 1,
+ *          .members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}}});
+ *      co_await total.async_open();            // needs this member's own disk only
+ *      co_await total.async_execute(5);        // on the disks of a majority, then applied; from any member
+ *      long const now = co_await total.async_query([](counter const& c) { return c.value; });
+ *
+ *  Members elect a leader automatically, and send it their commands. Without a majority nothing is
+ *  lost, but there is no progress: commands and queries wait as long as `patience` says. See
+ *  basic_commands, basic_kept_state and group_member for its functions.
+ *
+ *  @par Commands       take effect once, whatever happens to messages and leaders, as long as this
+ *                      member lives. Their handlers run in the order in which they were given. They
+ *                      had no effect with unavailable: no majority could be reached in time, or
+ *                      this member was removed; too_large; overloaded; unsupported_version: a
+ *                      member has an older program. timed_out: it left this member and may have
+ *                      taken effect, or may still; async_execute_once settles it, on any member.
+ *                      result_forgotten: it took effect, and its result is not known here.
+ *  @par Failures       as docs/replicated.md says: machines stop and come back, disks lose what
+ *                      they had, networks lose, delay, repeat and reorder messages, and fall apart
+ *                      in any way. Members that lie are not tolerated, nor are strangers who can
+ *                      reach the ports, unless peer_link_options::security keeps them out.
+ *  @par Memory         the state, and the log's end, as replica_options says.
+ *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
+ *                      several threads give it a strand.
+ *
+ *  To the group, destroying it looks like a crash. Its operations end with `operation_aborted`, and
+ *  commands in flight may or may not take effect. Object and loop may be destroyed in any order.
+ */
+template <class State, class Command, class World, class Codec>
+class basic_replicated : public basic_kept_state<State, Command, World, Codec>,
+                         public group_member {
+public:
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
+    template <world_source<World> Source>
+    basic_replicated(Source&& source, replicated_options options)
+        : basic_replicated(detail::make_replicated_engine(
+              detail::erase_source<World>(source).with(detail::streams_of<World>(source)), options,
+              detail::types_of<State, Command, Codec>()))
+    {
+    }
+
+    /** In the group of another state: one directory, port, log and list of members for both.
+     *
+     *      perdure::replicated<shop, change> stock(io, {.directory = "shop", .self = 1, .members = {...}});
+     *      perdure::replicated<accounts, transfer> bank(stock, "accounts");
+     *      perdure::coordination locks(stock, "locks");
+     *      co_await stock.async_open();
+     *
+     *  All members construct the same states, before the group is opened. Opening one of them opens the group; async_open of the others waits
+     *  until it is open. Closing or destroying `group` ends it for all; closing or destroying this one ends its own operations.
+     *  Snapshots hold all states.
+     *
+     *  @param group  a `replicated`, `coordination` or `replicated_workflows`
+     *  @param name   by which the log and snapshots know this state, of at most 255 bytes
+     *  @throws std::invalid_argument: the name is taken or empty, or the group was opened
+     */
+    template <detail::in_group<typename detail::executor_of_world<World>::type> Other>
+    basic_replicated(Other const& group, std::string const& name)
+        : basic_replicated(detail::make_state_beside(group_of(group).group->world(),
+                                                     group_of(group), name,
+                                                     detail::types_of<State, Command, Codec>()))
+    {
+    }
+
+    /// Gives the group to other states that join it.
+    friend detail::replicated_engine group_of(basic_replicated const& r)
+    {
+        return {r.engine(), r.group()};
+    }
+
+    /// Gives the engine to rehearse().
+    friend detail::state_engine const* engine_of(basic_replicated const& r)
+    {
+        return r.engine().get();
+    }
+
+    /** Recovers this member's part from its disk, and joins the others. Call it once, before
+     *  anything else.
+     *
+     *  It does not wait for other members. Entries that the disk lost are fetched from the other
+     *  members.
+     *
+     *  @par Completion signature        void(error_code, replicated_report)
+     *  @par Errors                      as wal::async_open and snapshot_store::async_load_newest;
+     *                                   cannot_decode, unsupported_version: the stored data is of
+     *                                   another type or a newer program; wrong_member: it is
+     *                                   another member's directory; the system's error if it cannot
+     *                                   listen. already_open, closed: this is not the first time,
+     *                                   and changed nothing. The error's what() names the directory
+     *                                   or the port, and the remedy.
+     *  @par Per-operation cancellation  none.
+     *  @par Executor                    the handler's associated executor, else get_executor();
+     *                                   never inline.
+     */
+    template <
+        asio::completion_token_for<void(error_code, replicated_report)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_open(Token&& token = {})
+    {
+        return asio::async_initiate<Token, void(error_code, replicated_report)>(
+            detail::initiation(this->engine(),
+                               [](auto handler, std::shared_ptr<detail::state_engine> const& e,
+                                  std::shared_ptr<detail::replicated_group> const& group) {
+                                   group->open(*e, detail::make_arriving<replicated_report>(
+                                                       std::move(handler), e->executor()));
+                               }),
+            token, group());
+    }
+
+protected:
+    /// On an engine that a derived class has made.
+    explicit basic_replicated(detail::replicated_engine e)
+        : basic_replicated::basic_kept_state(std::move(e.state)), group_member(std::move(e.group))
+    {
+    }
+};
+
+} // namespace perdure
+
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/replicated/group/detail/make_replicated_engine.hpp>
+#include <perdure/world/detail/make_system_world.hpp>
+#endif
+
+#endif

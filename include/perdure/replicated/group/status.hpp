@@ -1,0 +1,110 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_STATUS_HPP
+#define PERDURE_REPLICATED_GROUP_STATUS_HPP
+
+#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/entry.hpp>
+#include <perdure/time.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <ostream>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace perdure {
+
+/// In a word, for people.
+constexpr std::string_view to_string(member_role r) noexcept
+{
+    switch (r) {
+    case member_role::voter:
+        return "voter";
+    case member_role::joining:
+        return "joining";
+    case member_role::observer:
+        return "observer";
+    }
+    return "unknown role";
+}
+
+/// A member as another one sees it.
+struct member_status {
+    member_id id = 0;      ///< The member's id.
+    std::string address{}; ///< Its address.
+    /// Its role, which says whether it has a vote.
+    member_role role = member_role::voter;
+    /// It answered within an election timeout. Always true for the reporting member.
+    bool reachable = false;
+    /// The last entry in its log when it last answered.
+    log_index length = 0;
+    /// The number of entries that are known here to be chosen, and that it lacked then.
+    std::uint64_t lag = 0;
+    /// The first command whose result there differs from the one here; 0: none is known. If it is
+    /// set, check that both run the same program, and that no disk was restored from a copy.
+    log_index differs = 0;
+    /// Its program cannot read all schema versions of the commands that this member's program
+    /// writes. Until it can, commands are written in older versions.
+    bool older = false;
+    /// It answers, and has the entries that were chosen one to two election timeouts ago. Unlike
+    /// a `lag` of 0, this also holds under load.
+    bool caught_up = false;
+    /// It is safe to stop this member now: the group has a leader, and a quorum of the other voters
+    /// answers and has caught up. A member that has just failed may still count for one election
+    /// timeout. Only the leader also knows whether the disks of the others keep up.
+    bool can_stop = false;
+};
+
+/// One member's view of its group.
+struct replicated_status {
+    member_id self = 0;   ///< The reporting member.
+    member_id leader = 0; ///< The leader; 0: none, as far as this member knows.
+    /// For people: why there is no leader. Empty if there is one.
+    std::string why_no_leader{};
+    log_index chosen = 0;  ///< The commit index: up to here the log is final.
+    log_index applied = 0; ///< The last entry that this member's state has applied.
+    /// A bound on staleness: the state holds every command that was acknowledged longer ago than
+    /// this. Negative if that was never confirmed.
+    std::chrono::nanoseconds age{-1};
+    /// All members in the order of their ids, including this one.
+    std::vector<member_status> members{};
+    /// This member's disk is full. It acknowledges nothing until there is space; the others
+    /// continue.
+    bool no_space = false;
+    /// The random number that identifies the group, for replicated_options::joins; 0: this member
+    /// has no group yet.
+    std::uint64_t identity = 0;
+};
+
+/// On one line, for people.
+inline std::ostream& operator<<(std::ostream& out, replicated_status const& s)
+{
+    out << "member " << s.self << ": ";
+    if (s.leader != 0)
+        out << (s.leader == s.self ? "leads" : "follows " + std::to_string(s.leader));
+    else
+        out << s.why_no_leader;
+    out << ", applied " << s.applied << " of " << s.chosen;
+    if (s.no_space)
+        out << ", waits for space on its disk";
+    for (auto const& m : s.members) {
+        out << "; " << m.id << ' ' << to_string(m.role);
+        if (!m.reachable)
+            out << ", silent";
+        if (m.lag != 0)
+            out << ", lags by " << m.lag;
+        if (m.differs != 0)
+            out << ", differs since command " << m.differs;
+        if (m.older)
+            out << ", has an older program";
+    }
+    return out;
+}
+
+} // namespace perdure
+
+#endif

@@ -1,0 +1,114 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_LINK_DETAIL_PEER_ENGINE_HPP
+#define PERDURE_REPLICATED_LINK_DETAIL_PEER_ENGINE_HPP
+
+#include <perdure/replicated/link/detail/channel_progress.hpp>
+#include <perdure/replicated/link/detail/peer_rights.hpp>
+#include <perdure/replicated/link/peer_link_options.hpp>
+
+#include <boost/asio/any_io_executor.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace perdure::detail {
+
+/** Receives the events and messages of a peer_engine.
+ *
+ *  Called on the engine's executor, from its own handlers and never inside a call of the engine. A
+ *  listener may call any function of the engine, even stop().
+ */
+class peer_listener {
+public:
+    /// The connection is up. `boot` differs after a restart of the peer.
+    virtual void peer_connected(member_id, std::uint64_t /*boot*/) {}
+    /// Messages in flight may be lost.
+    virtual void peer_disconnected(member_id) {}
+    /// Dialling the peer failed, most likely because its process has ended. The engine keeps
+    /// dialling.
+    virtual void peer_unreachable(member_id) {}
+    /// The bytes stay until this returns.
+    virtual void message_received(member_id from, std::span<std::byte const>) = 0;
+    /// Whether peers with a client's or an operator's rights may connect.
+    virtual bool serves_clients() const { return false; }
+    /// Gets the messages of such peers, in place of message_received().
+    virtual void request_received(member_id /*from*/, peer_rights, std::span<std::byte const>) {}
+    /// Follows the last message of a batch, so that the listener can act on all of them.
+    virtual void messages_end() {}
+    /// The network has accepted bytes, so there may be room for more.
+    virtual void peer_written(member_id) {}
+    /// close() has finished.
+    virtual void peers_closed() {}
+
+protected:
+    ~peer_listener() = default;
+};
+
+/** The connections to all peers, behind the templates of basic_peer_link, whose functions document
+ *  these.
+ *
+ *  Everything is used from the executor, and nothing waits.
+ */
+class peer_engine {
+public:
+    virtual ~peer_engine() = default;
+
+    virtual asio::any_io_executor const& executor() const noexcept = 0;
+    virtual peer_link_options const& options() const noexcept = 0;
+
+    /// Listens and connects.
+    virtual void open(error_code&) = 0;
+    /// Its listening address, as peers name it; empty if it does not listen.
+    virtual std::string address() const = 0;
+    /// Writes the queued messages, ends all connections, and then calls peers_closed().
+    virtual void close() = 0;
+    /// Ends all connections. The listener is not called any more.
+    virtual void stop() = 0;
+
+    /** Copies a message into the connection's queue.
+     *
+     *  @param channel  below peer_format::channels
+     *  @returns why not: not_connected, overloaded, too_large, unknown_member, closed, invalid_argument.
+     */
+    virtual error_code send(member_id to, std::uint8_t channel, std::span<std::byte const>) = 0;
+    /// Tells which of the channel's messages still wait in the queue.
+    virtual channel_progress progress(member_id to, std::uint8_t channel) const = 0;
+    /// While it is false, no message is delivered, and incoming bytes stay in the network's
+    /// buffers.
+    virtual void set_reading(bool) = 0;
+
+    /** Sets the number that tells this cluster from others of its name; 0: it is not known yet.
+     *
+     *  Peers that name another one are refused, and lose their connection with their next frame.
+     *  Such a connection would keep out the cluster's own member with that id.
+     */
+    virtual void set_identity(std::uint64_t) = 0;
+
+    /** Reports whether the connection to a peer is of no use, because it may lead to the wrong
+     *  process. It then gives way to another caller with that id, and is soon dialled anew.
+     */
+    virtual void set_unused(member_id, bool) {}
+
+    /// `or_at` is an alternative address, which is tried in turn with the main one. Empty: none.
+    virtual void put_peer(member_address const&, std::string const& or_at = {}) = 0;
+    virtual void remove_peer(member_id) = 0;
+    virtual std::vector<peer_link_status> status() const = 0;
+};
+
+/** A closed engine.
+ *
+ *  @param world  has its streams, see streams_of
+ *  @throws std::invalid_argument, see validate.
+ */
+template <class World>
+std::shared_ptr<peer_engine> make_peer_engine(World world, peer_link_options, peer_listener&);
+
+} // namespace perdure::detail
+
+#endif
