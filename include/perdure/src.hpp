@@ -89,7 +89,7 @@ template std::shared_ptr<backup_engine> make_backup_engine(any_world const&,
 
 #if defined(PERDURE_COMPILE_GROUP)
 #include <perdure/replicated/clients/detail/make_client_engine.hpp>
-#include <perdure/replicated/coordination/detail/coordination_core.hpp>
+#include <perdure/replicated/coordination/detail/coordination_driver.hpp>
 #include <perdure/replicated/group/detail/make_group_founding.hpp>
 #include <perdure/replicated/group/detail/make_replicated_engine.hpp>
 #include <perdure/replicated/link/detail/make_peer_engine.hpp>
@@ -102,8 +102,8 @@ template replicated_engine make_replicated_engine(any_world const&, replicated_o
                                                   durable_types const&);
 template std::shared_ptr<client_engine>
 make_client_engine(any_world const&, replicated_client_options&, durable_types const&);
-template replicated_engine make_state_beside(any_world const&, replicated_engine const&,
-                                             std::string const&, durable_types const&);
+template replicated_engine make_named_state(any_world const&, replicated_engine const&,
+                                            std::string const&, durable_types const&);
 template std::shared_ptr<coordination_engine> make_coordination_engine(any_world const&,
                                                                        replicated_options&);
 template std::shared_ptr<coordination_engine>

@@ -67,7 +67,7 @@ OWN = [
     Bug("all-members-moved", "operations", "Members call only the addresses in the log, even if all have moved.",
         [("bool const moved = now &&", "SAME !BUG &&")], stops=True),
     Bug("large-command", "operations", "A command that fits in no message stops all later ones.",
-        [("compare_limits(o);", "if (!BUG) SAME")], stops=True),
+        [("adjust_limits(o);", "if (!BUG) SAME")], stops=True),
     Bug("founders-large-command", "operations", "Members cannot receive a long command from a founder that lists only itself.",
         [("auto const proposers = 2 *",
           "if (BUG && o.members.size() > 1) c.command_bytes_max = (std::min)(c.command_bytes_max, message - 171); SAME"),

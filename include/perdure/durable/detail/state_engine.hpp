@@ -89,7 +89,7 @@ public:
 
     // -- for named states, which share this state's log
 
-    /// The parts to which state_beside adds a named state. Null once an opening has begun.
+    /// The parts to which named_state adds a named state. Null once an opening has begun.
     virtual state_parts<durable_types>* unopened_parts() = 0;
     /// Passes all later changes on to the engine of a named state.
     void forward_changes(std::weak_ptr<state_engine> to) { beside_.push_back(std::move(to)); }

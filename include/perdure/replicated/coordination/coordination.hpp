@@ -69,7 +69,7 @@ private:
 } // namespace perdure
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
-#include <perdure/replicated/coordination/detail/coordination_core.hpp>
+#include <perdure/replicated/coordination/detail/coordination_driver.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
 

@@ -109,7 +109,7 @@ inline constexpr std::size_t snapshot_part_bytes = std::size_t{256} << 10;
  *  longer commands. Any member may join such a founder, so a member's limit for receiving must not
  *  depend on its list.
  */
-inline void compare_limits(replicated_options& o)
+inline void adjust_limits(replicated_options& o)
 {
     auto& c = o.consensus;
     std::size_t const message = o.network.message_bytes_max;
@@ -169,7 +169,7 @@ inline replicated_options checked(replicated_options o)
     o.network.peers = o.members;
     o.network.welcomes_strangers = true; // The log decides who is a member.
     validate(o.network);
-    compare_limits(o);
+    adjust_limits(o);
     return o;
 }
 

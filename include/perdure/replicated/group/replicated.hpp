@@ -93,9 +93,9 @@ public:
      */
     template <detail::in_group<typename detail::executor_of_world<World>::type> Other>
     basic_replicated(Other const& group, std::string const& name)
-        : basic_replicated(detail::make_state_beside(group_of(group).group->world(),
-                                                     group_of(group), name,
-                                                     detail::types_of<State, Command, Codec>()))
+        : basic_replicated(detail::make_named_state(group_of(group).group->world(), group_of(group),
+                                                    name,
+                                                    detail::types_of<State, Command, Codec>()))
     {
     }
 

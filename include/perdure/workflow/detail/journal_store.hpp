@@ -26,8 +26,8 @@ inline constexpr char const* journal_type = "perdure workflows/1";
 class journal_store {
 public:
     explicit journal_store(std::shared_ptr<state_engine> e) : engine_(std::move(e)) {}
-    journal_store(replicated_engine e, bool is_beside)
-        : engine_(std::move(e.state)), group_(std::move(e.group)), is_beside_(is_beside)
+    journal_store(replicated_engine e, bool is_named_state)
+        : engine_(std::move(e.state)), group_(std::move(e.group)), is_named_state_(is_named_state)
     {
     }
     journal_store(journal_store const&) = delete;
@@ -46,7 +46,7 @@ public:
     replicated_status status() const { return group_->status(); }
     bool is_recent(member_id who) const { return group_->is_recent(who); }
     /// Whether the group continues without these journals.
-    bool is_beside() const noexcept { return is_beside_; }
+    bool is_named_state() const noexcept { return is_named_state_; }
 
     state_engine const& engine() const noexcept { return *engine_; }
     replicated_engine group() const { return {engine_, group_}; }
@@ -85,7 +85,7 @@ public:
 private:
     std::shared_ptr<state_engine> engine_;
     std::shared_ptr<replicated_group> group_; ///< Null if they are on one disk.
-    bool is_beside_ = false;
+    bool is_named_state_ = false;
 };
 
 } // namespace perdure::detail

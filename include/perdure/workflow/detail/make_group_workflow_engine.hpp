@@ -41,7 +41,7 @@ make_group_workflow_engine(World const& world, workflow_options options,
     validate(options);
     return std::make_shared<workflow_driver<World>>(
         world, std::move(options), [&](durable_types const& types) {
-            return std::make_unique<journal_store>(make_state_beside(world, group, name, types),
+            return std::make_unique<journal_store>(make_named_state(world, group, name, types),
                                                    true);
         });
 }

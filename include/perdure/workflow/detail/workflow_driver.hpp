@@ -123,7 +123,7 @@ public:
 
     void abandon() override
     {
-        halt(journals_ && journals_->is_beside());
+        halt(journals_ && journals_->is_named_state());
         is_abandoned_ = true;
         life_.closed();
         this->cancel_alarm();

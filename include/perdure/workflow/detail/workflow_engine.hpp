@@ -77,7 +77,7 @@ std::shared_ptr<workflow_engine> make_workflow_engine(World world, workflow_opti
 template <class World>
 std::shared_ptr<workflow_engine> make_group_workflow_engine(World world, workflow_options options,
                                                             replicated_options group);
-/// The same beside another state of a group; see make_state_beside.
+/// The same beside another state of a group; see make_named_state.
 template <class World>
 std::shared_ptr<workflow_engine>
 make_group_workflow_engine(World const& world, workflow_options options,

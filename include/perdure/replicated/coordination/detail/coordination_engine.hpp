@@ -23,7 +23,7 @@ public:
 template <class World>
 std::shared_ptr<coordination_engine> make_coordination_engine(World const& world,
                                                               replicated_options&);
-/// As make_state_beside.
+/// As make_named_state.
 template <class World>
 std::shared_ptr<coordination_engine> make_coordination_engine(World const& world,
                                                               replicated_engine const& group,

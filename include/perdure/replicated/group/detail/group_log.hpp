@@ -169,7 +169,8 @@ public:
     leader_watch& leaders() override
     {
         if (phase_ == phase::open)
-            leaders_.look(replica_->leader(world_.now_with_suspend()), replica_->log().accepted());
+            leaders_.update(replica_->leader(world_.now_with_suspend()),
+                            replica_->log().accepted());
         return leaders_;
     }
 
@@ -546,7 +547,7 @@ private:
         if (auto const ec = requests_.check(todo))
             return fail(ec, "the entries that this member has decided");
         voters_.look(now, is_full());
-        leaders_.look(replica_->leader(now), replica_->log().accepted());
+        leaders_.update(replica_->leader(now), replica_->log().accepted());
         if (!knew_all)
             look_at_forms();
         // First, so that other disks begin to work before this one.
@@ -743,7 +744,7 @@ private:
         auto const bytes = all.subspan(1);
         auto const kind = static_cast<group_message::kind>(all.front());
         if (kind == group_message::kind::forms)
-            identities_.names_group(from, group_message::decode_group(bytes));
+            identities_.set_group(from, group_message::decode_group(bytes));
         if (kind != group_message::kind::consensus && is_of_other_group(from))
             return;
         switch (kind) {
@@ -821,10 +822,10 @@ private:
         auto m = decode_message(shared_bytes::copy(bytes), ec);
         if (ec || m.from != from)
             return;
-        identities_.names_group(from, m.group);
+        identities_.set_group(from, m.group);
         if (is_of_other_group(from))
             return;
-        if (identities_.names_disk(from, m.disk))
+        if (identities_.set_disk(from, m.disk))
             results_.forget(from);
         if (forms_.guesses() && !forms_.has_heard(from)) {
             if (group_message::channel_of(m.kind) == 0) // Its forms would have come first.

@@ -30,7 +30,7 @@ public:
     std::uint64_t elections() const noexcept { return elections_; }
 
     /// @param accepted  the ballot of this member's log. Each election that is won has its own.
-    void look(member_id leader, ballot accepted)
+    void update(member_id leader, ballot accepted)
     {
         if (leader != 0 && leader == accepted.member && std::exchange(won_, accepted) != accepted)
             ++elections_;

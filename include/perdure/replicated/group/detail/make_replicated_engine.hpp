@@ -9,8 +9,8 @@
 #include <perdure/durable/detail/state_runner.hpp>
 #include <perdure/durable/detail/wait_for_space.hpp>
 #include <perdure/replicated/group/detail/group_log.hpp>
+#include <perdure/replicated/group/detail/named_state.hpp>
 #include <perdure/replicated/group/detail/replicated_engine.hpp>
-#include <perdure/replicated/group/detail/state_beside.hpp>
 
 #include <map>
 #include <memory>

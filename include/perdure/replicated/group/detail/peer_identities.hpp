@@ -24,9 +24,9 @@ public:
         auto const known = all_.find(peer);
         return known == all_.end() ? 0 : known->second.group;
     }
-    void names_group(member_id peer, std::uint64_t group) { all_[peer].group = group; }
+    void set_group(member_id peer, std::uint64_t group) { all_[peer].group = group; }
     /// @returns whether it had another disk before.
-    bool names_disk(member_id peer, std::uint64_t disk)
+    bool set_disk(member_id peer, std::uint64_t disk)
     {
         auto const before = std::exchange(all_[peer].disk, disk);
         return before != 0 && before != disk;

@@ -79,8 +79,8 @@ replicated_engine make_replicated_engine(World const&, replicated_options&, dura
 /// Adds a named state to a group that is not open yet.
 /// @throws std::invalid_argument naming the state and the rule.
 template <class World>
-replicated_engine make_state_beside(World const&, replicated_engine const& group,
-                                    std::string const& name, durable_types const&);
+replicated_engine make_named_state(World const&, replicated_engine const& group,
+                                   std::string const& name, durable_types const&);
 
 } // namespace perdure::detail
 

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_REPLICATED_COORDINATION_DETAIL_COORDINATION_CORE_HPP
-#define PERDURE_REPLICATED_COORDINATION_DETAIL_COORDINATION_CORE_HPP
+#ifndef PERDURE_REPLICATED_COORDINATION_DETAIL_COORDINATION_DRIVER_HPP
+#define PERDURE_REPLICATED_COORDINATION_DETAIL_COORDINATION_DRIVER_HPP
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
@@ -48,15 +48,15 @@ namespace perdure::detail {
  *  3. One chain of handlers sends the queued replies.
  */
 template <class World>
-class coordination_core final : public coordination_engine,
-                                public driver<coordination_core<World>, World> {
-    using base = driver<coordination_core, World>;
+class coordination_driver final : public coordination_engine,
+                                  public driver<coordination_driver<World>, World> {
+    using base = driver<coordination_driver, World>;
     using base::executor_, base::on_loop, base::world_;
     using codec = archive_command_codec<coordination_command>;
     using kind = coordination_command::kind;
 
 public:
-    coordination_core(World const& world, replicated_engine group)
+    coordination_driver(World const& world, replicated_engine group)
         : base(world),
           self_(group.group->options().self),
           patience_for_clocks_(1 + group.group->options().consensus.clock_drift),
@@ -504,7 +504,7 @@ private:
 template <class World>
 std::shared_ptr<coordination_engine> begin_coordination(World const& world, replicated_engine group)
 {
-    auto const made = std::make_shared<coordination_core<World>>(world, std::move(group));
+    auto const made = std::make_shared<coordination_driver<World>>(world, std::move(group));
     made->begin();
     return made;
 }
@@ -530,8 +530,7 @@ std::shared_ptr<coordination_engine> make_coordination_engine(World const& world
                                                               replicated_engine const& group,
                                                               std::string const& name)
 {
-    return begin_coordination(world,
-                              make_state_beside(world, group, name, types_of_coordination()));
+    return begin_coordination(world, make_named_state(world, group, name, types_of_coordination()));
 }
 
 } // namespace perdure::detail

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_REPLICATED_GROUP_DETAIL_STATE_BESIDE_HPP
-#define PERDURE_REPLICATED_GROUP_DETAIL_STATE_BESIDE_HPP
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_NAMED_STATE_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_NAMED_STATE_HPP
 
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -29,10 +29,10 @@ namespace perdure::detail {
 /* A named state, which shares a group's log with the first state. The first state's engine runs it,
  * so this class keeps only its own reads and whether it is closed.
  */
-class state_beside final : public state_engine, public std::enable_shared_from_this<state_beside> {
+class named_state final : public state_engine, public std::enable_shared_from_this<named_state> {
 public:
     /// @param any  any state of the group
-    explicit state_beside(std::shared_ptr<state_engine> const& any)
+    explicit named_state(std::shared_ptr<state_engine> const& any)
         : group_(any->host() ? any->host() : any)
     {
     }
@@ -186,10 +186,10 @@ private:
 };
 
 template <class World>
-replicated_engine make_state_beside(World const&, replicated_engine const& group,
-                                    std::string const& name, durable_types const& types)
+replicated_engine make_named_state(World const&, replicated_engine const& group,
+                                   std::string const& name, durable_types const& types)
 {
-    auto const made = std::make_shared<state_beside>(group.state);
+    auto const made = std::make_shared<named_state>(group.state);
     made->begin(name, types);
     return {made, group.group};
 }
