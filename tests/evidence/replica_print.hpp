@@ -36,6 +36,9 @@ void put(printer&, following const&);
 void put(printer&, command_queue const&);
 void put(printer&, read_queue const&);
 void put(printer&, detail::discovery const&);
+void put(printer&, detail::log_retention const&);
+void put(printer&, detail::catch_up const&);
+void put(printer&, detail::command_forwarder const&);
 void put(printer&, after_write<outgoing_message> const&);
 
 class printer {
@@ -148,38 +151,52 @@ struct fields {
     friend void put(printer& to, T const& v) { to(v.*Member...); }
 };
 
-// clang-format off
 using held = after_write<outgoing_message>;
 template struct fields<held, &held::message_, &held::change_>;
 using rl = replicated_log;
-template struct fields<rl, &rl::disk_, &rl::boot_, &rl::promised_, &rl::accepted_, &rl::chosen_, &rl::base_, &rl::base_ballot_,
-    &rl::entries_, &rl::bytes_, &rl::lost_, &rl::snapshot_, &rl::snapshot_ballot_, &rl::unsaved_, &rl::changed_, &rl::anew_,
-    &rl::at_once_, &rl::rewritten_, &rl::rewrite_until_, &rl::part_is_due_, &rl::trims_, &rl::gap_>;
-template struct fields<outbox, &outbox::self_, &outbox::group_, &outbox::change_, &outbox::silent_until_, &outbox::last_part_,
-    &outbox::written_, &outbox::saves_, &outbox::last_, &outbox::held_, &outbox::next_>;
-template struct fields<pulse, &pulse::reports_, &pulse::first_, &pulse::round_>;
-template struct fields<election, &election::timeout_, &election::random_, &election::leader_, &election::seen_, &election::wait_,
-    &election::missed_, &election::turn_, &election::leased_to_, &election::leased_until_>;
+template struct fields<rl, &rl::disk_, &rl::boot_, &rl::promised_, &rl::accepted_, &rl::chosen_,
+                       &rl::base_, &rl::base_ballot_, &rl::entries_, &rl::bytes_, &rl::last_lost_,
+                       &rl::snapshot_, &rl::snapshot_ballot_, &rl::first_unwritten_, &rl::changed_,
+                       &rl::begins_anew_, &rl::rewrites_at_once_, &rl::rewritten_,
+                       &rl::rewrite_until_, &rl::part_is_due_, &rl::trim_is_due_, &rl::has_gap_>;
+template struct fields<outbox, &outbox::self_, &outbox::group_, &outbox::change_,
+                       &outbox::silent_until_, &outbox::last_rewrite_, &outbox::written_,
+                       &outbox::in_flight_, &outbox::stored_, &outbox::held_, &outbox::next_>;
+template struct fields<pulse, &pulse::reports_, &pulse::initial_round_, &pulse::round_>;
+template struct fields<election, &election::timeout_, &election::random_, &election::leader_,
+                       &election::quorum_contact_, &election::jitter_,
+                       &election::unreachable_since_, &election::turn_, &election::leased_to_,
+                       &election::leased_until_>;
 using ls = leadership;
-template struct fields<ls, &ls::phase_, &ls::attempt_, &ls::agreed_, &ls::followers_, &ls::known_chosen_, &ls::best_,
-    &ls::best_first_, &ls::best_entries_, &ls::inherited_, &ls::waiting_, &ls::end_of_log_, &ls::heir_, &ls::heir_from_,
-    &ls::handed_over_, &ls::leased_since_>;
-template struct fields<following, &following::size_, &following::owes_promise_, &following::owes_accepted_, &following::asked_,
-    &following::asker_, &following::fetching_, &following::teacher_>;
+template struct fields<ls, &ls::phase_, &ls::ballot_, &ls::transferred_by_, &ls::followers_,
+                       &ls::highest_commit_, &ls::best_log_, &ls::best_first_, &ls::best_entries_,
+                       &ls::inherited_, &ls::to_append_, &ls::end_of_log_, &ls::transfer_target_,
+                       &ls::transfer_index_, &ls::has_transferred_, &ls::leased_since_>;
+template struct fields<following, &following::message_bytes_, &following::owes_promise_,
+                       &following::owes_accepted_, &following::has_prepare_,
+                       &following::candidate_log_, &following::snapshot_in_flight_,
+                       &following::next_source_>;
 using cq = command_queue;
-template struct fields<cq, &cq::waiting_, &cq::numbered_, &cq::sent_, &cq::bytes_, &cq::numbered_bytes_, &cq::applied_, &cq::tickets_,
-    &cq::expired_>;
+template struct fields<cq, &cq::commands_, &cq::in_flight_, &cq::sent_, &cq::bytes_,
+                       &cq::in_flight_bytes_, &cq::applied_, &cq::last_ticket_, &cq::expired_>;
 using dc = detail::discovery;
 template struct fields<dc, &dc::timeout_, &dc::listens_until_, &dc::founds_from_, &dc::calls_>;
-template struct fields<read_queue, &read_queue::rounds_, &read_queue::tickets_, &read_queue::asked_, &read_queue::done_,
-    &read_queue::as_of_>;
+template struct fields<read_queue, &read_queue::rounds_, &read_queue::last_ticket_,
+                       &read_queue::requested_, &read_queue::confirmed_, &read_queue::as_of_>;
+using lr = detail::log_retention;
+template struct fields<lr, &lr::previous_snapshot_, &lr::waits_for_member_>;
+using cu = detail::catch_up;
+template struct fields<cu, &cu::applied_at_tick_, &cu::unknown_peer_>;
+using cf = detail::command_forwarder;
+template struct fields<cf, &cf::has_caught_up_, &cf::last_route_, &cf::relay_,
+                       &cf::applied_at_tick_, &cf::stalled_ticks_>;
 using r = replica;
-template struct fields<r, &r::options_, &r::random_, &r::log_, &r::point_, &r::quorum_, &r::belongs_, &r::removed_, &r::started_,
-    &r::caught_up_, &r::previous_snapshot_, &r::holds_entries_, &r::out_, &r::discovery_, &r::pulse_, &r::next_pulse_, &r::asked_, &r::index_at_beat_, &r::chosen_at_beats_,
-    &r::beats_, &r::stranger_, &r::applied_at_beat_, &r::quiet_, &r::election_, &r::lead_, &r::campaigns_from_, &r::heir_until_,
-    &r::handed_to_me_, &r::following_, &r::commands_, &r::served_by_,
-    &r::relay_, &r::reads_, &r::effects_>;
-// clang-format on
+template struct fields<
+    r, &r::options_, &r::random_, &r::started_at_, &r::log_, &r::retention_, &r::outbox_,
+    &r::effects_, &r::applied_, &r::quorum_, &r::is_member_, &r::was_just_removed_,
+    &r::recent_commit_indexes_, &r::heartbeats_, &r::last_heartbeat_, &r::next_tick_, &r::ticks_,
+    &r::election_, &r::no_campaign_before_, &r::role_, &r::transfer_deadline_, &r::transferred_by_,
+    &r::follower_, &r::catch_up_, &r::discovery_, &r::commands_, &r::forwarder_, &r::reads_>;
 
 } // namespace test::print
 

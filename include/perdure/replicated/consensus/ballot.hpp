@@ -15,16 +15,16 @@ namespace perdure {
 /// given to another machine.
 using member_id = std::uint32_t;
 
-/// A Paxos ballot: the number of an attempt to decide. The higher of two ballots wins. A ballot
-/// contains its member's id, so no two members make the same one. The default is lower than every
-/// attempt.
+/// A Paxos ballot, which is Raft's term together with its leader. The higher of two ballots wins.
+/// A ballot contains its member's id, so no two members make the same one. The default is lower
+/// than all others.
 struct ballot {
-    std::uint64_t round = 0; ///< Counts from 1; 0 is no attempt.
+    std::uint64_t round = 0; ///< Counts from 1; 0 in the default.
     member_id member = 0;    ///< The member that made it.
 
     friend auto operator<=>(ballot const&, ballot const&) = default;
 
-    /// Whether this is an attempt at all, and not the default.
+    /// Whether this is a real ballot, and not the default.
     explicit operator bool() const { return round != 0; }
 
     /// The lowest ballot of member `of` that is higher than this one.
@@ -43,7 +43,7 @@ struct ballot {
     }
 };
 
-/// For people: "7.2" is round 7 of member 2.
+/// As text: "7.2" is round 7 of member 2.
 inline std::string to_string(ballot b)
 {
     return std::to_string(b.round) + "." + std::to_string(b.member);

@@ -17,7 +17,7 @@
 
 namespace perdure {
 
-/** Holds the commands that were submitted to one member, until they are applied.
+/** Pending proposals: the commands that were submitted to one member, until they are applied.
  *
  *  A command gets its number when it is first sent. After a change of leader, all commands that are
  *  not applied are sent again, in order. A command is applied only after its predecessor, so each
@@ -36,67 +36,68 @@ public:
     std::uint64_t push(shared_bytes bytes)
     {
         bytes_ += bytes.size();
-        waiting_.push_back({++tickets_, std::move(bytes)});
+        commands_.push_back({++last_ticket_, std::move(bytes)});
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
-        return tickets_;
+        return last_ticket_;
     }
 
-    /// Withdraws a command. @returns false if it was already sent: its outcome is unknown, and it
+    /// Cancels a command. @returns false if it was already sent: its outcome is unknown, and it
     /// may still take effect.
     bool withdraw(std::uint64_t ticket)
     {
         auto const at =
-            std::lower_bound(waiting_.begin(), waiting_.end(), ticket,
+            std::lower_bound(commands_.begin(), commands_.end(), ticket,
                              [](command const& c, std::uint64_t t) { return c.ticket < t; });
-        if (at == waiting_.end() || at->ticket != ticket)
+        if (at == commands_.end() || at->ticket != ticket)
             return false;
         at->withdrawn = true;
-        if (static_cast<std::size_t>(at - waiting_.begin()) < numbered_)
+        if (static_cast<std::size_t>(at - commands_.begin()) < in_flight_)
             return false;
         bytes_ -= at->bytes.size();
-        waiting_.erase(at);
+        commands_.erase(at);
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return true;
     }
 
-    /// Marks a withdrawn command in flight as one that must soon not be sent any more. Further
+    /// Marks a withdrawn command in flight as expired, so that resending it stops soon. Further
     /// commands wait until it is applied, or until drop_expired() succeeds.
     void expire(std::uint64_t ticket) { expired_ = (std::max)(expired_, ticket); }
     /// Drops the commands in flight, if one has expired and all are withdrawn.
     /// @returns whether it did. Numbers then begin at 1 again, so the caller needs a new boot.
     bool drop_expired()
     {
-        auto const end = waiting_.begin() + static_cast<std::ptrdiff_t>(numbered_);
-        if (!has_expired() || !std::all_of(waiting_.begin(), end, std::mem_fn(&command::withdrawn)))
+        auto const end = commands_.begin() + static_cast<std::ptrdiff_t>(in_flight_);
+        if (!has_expired() ||
+            !std::all_of(commands_.begin(), end, std::mem_fn(&command::withdrawn)))
             return false;
-        waiting_.erase(waiting_.begin(), end);
-        bytes_ -= std::exchange(numbered_bytes_, 0);
-        numbered_ = sent_ = applied_ = 0;
+        commands_.erase(commands_.begin(), end);
+        bytes_ -= std::exchange(in_flight_bytes_, 0);
+        in_flight_ = sent_ = applied_ = 0;
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return true;
     }
 
-    /// Marks all commands that are not applied to be sent again.
+    /// Makes take() resend all commands in flight.
     void rewind() { sent_ = 0; }
 
-    /** Appends entries to be sent next, of about `size` bytes.
+    /** Appends the next batch to send, of about `size` bytes, to `to`.
      *
      *  @param most, most_bytes  how many commands may be in flight; one always may.
      */
     void take(std::size_t size, std::size_t most, std::size_t most_bytes, std::uint64_t disk,
               std::uint32_t boot, std::vector<log_entry>& to)
     {
-        for (std::size_t taken = 0; sent_ != waiting_.size() && taken < size; ++sent_) {
-            auto const& c = waiting_[sent_];
-            if (sent_ == numbered_) {
-                if (numbered_ != 0 &&
-                    (numbered_ >= most || numbered_bytes_ + c.bytes.size() > most_bytes ||
+        for (std::size_t taken = 0; sent_ != commands_.size() && taken < size; ++sent_) {
+            auto const& c = commands_[sent_];
+            if (sent_ == in_flight_) {
+                if (in_flight_ != 0 &&
+                    (in_flight_ >= most || in_flight_bytes_ + c.bytes.size() > most_bytes ||
                      has_expired()))
                     return;
-                ++numbered_;
-                numbered_bytes_ += c.bytes.size();
+                ++in_flight_;
+                in_flight_bytes_ += c.bytes.size();
             }
-            BOOST_ASSERT(sent_ < numbered_);
+            BOOST_ASSERT(sent_ < in_flight_);
             taken += c.bytes.size() + detail::entry_overhead;
             to.push_back({.proposed = {},
                           .kind = entry_kind::command,
@@ -105,15 +106,15 @@ public:
         }
     }
 
-    /// The next command was applied. @returns its ticket.
+    /// Removes the first command, because it was applied. @returns its ticket.
     std::uint64_t applied()
     {
-        BOOST_ASSERT(numbered_ != 0);
-        auto const ticket = waiting_.front().ticket;
-        bytes_ -= waiting_.front().bytes.size();
-        numbered_bytes_ -= waiting_.front().bytes.size();
-        waiting_.pop_front();
-        --numbered_;
+        BOOST_ASSERT(in_flight_ != 0);
+        auto const ticket = commands_.front().ticket;
+        bytes_ -= commands_.front().bytes.size();
+        in_flight_bytes_ -= commands_.front().bytes.size();
+        commands_.pop_front();
+        --in_flight_;
         sent_ -= sent_ != 0;
         ++applied_;
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
@@ -125,21 +126,21 @@ public:
     /// The size of the commands that are not applied.
     std::size_t bytes() const { return bytes_; }
     /// The number of commands in flight: sent and not applied.
-    std::size_t under_way() const { return numbered_; }
-    bool empty() const { return waiting_.empty(); }
+    std::size_t under_way() const { return in_flight_; }
+    bool empty() const { return commands_.empty(); }
 
     /// Withdraws the first command. Precondition: none is in flight. @returns its ticket.
     std::uint64_t drop()
     {
-        BOOST_ASSERT(numbered_ == 0 && !waiting_.empty());
-        auto const ticket = waiting_.front().ticket;
-        bytes_ -= waiting_.front().bytes.size();
-        waiting_.pop_front();
+        BOOST_ASSERT(in_flight_ == 0 && !commands_.empty());
+        auto const ticket = commands_.front().ticket;
+        bytes_ -= commands_.front().bytes.size();
+        commands_.pop_front();
         return ticket;
     }
 
     /// Numbers begin at 1 again, for programs written for 0.2. Precondition: there are no commands.
-    void begin_anew() { numbered_ = sent_ = bytes_ = numbered_bytes_ = applied_ = 0; }
+    void begin_anew() { in_flight_ = sent_ = bytes_ = in_flight_bytes_ = applied_ = 0; }
 
 private:
     struct command {
@@ -148,29 +149,29 @@ private:
         bool withdrawn = false;
     };
 
-    bool has_expired() const { return numbered_ != 0 && waiting_.front().ticket <= expired_; }
+    bool has_expired() const { return in_flight_ != 0 && commands_.front().ticket <= expired_; }
 
     // The number of the first invariant that does not hold; 0 if all do.
     int check_invariants() const
     {
-        if (sent_ > numbered_ || numbered_ > waiting_.size())
+        if (sent_ > in_flight_ || in_flight_ > commands_.size())
             return 1;
-        if (numbered_bytes_ > bytes_ || (numbered_ == 0 && numbered_bytes_ != 0) ||
-            (numbered_ == waiting_.size() && numbered_bytes_ != bytes_))
+        if (in_flight_bytes_ > bytes_ || (in_flight_ == 0 && in_flight_bytes_ != 0) ||
+            (in_flight_ == commands_.size() && in_flight_bytes_ != bytes_))
             return 2;
-        if (waiting_.size() > 1 && waiting_.front().ticket >= waiting_.back().ticket)
+        if (commands_.size() > 1 && commands_.front().ticket >= commands_.back().ticket)
             return 3;
         return 0;
     }
 
-    std::deque<command>
-        waiting_; // the first `numbered_` of them have the numbers from `applied_ + 1` on
-    std::size_t numbered_ = 0;
+    // The first `in_flight_` of them have the numbers from `applied_ + 1` on.
+    std::deque<command> commands_;
+    std::size_t in_flight_ = 0;
     std::size_t sent_ = 0; // to the present leader
     std::size_t bytes_ = 0;
-    std::size_t numbered_bytes_ = 0;
+    std::size_t in_flight_bytes_ = 0;
     std::uint64_t applied_ = 0;
-    std::uint64_t tickets_ = 0;
+    std::uint64_t last_ticket_ = 0;
     std::uint64_t expired_ = 0; // the ticket of the last command that has expired
 };
 

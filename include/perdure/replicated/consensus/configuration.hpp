@@ -24,8 +24,8 @@ namespace perdure {
 /// A member's role in the group.
 enum class member_role : std::uint8_t {
     voter = 1,    ///< It counts for quorums, and may lead.
-    joining = 2,  ///< It has no vote until it has caught up. Then it becomes a voter automatically.
-    observer = 3, ///< It receives all chosen entries, and never votes.
+    joining = 2,  ///< A learner, which becomes a voter automatically once it has caught up.
+    observer = 3, ///< A permanent learner: it receives all entries, and never votes.
 };
 
 /// A member as the group knows it. With a new disk it counts as a different member, because the new
@@ -67,7 +67,7 @@ struct configuration {
     {
         return const_cast<configured_member*>(static_cast<configuration const&>(*this).find(id));
     }
-    /// The ids of those that vote, ascending.
+    /// The ids of the voters, ascending.
     std::vector<member_id> voters() const
     {
         std::vector<member_id> ids;
@@ -111,7 +111,7 @@ bool is_quorum(configuration const& c, Predicate counts)
 
 /** Whether `after` may follow `before`: every promise quorum of either intersects every acceptance
  *  quorum of the other. A member that knows only one of them then still finds all entries that were
- *  chosen under both.
+ *  committed under both.
  *
  *  With majorities, this holds if one voter is added or removed. A voter with a new disk is a
  *  different voter.

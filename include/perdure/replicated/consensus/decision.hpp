@@ -15,10 +15,10 @@
 
 namespace perdure {
 
-/** One decision of a group, made once and never changed: Paxos for a single value.
+/** Single-decree Paxos: a group decides one value, which never changes.
  *
- *  Messages and roles of the decision about a Value, which is any type that can be copied, compared
- *  and made without arguments:
+ *  Value must be copyable, comparable and default constructible. The roles exchange these
+ *  messages:
  *
  *      proposer::begin    -> prepare    to every member
  *      acceptor::handle   -> answer     a promise, once it is on disk
@@ -27,16 +27,16 @@ namespace perdure {
  *      learner::handle    -> decided()  once enough have accepted
  *
  *  Give every answer to both proposer and learner: each ignores answers that do not concern it.
- *  Answers may go to as many learners as want to know.
+ *  Any number of learners may get the answers.
  *
  *  @par Model          Members crash and come back with their disks; messages are lost, repeated,
- *                      delayed and reordered. No two decide differently. Something is decided once
- *                      a proposer is left alone for two round trips to a quorum. Members that lie,
- *                      or lost their disk, are not tolerated.
+ *                      delayed and reordered. No two members decide differently. A value is decided
+ *                      once a proposer has no competitor for two round trips to a quorum. Members
+ *                      that lie, or lost their disk, are not tolerated.
  *  @par Determinism    Pure: no clock, no randomness, no input or output. Equal inputs give equal
  *                      outputs.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
- *  @par Source         Lamport, "Paxos Made Simple", 2001. An answer tells the acceptor's whole
+ *  @par Source         Lamport, "Paxos Made Simple", 2001. An answer reports the acceptor's whole
  *                      state, so that promise, acceptance and refusal are one message.
  */
 template <class Value>
@@ -44,8 +44,8 @@ struct decision {
     /// The state that an acceptor must not forget. It is a plain value, so perdure::save can store
     /// it.
     struct state {
-        ballot promised; ///< It takes part in no lower attempt.
-        ballot accepted; ///< The attempt whose value it accepted last; none if it never did.
+        ballot promised; ///< It takes part in no lower ballot.
+        ballot accepted; ///< The ballot whose value it accepted last, or the default.
         Value value{};   ///< That value; without meaning if there is none.
 
         friend bool operator==(state const&, state const&) = default;
@@ -56,9 +56,9 @@ struct decision {
         }
     };
 
-    /// Asks for the promise to take part in no lower attempt.
+    /// Phase 1a: asks for the promise to take part in no lower ballot.
     struct prepare {
-        ballot at; ///< The attempt.
+        ballot at; ///< The proposer's ballot.
 
         friend bool operator==(prepare const&, prepare const&) = default;
         template <class Archive>
@@ -68,9 +68,9 @@ struct decision {
         }
     };
 
-    /// Asks to accept a value.
+    /// Phase 2a: asks to accept a value.
     struct proposal {
-        ballot at;     ///< The attempt.
+        ballot at;     ///< The proposer's ballot.
         Value value{}; ///< The proposed value.
 
         friend bool operator==(proposal const&, proposal const&) = default;
@@ -81,10 +81,10 @@ struct decision {
         }
     };
 
-    /// The state of an acceptor after a prepare or a proposal. `promised` above `to`: refused.
-    /// `accepted` equal to `to`: accepted. Else: promised.
+    /// Phases 1b and 2b: the state of an acceptor after a prepare or a proposal. It is a refusal if
+    /// `promised` is above `to`, an acceptance if `accepted` equals `to`, and else a promise.
     struct answer : state {
-        ballot to; ///< The attempt that it answers.
+        ballot to; ///< The ballot that it answers.
 
         friend bool operator==(answer const&, answer const&) = default;
         template <class Archive>
@@ -118,7 +118,7 @@ struct decision {
         }
         after_write<answer> handle(proposal const& p)
         {
-            // An acceptance is also a promise. Otherwise a lower attempt could still succeed later.
+            // An acceptance is also a promise. Otherwise a lower ballot could still succeed later.
             if (p.at && p.at >= state_.promised && p.at != state_.accepted) {
                 state_ = {p.at, p.at, p.value};
                 ++changes_;
@@ -131,9 +131,9 @@ struct decision {
         std::uint64_t changes_ = 0;
     };
 
-    /// Gets a value decided: its own, or the one that may have been decided before.
+    /// The Paxos proposer. It proposes its own value, or the one that may have been decided before.
     ///
-    /// Invariant: an attempt proposes once, with the promise that completes its quorum.
+    /// Invariant: a ballot proposes once, with the promise that completes its quorum.
     class proposer {
     public:
         /// @throws std::invalid_argument if `self` is 0. A proposer need not be a member.
@@ -144,17 +144,17 @@ struct decision {
                 throw std::invalid_argument("perdure::decision: the proposer is 0; ids begin at 1");
         }
 
-        /** Begins an attempt: the first, or another one when there was no decision for a while or
+        /** Begins a ballot: the first, or another one when there was no decision for a while or
          *  the last was overtaken(). First wait a random time that grows with each attempt, because
          *  two proposers that always begin together never finish.
          *
-         *  `own` ensures that no attempt reuses the number of an earlier one, even after a restart.
+         *  `own` ensures that no ballot is used twice, even after a restart.
          *  Pass this member's acceptor. A proposer that is not a member keeps an acceptor for this
          *  purpose.
          */
         after_write<prepare> begin(acceptor& own)
         {
-            proposal_.at = (std::max)(own.kept().promised, met_).next(self_);
+            proposal_.at = (std::max)(own.kept().promised, highest_seen_).next(self_);
             preparing_ = true;
             promised_.clear();
             adopted_ = {};
@@ -168,11 +168,11 @@ struct decision {
         {
             if (!group_.members().contains(from))
                 return nullptr;
-            met_ = (std::max)(met_, a.promised);
+            highest_seen_ = (std::max)(highest_seen_, a.promised);
             if (!preparing_ || a.to != proposal_.at || a.promised != a.to ||
                 !promised_.insert(from))
                 return nullptr;
-            // If a lower attempt decided a value, it is the latest accepted value in any quorum.
+            // If a lower ballot decided a value, it is the latest accepted value in any quorum.
             if (a.accepted > adopted_) {
                 adopted_ = a.accepted;
                 proposal_.value = a.value;
@@ -184,23 +184,23 @@ struct decision {
             return &proposal_;
         }
 
-        /// Whether a member has promised a higher attempt, so that this one may fail.
-        bool overtaken() const { return met_ > proposal_.at; }
+        /// Whether a member has promised a higher ballot, so that this one may fail.
+        bool overtaken() const { return highest_seen_ > proposal_.at; }
 
         /// Archives every field in which proposers of one group can differ, as simulation::explore
         /// requires.
         template <class Archive>
         void serialize(Archive& ar, unsigned /*version*/)
         {
-            ar& proposal_& met_& adopted_& promised_& preparing_;
+            ar& proposal_& highest_seen_& adopted_& promised_& preparing_;
         }
 
     private:
         member_id self_;
         quorum_system group_;
         proposal proposal_;
-        ballot met_;     // the highest that any member has promised
-        ballot adopted_; // the ballot of proposal_.value, if a promise reported it
+        ballot highest_seen_; // the highest that any member has promised
+        ballot adopted_;      // the ballot of proposal_.value, if a promise reported it
         member_set promised_;
         bool preparing_ = false;
     };
@@ -235,8 +235,9 @@ struct decision {
             return decided_;
         }
 
-        /// The decision, for good; null while this learner does not know it. It counts the acceptances of the latest
-        /// attempt that it heard of, so where attempts overlap, another one may be needed until it knows.
+        /// The decided value; null while this learner does not know it. The learner counts only the
+        /// acceptances of the highest ballot that it has seen. If ballots overlap, it may need
+        /// another one.
         Value const* decided() const { return decided_ ? &value_ : nullptr; }
 
         /// Whether the answers contradict each other. Then a member has forgotten its promises
@@ -246,7 +247,7 @@ struct decision {
 
     private:
         quorum_system group_;
-        ballot at_; // the latest attempt that something was accepted in, and its value
+        ballot at_; // the highest ballot with an acceptance, and its value
         Value value_{};
         member_set accepted_;
         bool decided_ = false;

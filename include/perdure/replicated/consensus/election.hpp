@@ -16,12 +16,13 @@ namespace perdure {
 
 /** The election timer: decides when a member may campaign.
  *
- *  A member holds back while any member knows of a leader that is in touch with a quorum. Hearing
- *  the leader is not the test. So members pass on the highest leader that they know, and when it
- *  was last certainly in touch with a quorum. If a leader is cut off from the quorum in either
- *  direction, all members forget it an election timeout later. A leader that only some members can
- *  reach stays. If enough members report that they cannot reach it, the election starts without
- *  that wait.
+ *  A member does not campaign while any member knows of a leader that is in contact with a quorum.
+ *  It need not hear the leader itself. Heartbeat responses pass on the highest known leader, and
+ *  the time of its last contact with a quorum.
+ *
+ *  If a leader is cut off from the quorum in either direction, all members forget it an election
+ *  timeout later. A leader that only some members can reach stays. If a quorum reports that it
+ *  cannot connect to the leader, the election starts without that wait.
  *
  *  @par Source         The idea that being connected to a quorum decides, and not being heard, is
  *                      that of Ng, Haridi and Carbone, "Omni-Paxos: Breaking the barriers of
@@ -34,50 +35,55 @@ public:
     election(std::chrono::nanoseconds timeout, std::uint64_t random)
         : timeout_(timeout), random_(random | 1)
     {
-        draw();
+        draw_jitter();
     }
 
-    /// The leader with this ballot was in touch with a quorum at `when`, or began to try for one.
+    /// Resets the timer: the leader with this ballot was in contact with a quorum at `when`, or
+    /// began to campaign.
     void seen(ballot leader, time_point when)
     {
-        if (leader < leader_ || (leader == leader_ && when <= seen_))
+        if (leader < leader_ || (leader == leader_ && when <= quorum_contact_))
             return;
         if (leader != leader_) {
-            draw();
+            draw_jitter();
             not_missed();
         }
         leader_ = leader;
-        seen_ = when;
+        quorum_contact_ = when;
     }
 
     /** Reports that the leader has lost its quorum, because too many members cannot reach it.
      *
-     *  @param turn  How many others try first. Each has some time for that, so that no two disturb
-     *               each other.
+     *  @param turn  How many others campaign first. Each gets an eighth of the timeout, so that
+     *               they do not compete.
      */
     void missed(time_point now, std::size_t turn)
     {
-        if (missed_ <= seen_)
-            missed_ = now;
+        if (unreachable_since_ <= quorum_contact_)
+            unreachable_since_ = now;
         turn_ = turn;
     }
 
-    /// Withdraws missed(): the leader may be in touch with a quorum after all.
-    void not_missed() { missed_ = (time_point::min)(); }
+    /// Withdraws missed(): the leader may be in contact with a quorum after all.
+    void not_missed() { unreachable_since_ = (time_point::min)(); }
 
     /// The ballot of the last leader that is known; the default if there was none.
     ballot leader() const { return leader_; }
-    /// When that leader was certainly in touch with a quorum.
-    time_point last_seen() const { return seen_; }
+    /// The time of that leader's last certain contact with a quorum.
+    time_point last_seen() const { return quorum_contact_; }
     /// Whether there is a leader, as far as any member knows.
-    bool led(time_point now) const { return leader_ && missed_ <= seen_ && now < seen_ + timeout_; }
-    /// The time from which this member may campaign.
+    bool led(time_point now) const
+    {
+        return leader_ && unreachable_since_ <= quorum_contact_ && now < quorum_contact_ + timeout_;
+    }
+    /// The election deadline: the time from which this member may campaign.
     time_point due() const
     {
-        auto const silent = seen_ + timeout_ + wait_;
-        if (missed_ <= seen_)
-            return silent;
-        return (std::min)(silent, missed_ + timeout_ / 8 * static_cast<std::int64_t>(turn_));
+        auto const timed_out = quorum_contact_ + timeout_ + jitter_;
+        if (unreachable_since_ <= quorum_contact_)
+            return timed_out;
+        return (std::min)(timed_out,
+                          unreachable_since_ + timeout_ / 8 * static_cast<std::int64_t>(turn_));
     }
 
     /// Grants a read lease. Until `until`, only the leader with ballot `to` may get a promise, so
@@ -90,8 +96,8 @@ public:
         leased_to_ = to;
         leased_until_ = until;
     }
-    /// The time from which a promise to `who` breaks no lease. `agreed` is the ballot whose leader
-    /// gave up its lease for that member, or the default.
+    /// The lease's expiry: the time from which a promise to `who` breaks no lease. `agreed` is the
+    /// ballot whose leader transferred leadership to that member, or the default.
     time_point free_at(member_id who, ballot agreed) const
     {
         return who == leased_to_.member || (agreed && agreed == leased_to_) ? (time_point::min)()
@@ -110,20 +116,20 @@ public:
     bool free_for(member_id who, time_point now) const { return now >= free_at(who, {}); }
 
 private:
-    void draw()
+    void draw_jitter()
     {
         random_ ^= random_ << 13; // xorshift
         random_ ^= random_ >> 7;
         random_ ^= random_ << 17;
-        wait_ = timeout_ / 2 / 1024 * static_cast<std::int64_t>(random_ >> 54);
+        jitter_ = timeout_ / 2 / 1024 * static_cast<std::int64_t>(random_ >> 54);
     }
 
     std::chrono::nanoseconds timeout_;
     std::uint64_t random_;
     ballot leader_{};
-    time_point seen_ = (time_point::min)();
-    std::chrono::nanoseconds wait_{0};
-    time_point missed_ = (time_point::min)();
+    time_point quorum_contact_ = (time_point::min)();
+    std::chrono::nanoseconds jitter_{0};
+    time_point unreachable_since_ = (time_point::min)();
     std::size_t turn_ = 0;
     ballot leased_to_{};
     time_point leased_until_ = (time_point::min)();

@@ -19,7 +19,7 @@
 
 namespace perdure {
 
-/// The number of an entry of a replicated log, from 1: the same on every member.
+/// The index of an entry of a replicated log, from 1: the same on every member.
 using log_index = std::uint64_t;
 
 /// Immutable bytes with shared ownership.
@@ -27,7 +27,7 @@ using log_index = std::uint64_t;
 class shared_bytes {
 public:
     shared_bytes() = default;
-    /// Takes a buffer over.
+    /// Takes ownership of a buffer.
     explicit shared_bytes(std::vector<std::byte> bytes)
     {
         auto const owner = std::make_shared<std::vector<std::byte> const>(std::move(bytes));
@@ -46,7 +46,7 @@ public:
         }
         return made;
     }
-    /// A part of these bytes, which keeps all of them. Precondition: it lies inside.
+    /// A part of these bytes, which keeps all of them alive. Precondition: it lies inside.
     shared_bytes part(std::span<std::byte const> inside) const
     {
         shared_bytes made;
@@ -87,7 +87,7 @@ struct command_source {
  *  ballot belongs to one leader, which proposes one entry for each index.
  */
 struct log_entry {
-    ballot proposed{}; ///< The ballot at which it was first proposed.
+    ballot proposed{}; ///< The ballot at which it was first proposed (Raft: its term).
     /// A command or a configuration.
     entry_kind kind = entry_kind::command;
     /// The origin, if it is a command.

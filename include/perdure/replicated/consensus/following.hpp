@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/log.hpp>
 #include <perdure/replicated/consensus/message.hpp>
@@ -17,32 +18,33 @@
 
 namespace perdure {
 
-/** The follower's role: it promises, accepts entries, and catches up.
+/** The follower's role (Paxos: acceptor and learner). It promises, accepts entries, and catches up.
  *
- *  It answers once a step, with the state of its log at that time, instead of answering each
- *  message.
+ *  It does not respond to each message. It responds once a step, with the state of its log at that
+ *  time.
  *
  *  Invariants:
  *  1. It accepts nothing below its promise.
- *  2. A promise that carries entries carries all that are not chosen.
- *  3. It teaches only chosen entries.
+ *  2. A promise that carries entries carries all that are not committed.
+ *  3. A catch-up response carries only committed entries.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class following {
 public:
     /// `size` is the approximate size of a message.
-    explicit following(std::size_t size) : size_(size) {}
+    explicit following(std::size_t size) : message_bytes_(size) {}
 
-    /// Notes that the log has given the promise that `prepare` asked for.
+    /// Handles a prepare that the log has promised. reply() sends the promise.
     void promised(message const& prepare)
     {
-        owes_promise_ = asked_ = true;
-        asker_ = {prepare.accepted, prepare.length};
+        owes_promise_ = has_prepare_ = true;
+        candidate_log_ = {detail::prepare_request::of(prepare).accepted_ballot, prepare.length};
     }
 
-    /// Handles entries from the leader of the highest ballot. Precondition: the log has promised no
-    /// higher ballot.
+    /// Appends the leader's entries, and takes its commit index. The first message of a ballot must
+    /// be a sync, which replaces the uncommitted entries. Without one, the follower requests it
+    /// with a promise. Precondition: the log has promised no higher ballot.
     void accept(message const& m, replicated_log& log)
     {
         BOOST_ASSERT(m.attempt >= log.promised());
@@ -60,16 +62,17 @@ public:
         }
     }
 
-    /// Answers all messages since the last call together.
+    /// Responds to all messages since the last call. The responses leave once the log is on disk.
     void reply(replicated_log const& log, outbox& out)
     {
         auto const leader = log.promised().member;
         if (std::exchange(owes_promise_, false) && leader != out.self()) {
-            auto m = out.make(message_kind::promise, log);
-            m.accepted = log.accepted();
-            m.flag = !std::exchange(asked_, false) || !log.tells_all();
+            detail::promise_response promise{.accepted_ballot = log.accepted()};
+            promise.only_requests_sync = !std::exchange(has_prepare_, false) || !log.tells_all();
+            auto m = promise.into(out.make(message_kind::promise, log));
             m.first = log.chosen() + 1;
-            if (!m.flag && std::pair(m.accepted, m.length) > asker_)
+            if (!promise.only_requests_sync &&
+                std::pair(promise.accepted_ballot, m.length) > candidate_log_)
                 m.entries = log.entries(m.first, m.length);
             BOOST_ASSERT(m.entries.empty() || m.entries.size() == m.length - m.chosen);
             out.send_stored(leader, std::move(m), log);
@@ -81,8 +84,8 @@ public:
 
     // -- catching up
 
-    /// Helps a member catch up. Sends chosen entries from `first` on, or names the snapshot that
-    /// they follow.
+    /// Sends a catch-up response: committed entries from `first` on. If those are compacted, it
+    /// names the snapshot to fetch instead.
     void teach(member_id to, log_index first, replicated_log const& log, outbox& out) const
     {
         auto m = out.make(message_kind::learned, log);
@@ -90,13 +93,13 @@ public:
         if (first <= log.base())
             m.snapshot = log.snapshot();
         else
-            m.entries = log.entries(first, log.chosen(), size_);
+            m.entries = log.entries(first, log.chosen(), message_bytes_);
         BOOST_ASSERT(m.entries.empty() || first + m.entries.size() - 1 <= log.chosen());
         if (m.snapshot != 0 || !m.entries.empty())
             out.send(to, std::move(m));
     }
 
-    /// Requests the entries after `have`.
+    /// Sends a catch-up request for the entries after `have`.
     void ask(member_id to, log_index have, replicated_log const& log, outbox& out) const
     {
         auto m = out.make(message_kind::learn, log);
@@ -104,15 +107,15 @@ public:
         out.send(to, std::move(m));
     }
 
-    /// Handles a heartbeat interval without progress. Asks the members that are ahead, each in
-    /// turn. With `group`, asks only the members of that group.
+    /// Starts to catch up after a heartbeat interval without progress. Each call asks another of
+    /// the members that are ahead. With `group`, it asks only the members of that group.
     void stuck(log_index have, pulse const& others, replicated_log const& log, outbox& out,
                std::uint64_t group = 0)
     {
         owes_promise_ |= log.accepted() < log.promised();
         auto const& reports = others.reports();
-        for (std::size_t i = 0; i != reports.size() && fetching_ == 0; ++i) {
-            auto const& r = reports[++teacher_ % reports.size()];
+        for (std::size_t i = 0; i != reports.size() && snapshot_in_flight_ == 0; ++i) {
+            auto const& r = reports[++next_source_ % reports.size()];
             if (r.chosen > have && r.diverged == 0 && (group == 0 || r.group == group))
                 return ask(r.id, have, log, out);
         }
@@ -121,8 +124,8 @@ public:
     /// Handles a catch-up response. @returns false if local entries contradicted it.
     bool learned(message const& m, log_index have, replicated_log& log, outbox& out)
     {
-        if (m.snapshot > have && fetching_ == 0) {
-            out.next().fetch = fetching_ = m.snapshot;
+        if (m.snapshot > have && snapshot_in_flight_ == 0) {
+            out.next().fetch = snapshot_in_flight_ = m.snapshot;
             out.next().fetch_from = m.from;
         }
         if (m.entries.empty() || m.first == 0)
@@ -136,21 +139,20 @@ public:
         return agreed;
     }
 
-    /// A snapshot was fetched, or could not be.
-    void fetched() { fetching_ = 0; }
-    /// A fetched snapshot has replaced the state. The leader waits for a promise before it sends
-    /// later entries, and asks for one ever more rarely.
+    /// Reports that the transfer of a snapshot has ended, with or without success.
+    void fetched() { snapshot_in_flight_ = 0; }
+    /// Requests a sync after a fetched snapshot has replaced the state. The leader would ask for
+    /// the promise by itself, but only after a delay that has grown during the transfer.
     void installed(replicated_log const& log) { owes_promise_ |= log.promised() != ballot(); }
 
 private:
-    std::size_t size_;
+    std::size_t message_bytes_;
     bool owes_promise_ = false;
     bool owes_accepted_ = false;
-    // for the promise; asker_ has the accepted ballot and log length of the candidate
-    bool asked_ = false;
-    std::pair<ballot, log_index> asker_{};
-    log_index fetching_ = 0;
-    std::size_t teacher_ = 0;
+    bool has_prepare_ = false;                     // the promise responds to a prepare
+    std::pair<ballot, log_index> candidate_log_{}; // its accepted ballot and last index
+    log_index snapshot_in_flight_ = 0;
+    std::size_t next_source_ = 0; // selects the member to catch up from
 };
 
 } // namespace perdure

@@ -20,11 +20,11 @@
 
 namespace perdure {
 
-/** One member's copy of the replicated log, in memory and on its disk.
+/** One member's copy of the replicated log, in memory and on its disk (etcd: `raftLog`).
  *
  *  Besides the entries it holds three facts: the highest promised ballot, the ballot at which the
- *  log was accepted as a whole, and the commit index, chosen(). Chosen entries never change. A
- *  later ballot may replace the entries after them.
+ *  log was accepted as a whole, and the commit index, chosen(). Committed entries never change.
+ *  A later ballot may replace the entries after them.
  *
  *  The disk has a log of records, each of which is a difference. take_records() returns the changes
  *  since its last call, and replay() reads them back. A later record overrides earlier ones. After
@@ -33,13 +33,13 @@ namespace perdure {
  *
  *  Invariants:
  *  1. accepted() <= promised().
- *  2. Chosen entries are never cut off, so chosen() <= length().
+ *  2. Committed entries are never truncated, so chosen() <= length().
  *  3. The log knows its last lost entry.
  *  4. The count of bytes is that of the entries.
  *
- *  @par Failures       Entries that the disk lost are known to have been there, and are never taken
- *                      for absent: replay_gap().
- *  @par Complexity     amortised O(1) an entry; memory for what is held.
+ *  @par Failures       Entries that the disk lost leave holes. The log never treats a hole as an
+ *                      absent entry; see replay_gap().
+ *  @par Complexity     amortised O(1) for each entry. Entries after base() are in memory.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class replicated_log {
@@ -49,22 +49,18 @@ public:
     /// The number of times that a process has started with this disk.
     std::uint32_t boot() const { return boot_; }
 
-    ballot promised() const
-    {
-        return promised_;
-    } ///< The highest promised ballot. This member refuses all lower ones.
-    ballot accepted() const
-    {
-        return accepted_;
-    } ///< The accepted ballot. The log holds all entries that its leader began with.
-    log_index chosen() const { return chosen_; } ///< The commit index: up to here the log is final.
-    log_index base() const { return base_; }     ///< Entries up to here are not held any more.
+    /// The highest promised ballot (Raft: term and vote). This member refuses all lower ones.
+    ballot promised() const { return promised_; }
+    /// The accepted ballot. The log holds all entries that its leader began with.
+    ballot accepted() const { return accepted_; }
+    /// The commit index: up to here the log is final.
+    log_index chosen() const { return chosen_; }
+    /// The compaction index: entries up to here are no longer in memory.
+    log_index base() const { return base_; }
     /// The index of the last entry; 0: there is none.
     log_index length() const { return base_ + entries_.size(); }
-    log_index snapshot() const
-    {
-        return snapshot_;
-    } ///< The index of the snapshot from which the disk's log continues.
+    /// The index of the snapshot from which the disk's log continues.
+    log_index snapshot() const { return snapshot_; }
 
     /// Precondition: base() < i <= length().
     log_entry const& operator[](log_index i) const
@@ -88,24 +84,25 @@ public:
         }
         return some;
     }
-    /// The last entry is a configuration that is not chosen yet: nothing may follow it.
+    /// Whether a change of members is in flight: the last entry is an uncommitted configuration.
+    /// No entry may follow it yet.
     bool changes_members() const
     {
         return length() > chosen_ && entries_.back().kind == entry_kind::configuration;
     }
 
-    /// Whether no entry after chosen() is lost. Only then can a promise report all entries that
-    /// this member accepted.
-    bool tells_all() const { return lost_ <= chosen_; }
-    /// Whether no entry is lost.
-    bool whole() const { return lost_ == 0; }
+    /// Whether the uncommitted entries have no holes. Only then can a promise report all entries
+    /// that this member accepted.
+    bool tells_all() const { return last_lost_ <= chosen_; }
+    /// Whether the log has no holes, which are entries that the disk lost.
+    bool whole() const { return last_lost_ == 0; }
 
     /// Whether there are changes to write.
     bool changed() const { return changed_; }
 
-    // -- as a member of Paxos
+    // -- promising, accepting and committing
 
-    /// Precondition: the ballot is higher than any promised.
+    /// Promises a ballot (Raft: votes). Precondition: it is higher than promised().
     void promise(ballot b)
     {
         BOOST_ASSERT(b > promised_);
@@ -120,21 +117,21 @@ public:
         changed_ = true;
     }
 
-    /** Replaces the entries that are not chosen with those that ballot `b` begins with, and accepts
-     *  the log as a whole.
+    /** Replaces the uncommitted entries with those that ballot `b` begins with, and accepts the log
+     *  as a whole.
      *
      *  Equal entries stay, on the disk too. Preconditions: b >= promised(), first <= chosen() + 1.
      */
     void adopt(ballot b, log_index first, std::span<log_entry const> entries)
     {
         BOOST_ASSERT(b >= promised_ && first <= chosen_ + 1);
-        place(first, entries);
-        cut((std::max)(chosen_, first + entries.size() - 1));
+        store_entries(first, entries);
+        truncate((std::max)(chosen_, first + entries.size() - 1));
         promised_ = accepted_ = b;
         changed_ = true;
     }
 
-    /// Ballot `b` begins with the log as it is here. Precondition: b >= promised().
+    /// Accepts the unchanged log at ballot `b`. Precondition: b >= promised().
     void adopt(ballot b)
     {
         BOOST_ASSERT(b >= promised_);
@@ -148,20 +145,20 @@ public:
     {
         if (first > length() + 1)
             return false;
-        place(first, entries);
+        store_entries(first, entries);
         return true;
     }
 
-    /// Marks the entries up to `i` as chosen, as far as this log has them. Precondition: they are
-    /// the entries that were chosen.
+    /// Advances the commit index to `i`, as far as this log has the entries. Precondition: they are
+    /// the entries that the group committed.
     void choose(log_index i) { chosen_ = (std::max)(chosen_, (std::min)(i, length())); }
 
     /// Makes the next records store the commit index, even if nothing else changes.
     void keep_chosen() { changed_ = true; }
 
-    /** Catches up with chosen entries from any member. Local entries that contradict them were
-     *  never chosen, and are dropped with all later ones. The promise stays, so a ballot that was
-     *  refused is still refused.
+    /** Catches up with committed entries from any member. Local entries that contradict them were
+     *  never committed, and are dropped with all later ones. The promise stays, so a ballot that
+     *  was refused is still refused.
      *
      *  The call has no effect if there is a gap between chosen() and `first`, because the entries
      *  say nothing about the gap.
@@ -172,15 +169,15 @@ public:
     {
         if (first > chosen_ + 1 || entries.empty())
             return true;
-        bool const agreed = place(first, entries);
+        bool const agreed = store_entries(first, entries);
         choose(first + entries.size() - 1);
         return agreed;
     }
 
     // -- snapshots
 
-    /** Continues the disk's log from a safe snapshot of the state as of entry `i`, which was
-     *  proposed at `b`.
+    /** Compacts the disk's log: continues it from a safe snapshot of the state as of entry `i`,
+     *  which was proposed at `b`.
      *
      *  With a snapshot of another member, or one found when the process began, `i` may be anywhere.
      *  Later entries are kept, unless they are known to follow a different entry. Lost entries
@@ -193,14 +190,14 @@ public:
         if (i < base_) {
             entries_.insert(entries_.begin(), static_cast<std::size_t>(base_ - i),
                             {.proposed = {}, .kind = entry_kind::lost, .from = {}, .bytes = {}});
-            lost_ = (std::max)(lost_, base_);
+            last_lost_ = (std::max)(last_lost_, base_);
             base_ = i;
             base_ballot_ = b;
         } else if (i > length() ||
                    (i > chosen_ && (*this)[i].kind != entry_kind::lost && proposed(i) != b)) {
             entries_.clear();
             bytes_ = 0;
-            lost_ = 0;
+            last_lost_ = 0;
             base_ = i;
             base_ballot_ = b;
         } else { // Lost entries up to `i` are no longer needed.
@@ -208,7 +205,7 @@ public:
             while (covered > base_ && (*this)[covered].kind != entry_kind::lost)
                 --covered;
             while (base_ < covered)
-                give_up_first();
+                drop_oldest();
             if (base_ == i)
                 base_ballot_ = b;
         }
@@ -216,19 +213,19 @@ public:
         BOOST_ASSERT(base_ <= i && i <= length()); // The snapshot and the log leave no gap.
         if (i != snapshot_ || b != snapshot_ballot_) {
             // A rewrite in parts that never finishes would never free the disk.
-            at_once_ = at_once_ || i <= snapshot_ || rewritten_ < rewrite_until_;
+            rewrites_at_once_ = rewrites_at_once_ || i <= snapshot_ || rewritten_ < rewrite_until_;
             snapshot_ = i;
             snapshot_ballot_ = b;
-            anew_ = changed_ = true;
+            begins_anew_ = changed_ = true;
         }
     }
 
-    /// Drops entries that the snapshot covers, the oldest first, until at most `bytes` of commands
-    /// are held. Entries after `last` stay.
+    /// Compacts the log in memory: drops entries that the snapshot covers, the oldest first, until
+    /// at most `bytes` of commands are left. Entries after `last` stay.
     void release(std::size_t bytes, log_index last = ~log_index(0))
     {
         while (bytes_ > bytes && base_ < (std::min)(snapshot_, last))
-            give_up_first();
+            drop_oldest();
     }
 
     // -- the disk
@@ -252,16 +249,16 @@ public:
                      .accepted = accepted_,
                      .chosen = chosen_,
                      .length = length(),
-                     .first = (std::min)(unsaved_, length() + 1),
-                     .anew = std::exchange(anew_, false),
+                     .first = (std::min)(first_unwritten_, length() + 1),
+                     .anew = std::exchange(begins_anew_, false),
                      .snapshot = snapshot_,
                      .snapshot_ballot = snapshot_ballot_};
         if (r.anew) {
-            if (std::exchange(at_once_, false) || part == 0 || !in_parts(r.first, part))
+            if (std::exchange(rewrites_at_once_, false) || part == 0 || !needs_parts(r.first, part))
                 r.first = snapshot_ + 1;
             rewritten_ = snapshot_;
             rewrite_until_ = r.first - 1;
-            trims_ = true;
+            trim_is_due_ = true;
         }
         do
             add_record(r, length(), size, to);
@@ -274,15 +271,15 @@ public:
                 bytes += to.back().size();
             }
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
-        unsaved_ = length() + 1;
+        first_unwritten_ = length() + 1;
         changed_ = false;
-        return !rewrites() && std::exchange(trims_, false);
+        return !rewrites() && std::exchange(trim_is_due_, false);
     }
 
     /// Whether the next records begin the log anew.
-    bool begins_anew() const { return anew_; }
+    bool begins_anew() const { return begins_anew_; }
     /// Whether the log has begun anew, and some entries are still only in earlier records.
-    bool rewrites() const { return !anew_ && rewritten_ < rewrite_until_; }
+    bool rewrites() const { return !begins_anew_ && rewritten_ < rewrite_until_; }
     /// Makes the next records rewrite another part of those entries.
     void rewrite_more() { part_is_due_ = changed_ = true; }
 
@@ -293,19 +290,19 @@ public:
     void replay(std::span<std::byte const> record, error_code& ec)
     {
         auto const r = decode_log_record(record, ec);
-        if (!ec && r.length > (r.anew ? r.snapshot : length()) + r.entries.size() + unseen_max)
+        if (!ec && r.length > (r.anew ? r.snapshot : length()) + r.entries.size() + omitted_max)
             ec = errc::malformed;
         if (ec || (!r.anew && disk_ == 0)) // The beginning that it adds to was trimmed.
             return;
         if (r.anew)
             replay_beginning(r);
-        gap_ = false;
+        has_gap_ = false;
         disk_ = r.disk;
         boot_ = r.boot;
         promised_ = r.promised;
         accepted_ = r.accepted;
         chosen_ = r.chosen;
-        cut(r.length);
+        truncate(r.length);
         while (length() + 1 < r.first)
             push_lost();
         for (auto const& e : r.entries) {
@@ -319,54 +316,54 @@ public:
         }
         while (length() < r.length)
             push_lost();
-        find_lost();
+        find_last_lost();
         if (r.anew)
             rewrite_until_ = r.first - 1;
         if (r.first <= rewritten_ + 1)
             rewritten_ = (std::max)(rewritten_, r.first + r.entries.size() - 1);
     }
 
-    /** Records between the last one and the next cannot be read.
+    /** Reports that records between the last one and the next cannot be read.
      *
-     *  Chosen entries stay, and the others count as lost. The next record gives their number, and
+     *  Committed entries stay, and the others count as lost. The next record gives their number, and
      *  other members must supply their contents.
      */
     void replay_gap()
     {
-        gap_ = true;
+        has_gap_ = true;
         for (auto i = chosen_ + 1; i <= length(); ++i)
-            lose(i);
+            mark_lost(i);
     }
 
-    /** After the last record: a process begins with this disk.
+    /** Ends recovery after the last record, and counts a start of the process.
      *
      *  If records were lost at the end, the promises are unknown. Such a disk gets the new id
-     *  `name`, as an empty one does. It keeps its chosen entries, and has no vote until the group
-     *  admits the new disk. Precondition: `name` is not 0.
+     *  `name`, as an empty one does. It keeps its committed entries, and has no vote until the
+     *  group admits the new disk. Precondition: `name` is not 0.
      */
     void begin(std::uint64_t name)
     {
         BOOST_ASSERT(name != 0);
-        if (gap_ || disk_ == 0) {
+        if (has_gap_ || disk_ == 0) {
             auto kept = base_;
             while (kept < chosen_ && (*this)[kept + 1].kind != entry_kind::lost)
                 ++kept;
             chosen_ = kept;
-            cut(kept);
+            truncate(kept);
             disk_ = name;
             boot_ = 0;
             promised_ = accepted_ = {};
-            gap_ = false;
-            anew_ = at_once_ = true;
+            has_gap_ = false;
+            begins_anew_ = rewrites_at_once_ = true;
         }
-        unsaved_ = length() + 1;
+        first_unwritten_ = length() + 1;
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         ++boot_;
         changed_ = true;
     }
 
-    /// Reports that the disk is an older copy of itself, and that processes have already started
-    /// with it `boot` times.
+    /// Raises boot() above `boot`, so that new commands reuse no numbers of earlier ones. This is
+    /// necessary if the disk is an older copy of itself, for example.
     void begin_behind(std::uint32_t boot)
     {
         boot_ = (std::max)(boot_, boot + 1);
@@ -381,13 +378,13 @@ private:
             return 1;
         if (chosen_ > length())
             return 2;
-        if (lost_ != 0 &&
-            (lost_ <= base_ || lost_ > length() || (*this)[lost_].kind != entry_kind::lost))
+        if (last_lost_ != 0 && (last_lost_ <= base_ || last_lost_ > length() ||
+                                (*this)[last_lost_].kind != entry_kind::lost))
             return 3;
         constexpr std::size_t window = 8; // A long log must not make the check slow.
         std::size_t bytes = 0;
         for (auto i = length(); i > base_ && length() - i < window; --i) {
-            if (i > lost_ && (*this)[i].kind == entry_kind::lost)
+            if (i > last_lost_ && (*this)[i].kind == entry_kind::lost)
                 return 3;
             bytes += (*this)[i].bytes.size();
         }
@@ -413,86 +410,87 @@ private:
 
     // Whether the entries between the snapshot and `end` exceed one part, and are few enough that
     // replay() accepts a record without them.
-    bool in_parts(log_index end, std::size_t part) const
+    bool needs_parts(log_index end, std::size_t part) const
     {
         std::size_t bytes = 0;
         for (auto i = snapshot_ + 1; i < end && bytes <= part; ++i)
             bytes += detail::entry_overhead + (*this)[i].bytes.size();
-        return bytes > part && length() - snapshot_ < unseen_max;
+        return bytes > part && length() - snapshot_ < omitted_max;
     }
 
     void replay_beginning(log_record const& r)
     {
-        // Entries that it leaves out follow in parts. Until the last part, the records before it are not trimmed.
+        // Entries that the record leaves out follow in parts. Until the last part, the records
+        // before it are not trimmed.
         if (r.first > r.snapshot + 1 && r.disk == disk_ && r.snapshot >= base_ &&
             r.snapshot <= length()) {
             while (base_ < r.snapshot)
-                give_up_first();
+                drop_oldest();
         } else {
             *this = {};
         }
         base_ = snapshot_ = rewritten_ = r.snapshot;
         base_ballot_ = snapshot_ballot_ = r.snapshot_ballot;
-        anew_ = at_once_ = false;
+        begins_anew_ = rewrites_at_once_ = false;
     }
 
     void push(log_entry e)
     {
         bytes_ += e.bytes.size();
         entries_.push_back(std::move(e));
-        unsaved_ = (std::min)(unsaved_, length());
+        first_unwritten_ = (std::min)(first_unwritten_, length());
     }
 
     void push_lost()
     {
         entries_.emplace_back().kind = entry_kind::lost;
-        lost_ = length();
+        last_lost_ = length();
     }
 
     log_entry& entry(log_index i) { return entries_[static_cast<std::size_t>(i - base_ - 1)]; }
 
-    void lose(log_index i)
+    void mark_lost(log_index i)
     {
         bytes_ -= entry(i).bytes.size();
         entry(i) = {.proposed = {}, .kind = entry_kind::lost, .from = {}, .bytes = {}};
-        lost_ = (std::max)(lost_, i);
+        last_lost_ = (std::max)(last_lost_, i);
     }
 
     // Drops the oldest entry, which a snapshot covers.
-    void give_up_first()
+    void drop_oldest()
     {
         BOOST_ASSERT(!entries_.empty() && bytes_ >= entries_.front().bytes.size());
         base_ballot_ = entries_.front().proposed;
         bytes_ -= entries_.front().bytes.size();
         entries_.pop_front();
-        if (lost_ <= ++base_)
-            lost_ = 0;
+        if (last_lost_ <= ++base_)
+            last_lost_ = 0;
     }
 
     // Drops all entries after `last`.
-    void cut(log_index last)
+    void truncate(log_index last)
     {
         BOOST_ASSERT(last >= chosen_);
         for (; length() > last; entries_.pop_back())
             bytes_ -= entries_.back().bytes.size();
-        unsaved_ = (std::min)(unsaved_, length() + 1);
+        first_unwritten_ = (std::min)(first_unwritten_, length() + 1);
         rewrite_until_ = (std::min)(rewrite_until_, length());
         changed_ = true;
-        find_lost();
+        find_last_lost();
     }
 
-    void find_lost()
+    void find_last_lost()
     {
-        lost_ = (std::min)(lost_, length());
-        while (lost_ > base_ && (*this)[lost_].kind != entry_kind::lost)
-            --lost_;
-        if (lost_ <= base_)
-            lost_ = 0;
+        last_lost_ = (std::min)(last_lost_, length());
+        while (last_lost_ > base_ && (*this)[last_lost_].kind != entry_kind::lost)
+            --last_lost_;
+        if (last_lost_ <= base_)
+            last_lost_ = 0;
     }
 
     // Stores entries at their indexes, and keeps equal ones. Returns false if a local entry was
     // dropped.
-    bool place(log_index first, std::span<log_entry const> entries)
+    bool store_entries(log_index first, std::span<log_entry const> entries)
     {
         bool agreed = true;
         for (auto i = first; i != first + entries.size(); ++i) {
@@ -504,19 +502,19 @@ private:
                 if (own.kind == entry_kind::lost) {
                     own = e;
                     bytes_ += e.bytes.size();
-                    unsaved_ = (std::min)(unsaved_, i);
+                    first_unwritten_ = (std::min)(first_unwritten_, i);
                     changed_ = true;
-                    find_lost();
+                    find_last_lost();
                     // Ballots never decrease along the log, so a successor with a lower one is
                     // stale.
                     if (i < length() && i >= chosen_ && (*this)[i + 1].kind != entry_kind::lost &&
                         (*this)[i + 1].proposed < e.proposed)
-                        cut(i);
+                        truncate(i);
                     continue;
                 }
                 if (i <= chosen_ || own.proposed == e.proposed)
                     continue;
-                cut(i - 1);
+                truncate(i - 1);
                 agreed = false;
             }
             BOOST_ASSERT(i == length() + 1);
@@ -527,7 +525,7 @@ private:
     }
 
     // The most entries that a record may count without containing them.
-    static constexpr log_index unseen_max = 1U << 24;
+    static constexpr log_index omitted_max = 1U << 24;
 
     std::uint64_t disk_ = 0;
     std::uint32_t boot_ = 0;
@@ -537,22 +535,22 @@ private:
     log_index base_ = 0;
     ballot base_ballot_;
     std::deque<log_entry> entries_;
-    std::size_t bytes_ = 0; // of all entries
-    log_index lost_ = 0;    // the last entry that is lost, or 0
+    std::size_t bytes_ = 0;   // of all entries
+    log_index last_lost_ = 0; // the last entry that is lost, or 0
     log_index snapshot_ = 0;
     ballot snapshot_ballot_;
-    log_index unsaved_ = 1; // entries from here on are not in records yet
+    log_index first_unwritten_ = 1; // entries from here on are not in records yet
     bool changed_ = false;
-    bool anew_ = true;
-    bool at_once_ =
-        true; // the records before the next beginning may lack entries that follow the snapshot
-    log_index rewritten_ = 0,
-              rewrite_until_ =
-                  0; // entries between them are only in records before the last beginning
+    bool begins_anew_ = true;
+    // The records before the next beginning may lack entries that follow the snapshot.
+    bool rewrites_at_once_ = true;
+    // The entries between these two are only in records before the last beginning.
+    log_index rewritten_ = 0;
+    log_index rewrite_until_ = 0;
     bool part_is_due_ = false;
-    bool trims_ =
-        false;         // the last beginning was made here, and has not freed the records before it
-    bool gap_ = false; // records were lost after the last one
+    bool trim_is_due_ =
+        false;             // this process wrote the last beginning, and has not trimmed before it
+    bool has_gap_ = false; // records were lost after the last one
 };
 
 } // namespace perdure

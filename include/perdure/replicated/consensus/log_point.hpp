@@ -19,7 +19,7 @@
 
 namespace perdure {
 
-/// How far a member's commands have been applied; part of every snapshot.
+/// The last applied command of one member, for deduplication; part of every snapshot.
 struct applied_commands {
     /// The disk of the submitting member; see configured_member.
     std::uint64_t disk = 0;
@@ -37,15 +37,15 @@ struct applied_commands {
  *  starts from that snapshot.
  */
 struct log_point {
-    /// The last entry that the state holds; 0: none.
+    /// The applied index: the last entry that the state holds; 0: none.
     log_index index = 0;
     ballot proposed{}; ///< The ballot of that entry.
     /// The configuration after that entry.
     configuration members{};
-    /// One for each disk that gave commands.
+    /// One for each disk that has submitted commands.
     std::vector<applied_commands> applied{};
 
-    /** The next entry is a command. @returns whether it takes effect.
+    /** Deduplicates the next command of the log. @returns whether it takes effect.
      *
      *  Only a member's commands take effect, and each only after its predecessor. So no command
      *  takes effect twice, and none that was lost in transit is skipped.
@@ -70,8 +70,9 @@ struct log_point {
     friend bool operator==(log_point const&, log_point const&) = default;
 };
 
-/// The bytes to store with a snapshot: 1 major version (1), 1 minor version (0), 8 index, 12 ballot, 4 size of the
-/// configuration and the configuration, 4 number of disks whose commands were applied, and the fields of each.
+/// The bytes to store with a snapshot: 1 major version (1), 1 minor version (0), 8 index, 12
+/// ballot, 4 size of the configuration and the configuration, 4 number of disks whose commands were
+/// applied, and the fields of each.
 inline std::vector<std::byte> encode(log_point const& p)
 {
     std::vector<std::byte> bytes;

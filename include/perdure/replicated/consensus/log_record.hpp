@@ -18,7 +18,7 @@ namespace perdure {
 /// The state of a member's log after a change, and the entries that changed. A later record
 /// overrides earlier ones.
 struct log_record {
-    /// The name of the disk that it is written to.
+    /// The id of the disk that it is written to.
     std::uint64_t disk = 0;
     /// The number of times that a process has started with that disk.
     std::uint32_t boot = 0;
@@ -26,16 +26,16 @@ struct log_record {
     ballot promised{};
     /// The ballot at which the log was accepted.
     ballot accepted{};
-    /// Up to here the log is final.
+    /// The commit index: up to here the log is final.
     log_index chosen = 0;
     /// The index of its last entry.
     log_index length = 0;
     log_index first = 1; ///< Index of the first of `entries`.
     /// The log begins anew after `snapshot`, whose entry was proposed at `snapshot_ballot`.
     bool anew = false;
-    /// Only with `anew`: the index up to which the snapshot goes.
+    /// Only with `anew`: the snapshot's last index.
     log_index snapshot = 0;
-    /// The ballot of the entry there.
+    /// The ballot of the snapshot's last entry.
     ballot snapshot_ballot{};
     /// The entries that changed, without a gap.
     std::vector<log_entry> entries{};

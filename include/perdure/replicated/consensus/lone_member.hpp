@@ -23,10 +23,10 @@ namespace perdure {
  *  group of one.
  *
  *      lone_member m;
- *      m.restore(point); m.replay(record, ec)...;   // its newest snapshot's, and its log
+ *      m.restore(point); m.replay(record, ec)...;   // its newest snapshot's point, and its log
  *      auto const records = m.go_on_alone(random);  // to be appended to the log, together
  *
- *  Every entry on this disk counts from then on. Commands that others acknowledged and this member
+ *  Every entry on this disk is then committed. Commands that others acknowledged and this member
  *  never received are lost. The others must not come back with their disks, because they would form
  *  a second group.
  *
@@ -36,9 +36,9 @@ class lone_member {
 public:
     /// Sets the point up to which a snapshot holds the state.
     void restore(log_point p) { point_ = std::move(p); }
-    /// A record of the log, in order. @param ec  see replicated_log::replay
+    /// Replays the next record of the log. @param ec  see replicated_log::replay
     void replay(std::span<std::byte const> record, error_code& ec) { log_.replay(record, ec); }
-    /// Records between those before and those after cannot be read.
+    /// Reports that records between the last one and the next cannot be read.
     void replay_gap() { log_.replay_gap(); }
 
     /// This disk's part of the group's log.
@@ -61,7 +61,7 @@ public:
                 return &m;
         return nullptr;
     }
-    /// The last entry that will count. Any entry directly after it is lost on this disk.
+    /// The last entry that will be committed. Any entry directly after it is lost on this disk.
     log_index kept() const
     {
         auto last = (std::max)(log_.base(), point_.index);
@@ -73,10 +73,10 @@ public:
     /// Whether the log continues from the snapshot. If not, too much is lost to continue alone.
     bool has_state() const { return log_.base() <= point_.index; }
 
-    /** The records that make this member a group of one. Precondition: has_state(), and
-     *  self(members()) is not null.
+    /** Forces a new group: returns the records that make this member a group of one. Precondition:
+     *  has_state(), and self(members()) is not null.
      *
-     *  @param random  names the group; a new number each time.
+     *  @param random  becomes the group's id; must be a new number each time.
      */
     std::vector<std::vector<std::byte>> go_on_alone(std::uint64_t random) const
     {

@@ -18,7 +18,7 @@
 #include <utility>
 
 // Computes a group's next configuration. The caller checks that it may follow the present one, and
-// gets it chosen.
+// commits it.
 
 namespace perdure {
 
@@ -26,9 +26,9 @@ namespace perdure {
  *  The member with the lowest id does it.
  *
  *  @param first  ids, addresses and sizes.
- *  @param since  a member that has not answered since this time counts as down.
- *  @returns      the first configuration; without an index if it is not the time, or not this
- *                member's turn.
+ *  @param since  a member that has not responded since this time counts as down.
+ *  @returns      the first configuration; its index is 0 if the conditions do not hold, or another
+ *                member must bootstrap.
  */
 inline configuration founded(configuration first, member_id self, std::uint64_t disk,
                              pulse const& others, time_point since)
@@ -50,8 +50,8 @@ inline configuration founded(configuration first, member_id self, std::uint64_t 
     return first;
 }
 
-/// Adds a member, which gets its vote when it has caught up. For an existing member, changes its
-/// address or role.
+/// Adds a member as a learner, which gets its vote when it has caught up. For an existing member,
+/// changes its address or role.
 inline configuration with_member(configuration c, member_id id, std::string address,
                                  member_role role)
 {
@@ -78,14 +78,13 @@ inline configuration without_member(configuration c, member_id id)
     return c;
 }
 
-/** The next step towards a configuration that lists every member's present disk, and gives joining
- *  members their votes.
+/** Promotes learners and admits new disks: returns the next configuration, with one such change.
  *
  *  A member with a new disk replaces its old entry and joins anew, once the old disk has been
  *  silent for four times `timeout`. A member that has caught up gets its vote.
  *
- *  @param chosen  the entries that count as caught up. Under load, a member with a slower disk
- *                 never has the latest commit index, so pass that of a moment ago.
+ *  @param chosen  the match index from which a member counts as caught up. Under load, a member with
+ *                 a slower disk never has the latest commit index, so pass that of a moment ago.
  *  @returns       the same members if there is nothing to do.
  */
 inline configuration tended(configuration const& c, leadership const& lead, log_index chosen,
@@ -103,9 +102,9 @@ inline configuration tended(configuration const& c, leadership const& lead, log_
                 changed.role = member_role::joining;
             return next;
         }
-        bool const has_all =
+        bool const has_caught_up =
             m.id == lead.attempt().member || (f && f->synced && f->through >= chosen);
-        if (m.role == member_role::joining && has_all) {
+        if (m.role == member_role::joining && has_caught_up) {
             changed.role = member_role::voter;
             return next;
         }

@@ -14,26 +14,25 @@
 namespace perdure {
 
 /// The kinds of messages between the members of a replicated log. docs/replicated.md explains when
-/// each is sent.
+/// each is sent, and names its counterpart in Raft.
 enum class message_kind : std::uint8_t {
     /// A heartbeat, which asks for the receiver's progress. Heartbeats also confirm reads.
     ask = 1,
-    answer,  ///< The response to a heartbeat.
-    prepare, ///< Phase 1: asks for a promise to this ballot, and for the accepted entries.
-    /// The response to a prepare. Without a prepare, it requests the log that the ballot began
-    /// with.
+    answer,  ///< A heartbeat response.
+    prepare, ///< Phase 1a: asks for a promise to this ballot, and for the accepted entries.
+    /// Phase 1b: the response to a prepare. Without a prepare, it requests a sync.
     promise,
-    sync,     ///< Phase 2, once for each follower: replaces the entries that are not chosen.
-    accept,   ///< Phase 2: more entries, and the commit index.
-    accepted, ///< The sender's disk has the log up to `length`, at this ballot.
-    learn,    ///< A catch-up request for chosen entries.
+    sync,     ///< Phase 2a, once for each follower: replaces its uncommitted entries.
+    accept,   ///< Phase 2a: more entries, and the commit index.
+    accepted, ///< Phase 2b: the sender's disk has the log up to `length`, at this ballot.
+    learn,    ///< A catch-up request for committed entries.
     learned,  ///< The catch-up response: entries, or the index of a snapshot to fetch instead.
-    submit,   ///< Commands for the leader.
-    hand_over ///< The leader asks a member to lead.
+    submit,   ///< Commands that a member forwards to the leader.
+    hand_over ///< A leadership transfer: the leader asks a member to campaign at once.
 };
 
-/// One message. Each field's comment names the kinds that use it. Other kinds leave it at its
-/// default.
+/// One message, as it travels. Each field's comment names the kinds that use it. The meaning of
+/// some fields depends on the kind; detail/message_bodies.hpp has a name for each meaning.
 struct message {
     /// The kind, which decides which fields are used.
     message_kind kind = message_kind::ask;
@@ -44,12 +43,12 @@ struct message {
     std::uint64_t disk = 0;  ///< The sender's disk; see configured_member.
     std::uint64_t group = 0; ///< The sender's group; 0: none yet.
 
-    /// The ballot that the message is about. ask, answer: the highest that the sender promised.
+    /// The sender's promised ballot (Raft: its term).
     ballot attempt{};
     /// prepare, promise: the ballot at which the sender accepted its log. ask, answer: the ballot
     /// of the leader that the sender cannot reach, if any.
     ballot accepted{};
-    /// ask, answer, prepare, promise, accepted: the length of the sender's log.
+    /// ask, answer, prepare, promise, accepted: the last index of the sender's log.
     log_index length = 0;
     log_index chosen = 0; ///< All but submit: the sender's commit index.
     /// promise, sync, accept, learned: the index of the first of `entries`. learn: the first index
@@ -60,18 +59,18 @@ struct message {
     std::int64_t asked = 0;
     /// ask: for this many nanoseconds, the receiver must promise only to the sender.
     std::int64_t lease = 0;
-    /// answer: the last leader that the sender knows of. prepare: the leader that handed over to
-    /// the sender, whose lease therefore does not matter. Other kinds: the leader that proposed
-    /// the sender's last chosen entry; the default if that is unknown.
+    /// answer: the last leader that the sender knows of. prepare: the leader that transferred
+    /// leadership to the sender, and so gave up its lease. Other kinds: the ballot of the sender's
+    /// last committed entry; the default if that is unknown.
     ballot leader{};
-    /// answer: nanoseconds since that leader was certainly in touch with a quorum.
+    /// answer: nanoseconds since that leader was certainly in contact with a quorum.
     std::int64_t silence = 0;
     /// learned: the requested entries are only in the snapshot at this index. answer: the group
     /// that sends heartbeats to the sender, which has no group yet.
     log_index snapshot = 0;
-    /// answer: the sender leads, and has chosen every entry that earlier ballots may have chosen.
-    /// promise: it lacks some accepted entries, so it must not be counted. learned: sender and
-    /// receiver have chosen different entries at `first`. ask: the sender's log has a damaged
+    /// answer: the sender leads, and has committed every entry that earlier leaders may have
+    /// committed. promise: it only requests a sync, and counts for no quorum. learned: sender and
+    /// receiver have committed different entries at `first`. ask: the sender's log has a damaged
     /// tail, so it takes no part yet.
     bool flag = false;
     bool leased = false;              ///< answer: the sender leads, and holds a read lease.

@@ -17,7 +17,7 @@ namespace perdure {
 /// @par Thread safety  Distinct objects: safe. Shared objects: safe to read.
 class on_disk {
 public:
-    /// Nothing was written yet.
+    /// Covers no change.
     constexpr on_disk() = default;
     /// Only the code that writes may call this, after its sync has succeeded. Pass the
     /// after_write::change() that the same core object gave when the write began.

@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/log.hpp>
 #include <perdure/replicated/consensus/message.hpp>
@@ -19,8 +20,8 @@
 
 namespace perdure {
 
-/** Collects a member's outgoing messages and records. A message that reports a change of the log
- *  waits until that change is on disk.
+/** Persist, then send: collects a member's outgoing messages and records. A message that reports a
+ *  change of the log waits until that change is on disk.
  *
  *  Invariants:
  *  1. The promise and the commit index only grow from one change to the next.
@@ -50,7 +51,7 @@ public:
         m.attempt = log.promised();
         m.length = log.length();
         m.chosen = log.chosen();
-        m.leader = log.proposed(log.chosen());
+        detail::set_commit_ballot(m, log.proposed(log.chosen()));
         return m;
     }
 
@@ -63,29 +64,31 @@ public:
         BOOST_ASSERT(held_.front().change() <= held_.back().change());
     }
 
-    /// Keeps the member from sending and receiving until the log, as of the end of this step, is on
-    /// disk.
+    /// Pauses the member. It neither sends nor receives until the log, as of the end of this step,
+    /// is on disk.
     void be_silent() { silent_until_ = change_ + 1; }
-    /// Whether the member must stay silent, because this start of the process is not on disk yet.
+    /// Whether the member is paused. It also is until this start of the process is on disk.
     bool silent() const { return !written_.covers(silent_until_); }
 
     /// Reports that changes have reached the disk.
     void stored(on_disk written)
     {
         written_ = written;
-        for (; !saves_.empty() && written.covers(saves_.front().change); saves_.pop_front())
-            last_ = saves_.front();
+        for (; !in_flight_.empty() && written.covers(in_flight_.front().change);
+             in_flight_.pop_front())
+            stored_ = in_flight_.front();
     }
     /// The highest promised ballot that is on disk.
-    ballot stored_promise() const { return last_.promised; }
+    ballot stored_promise() const { return stored_.promised; }
     /// The commit index that is on disk.
-    log_index stored_chosen() const { return last_.chosen; }
+    log_index stored_chosen() const { return stored_.chosen; }
     /// The count of starts that is on disk; see replicated_log::boot.
-    std::uint32_t stored_boot() const { return last_.boot; }
-    /// How much of the log that was accepted at this ballot is on disk.
+    std::uint32_t stored_boot() const { return stored_.boot; }
+    /// This member's own match index: how much of the log that it accepted at this ballot is on
+    /// disk.
     log_index stored_length(ballot accepted) const
     {
-        return last_.accepted == accepted ? last_.length : 0;
+        return stored_.accepted == accepted ? stored_.length : 0;
     }
 
     /// The effects of this step, to which callers may add.
@@ -95,17 +98,18 @@ public:
     /// replicated_log::take_records.
     replica_effects finish(replicated_log& log, std::size_t size, std::size_t part = 0)
     {
-        if (log.rewrites() && written_.covers(last_part_) && !silent()) {
+        if (log.rewrites() && written_.covers(last_rewrite_) && !silent()) {
             log.rewrite_more();
-            last_part_ = change_ + 1;
+            last_rewrite_ = change_ + 1;
         }
         if (log.changed()) {
-            BOOST_ASSERT(log.promised() >= (saves_.empty() ? last_ : saves_.back()).promised);
-            BOOST_ASSERT(log.chosen() >= (saves_.empty() ? last_ : saves_.back()).chosen);
+            BOOST_ASSERT(log.promised() >=
+                         (in_flight_.empty() ? stored_ : in_flight_.back()).promised);
+            BOOST_ASSERT(log.chosen() >= (in_flight_.empty() ? stored_ : in_flight_.back()).chosen);
             next_.begins_anew = log.begins_anew();
             next_.trim = log.take_records(size, next_.records, part);
             next_.change = ++change_;
-            saves_.push_back(
+            in_flight_.push_back(
                 {change_, log.promised(), log.accepted(), log.length(), log.chosen(), log.boot()});
         }
         for (; !held_.empty(); held_.pop_front()) {
@@ -119,7 +123,8 @@ public:
     }
 
 private:
-    struct save {
+    // The log's state as of one change (etcd: `HardState`).
+    struct hard_state {
         std::uint64_t change = 0;
         ballot promised{};
         ballot accepted{};
@@ -131,7 +136,7 @@ private:
     // The number of the first invariant that does not hold; 0 if all do.
     int check_invariants() const
     {
-        if (!saves_.empty() && saves_.front().promised < last_.promised)
+        if (!in_flight_.empty() && in_flight_.front().promised < stored_.promised)
             return 1;
         if (!held_.empty() && held_.back().change() > change_)
             return 2;
@@ -139,7 +144,7 @@ private:
             auto const kind = sent.message.kind;
             bool const votes = kind == message_kind::prepare || kind == message_kind::promise ||
                                kind == message_kind::accepted;
-            if (votes && !written_.covers(change_) && sent.message.attempt > last_.promised)
+            if (votes && !written_.covers(change_) && sent.message.attempt > stored_.promised)
                 return 3;
         }
         return 0;
@@ -147,12 +152,12 @@ private:
 
     member_id self_;
     std::uint64_t group_ = 0;
-    std::uint64_t change_ = 0; // the last one that was given out to be written
+    std::uint64_t change_ = 0; // the last one that a step has returned
     std::uint64_t silent_until_ = 1;
-    std::uint64_t last_part_ = 0; // the change that wrote entries again
+    std::uint64_t last_rewrite_ = 0; // the last change that rewrote entries after a snapshot
     on_disk written_{};
-    std::deque<save> saves_; // not on disk yet
-    save last_;              // the last one that is on disk
+    std::deque<hard_state> in_flight_; // not on disk yet
+    hard_state stored_;                // the last one that is on disk
     std::deque<after_write<outgoing_message>> held_;
     replica_effects next_;
 };

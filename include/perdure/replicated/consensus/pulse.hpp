@@ -6,12 +6,12 @@
 
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/message.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -28,39 +28,39 @@ struct member_report {
     std::uint64_t disk = 0;
     /// Its group; 0: none.
     std::uint64_t group = 0;
-    std::uint64_t round = 0; ///< The newest heartbeat round that it answered; 0: none.
+    std::uint64_t round = 0; ///< The newest heartbeat round that it responded to; 0: none.
     /// When that heartbeat was sent. This report was true at that time or later.
     time_point asked = (time_point::min)();
     /// As `asked`, for the last response from the disk that the configuration names.
     time_point known = (time_point::min)();
-    /// The highest ballot that it promised.
+    /// The highest ballot that it promised (Raft: its term).
     ballot promised{};
-    /// The length of its log.
+    /// The last index of its log.
     log_index length = 0;
     /// Its commit index.
     log_index chosen = 0;
-    /// It led, and had chosen every entry that earlier ballots may have chosen.
+    /// It led, and had committed every entry that earlier leaders may have committed.
     bool leads = false;
     /// It led, and held a read lease.
     bool leased = false;
 
     /// Whether connections to it succeed, as far as is known.
     bool reachable = true;
-    /// The leader that it cannot reach; the default: it can.
+    /// The unreachable leader: the one to which it cannot connect, or the default.
     ballot misses{};
 
     /// The commit index on its disk. Up to release 0.3.0, members report only `chosen`.
     log_index stored = 0;
     /// While it has no group: the group that sends it heartbeats, or 0.
     std::uint64_t called_by = 0;
-    /// An index at which it has chosen another entry than this member; 0: none is known.
+    /// An index at which it has committed another entry than this member; 0: none is known.
     log_index diverged = 0;
 };
 
-/** Heartbeats to all members, in rounds, and their responses.
+/** The heartbeat tracker: numbers the rounds of heartbeats, and keeps the latest responses.
  *
- *  A member relies on them to know that it is in touch with a quorum, that its ballot is still the
- *  highest, and that its reads are not stale. A response counts for the time when its heartbeat was
+ *  A member relies on them to know that it is in contact with a quorum, that its ballot is still
+ *  the highest, and that its reads are not stale. A response counts for the time when its heartbeat was
  *  sent, not for the time when it arrived. Round numbers start at a random value. So a response to
  *  an earlier start of the process is never mistaken for a current one, even if the disk was lost
  *  since.
@@ -70,7 +70,7 @@ struct member_report {
 class pulse {
 public:
     /// Starts the round numbers from a random number that this process drew.
-    void begin(std::uint64_t random) { round_ = first_ = random >> 1; }
+    void begin(std::uint64_t random) { round_ = initial_round_ = random >> 1; }
 
     /// Sets the members that get heartbeats. Members that were watched before keep their reports.
     void watch(std::vector<member_id> const& others)
@@ -88,55 +88,56 @@ public:
     /// The last round that began.
     std::uint64_t round() const { return round_; }
 
-    /// Handles a response. @returns the updated report; null if the response is stale, or answers
-    /// no heartbeat of this process.
+    /// Records a heartbeat response. @returns the updated report; null if the response is stale, or
+    /// belongs to no heartbeat of this process.
     member_report* hear(message const& m, configuration const& members)
     {
+        auto const response = detail::heartbeat_response::of(m);
         auto* const r = report(m.from);
-        if (!r || m.round <= first_ || m.round > round_ ||
-            (m.round < r->round && r->disk == m.disk))
+        if (!r || response.round <= initial_round_ || response.round > round_ ||
+            (response.round < r->round && r->disk == m.disk))
             return nullptr;
         if (std::exchange(r->disk, m.disk) != m.disk && r->round != 0)
             r->diverged = 0;
         r->group = m.group;
-        r->round = m.round;
-        r->asked = time_point(std::chrono::nanoseconds(m.asked));
+        r->round = response.round;
+        r->asked = response.heartbeat_sent_at;
         r->promised = m.attempt;
         r->length = m.length;
         r->chosen = m.chosen;
-        r->leads = m.flag;
-        r->leased = m.leased;
-        r->misses = m.accepted;
-        r->stored = m.first != 0 ? m.first - 1 : m.chosen;
-        r->called_by = m.snapshot;
+        r->leads = response.is_settled_leader;
+        r->leased = response.holds_lease;
+        r->misses = response.unreachable_leader;
+        r->stored = response.stored_commit;
+        r->called_by = response.contacted_by_group;
         if (members.find(m.from, m.disk))
             r->known = r->asked;
         return r;
     }
 
-    /// Records whether connections to this member succeed.
+    /// Records whether connections to that member succeed.
     void reachable(member_id id, bool yes)
     {
         if (auto* const r = report(id))
             r->reachable = yes;
     }
-    /// Records which leader this member cannot reach; a default ballot means none.
+    /// Records which leader that member cannot reach; a default ballot means none.
     void misses(member_id id, ballot leader)
     {
         if (auto* const r = report(id))
             r->misses = leader;
     }
 
-    /// Records that this member has chosen another entry at this index.
+    /// Records the member has committed another entry at this index.
     void diverged(member_id id, log_index at)
     {
         if (auto* const r = report(id))
             r->diverged = at;
     }
 
-    /// One for each other member, whether it answered or not.
+    /// One for each other member, whether it responded or not.
     std::vector<member_report> const& reports() const { return reports_; }
-    /// Null if this member is not watched.
+    /// Null if that member gets no heartbeats.
     member_report const* find(member_id id) const
     {
         auto const at = std::find_if(reports_.begin(), reports_.end(),
@@ -144,7 +145,8 @@ public:
         return at == reports_.end() ? nullptr : &*at;
     }
 
-    /** The latest time after which `enough` voters answered, none of which had promised more than `most`.
+    /** The last contact with a quorum: the latest time after which `enough` voters responded, none
+     *  of which had promised more than `most`.
      *
      *  @param own  this member's time: now if it counts, else time_point::min().
      */
@@ -176,7 +178,7 @@ private:
     }
 
     std::vector<member_report> reports_;
-    std::uint64_t first_ = 0;
+    std::uint64_t initial_round_ = 0;
     std::uint64_t round_ = 0;
 };
 

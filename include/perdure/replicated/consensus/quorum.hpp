@@ -15,7 +15,7 @@
 
 namespace perdure {
 
-/// Members, each once, in ascending order: a group, or those of it that answered.
+/// A set of members, in ascending order: a group, or its members that responded.
 /// @par Thread safety  Distinct objects: safe. Shared objects: safe to read.
 class member_set {
 public:
@@ -46,7 +46,7 @@ private:
     std::vector<member_id> members_;
 };
 
-/// How many members must answer. 0 stands for a majority.
+/// The sizes of the quorums for both phases. 0 stands for a majority.
 struct quorum_sizes {
     std::size_t promises = 0; ///< Promises needed before a ballot may propose (phase 1 of Paxos).
     std::size_t acceptances = 0; ///< Acceptances needed before a value is decided (phase 2).
@@ -96,10 +96,10 @@ public:
     /// The sizes in effect, with majorities filled in.
     quorum_sizes sizes() const { return sizes_; }
 
-    /// Whether these answers allow a ballot to propose. Non-members do not count. O(n log n).
+    /// Whether these members are a phase 1 quorum. Non-members do not count. O(n log n).
     bool enough_promises(member_set const& from) const { return count(from) >= sizes_.promises; }
-    /// Whether a value that these accepted, all in one ballot, is decided. Non-members do not
-    /// count.
+    /// Whether these members are a phase 2 quorum, so that a value that all of them accepted in one
+    /// ballot is decided. Non-members do not count.
     bool enough_acceptances(member_set const& from) const
     {
         return count(from) >= sizes_.acceptances;

@@ -18,17 +18,17 @@
 
 namespace perdure {
 
-/// This member's own report, for quorums that include it.
+/// This member's own heartbeat response, for quorums that include it.
 struct own_report {
-    /// Its answer counts for quorums.
+    /// It is a voter, so it counts for quorums.
     bool votes = false;
     /// The highest ballot that it promised.
     ballot promised{};
-    /// The length of its log.
+    /// The last index of its log.
     log_index length = 0;
     /// Its commit index.
     log_index chosen = 0;
-    /// It leads, and has chosen every entry that earlier ballots may have chosen.
+    /// It leads, and has committed every entry that earlier leaders may have committed.
     bool leads = false;
     bool leased = false; ///< It also holds a read lease.
 };
@@ -38,27 +38,27 @@ struct own_report {
  *
  *  It is the leader's commit index, if a quorum had promised no higher ballot by then. Without a
  *  leader, it is the end of the longest log in a quorum, because every quorum has a member with
- *  each chosen entry.
+ *  each committed entry.
  *
- *  @returns the index; the maximum if too few have answered.
+ *  @returns the index; the maximum if too few have responded.
  */
 inline log_index read_index(std::uint64_t round, own_report const& own, pulse const& others,
                             configuration const& members, quorum_sizes enough)
 {
     constexpr auto unknown = (std::numeric_limits<log_index>::max)();
     ballot leader = own.leads ? own.promised : ballot{};
-    auto chosen = own.leads ? own.chosen : unknown;
+    auto commit_index = own.leads ? own.chosen : unknown;
     bool leased = own.leased;
     auto length = own.length;
-    std::size_t answers = own.votes, agree = 0;
+    std::size_t responses = own.votes, agree = 0;
     for (auto const& r : others.reports()) {
         if (r.round < round || !pulse::counts(r, members))
             continue;
-        ++answers;
+        ++responses;
         length = (std::max)(length, r.length);
         if (r.leads && r.promised > leader) {
             leader = r.promised;
-            chosen = r.chosen;
+            commit_index = r.chosen;
             leased = r.leased;
         }
     }
@@ -67,49 +67,51 @@ inline log_index read_index(std::uint64_t round, own_report const& own, pulse co
         for (auto const& r : others.reports())
             agree += r.round >= round && pulse::counts(r, members) && r.promised <= leader;
         if (leased || agree >= enough.acceptances)
-            return chosen;
+            return commit_index;
     }
-    return answers >= enough.promises ? length : unknown;
+    return responses >= enough.promises ? length : unknown;
 }
 
 /// A heartbeat round, and the reads that wait for it.
 struct read_round {
     /// Its number.
     std::uint64_t round = 0;
-    /// When it began.
+    /// When its heartbeats were sent.
     time_point asked{};
-    std::uint64_t ticket = 0; ///< The last read that came before it.
+    std::uint64_t ticket = 0; ///< The last read that started before it.
     /// The read index; the maximum while it is unknown.
     log_index index = (std::numeric_limits<log_index>::max)();
 };
 
-/** Reads that wait until the state of this member is known to be recent enough.
+/** Linearizable reads that wait for a read index, and then for this member to apply the log up to
+ *  there (etcd: `readOnly`).
  *
  *  Invariants:
- *  1. Reads are done in order, and only after a round has begun for them.
+ *  1. Reads are confirmed in order, and only after a round has begun for them.
  *  2. The rounds are few, and in the order of their tickets.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 class read_queue {
 public:
-    /// @returns the read's ticket, higher than all before.
-    std::uint64_t push() { return ++tickets_; }
-    /// Reads have come since the last round began.
-    bool wants_round() const { return tickets_ > asked_; }
+    /// Starts a read. @returns its ticket, higher than all before.
+    std::uint64_t push() { return ++last_ticket_; }
+    /// Whether reads have started since the last heartbeat round began.
+    bool wants_round() const { return last_ticket_ > requested_; }
 
-    /// A round begins, for all reads that came before.
+    /// Reports that a heartbeat round begins. It serves all reads that started before.
     void begin(std::uint64_t round, time_point now)
     {
-        asked_ = tickets_;
+        requested_ = last_ticket_;
         // A round also serves the reads of earlier rounds, so the newest may replace another.
         if (rounds_.size() == rounds_max)
             rounds_.pop_back();
-        rounds_.push_back({.round = round, .asked = now, .ticket = tickets_});
+        rounds_.push_back({.round = round, .asked = now, .ticket = last_ticket_});
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
 
-    /// Checks which rounds are done. Call it after responses arrived or entries were applied.
+    /// Confirms the reads whose read index is applied. Call it after responses arrived or entries
+    /// were applied.
     void look(log_index applied, own_report const& own, pulse const& others,
               configuration const& members, quorum_sizes enough)
     {
@@ -118,24 +120,24 @@ public:
             r.index = (std::min)(r.index, read_index(r.round, own, others, members, enough));
             if (r.index > applied)
                 continue;
-            BOOST_ASSERT(done_ <= r.ticket && r.ticket <= asked_);
-            done_ = r.ticket;
+            BOOST_ASSERT(confirmed_ <= r.ticket && r.ticket <= requested_);
+            confirmed_ = r.ticket;
             as_of_ = r.asked;
             rounds_.erase(rounds_.begin(), rounds_.begin() + static_cast<std::ptrdiff_t>(i) + 1);
             return;
         }
     }
 
-    /// Restarts the waiting reads after a change of members, because other quorums must answer now.
+    /// Restarts the waiting reads after a change of members, because other quorums must respond now.
     void restart()
     {
         rounds_.clear();
-        asked_ = done_;
+        requested_ = confirmed_;
     }
 
-    /// Reads up to this ticket may be answered.
-    std::uint64_t done() const { return done_; }
-    /// The state holds all that was acknowledged before this time.
+    /// The last confirmed ticket. Reads up to it may be answered from the state.
+    std::uint64_t done() const { return confirmed_; }
+    /// The bound on staleness: the state holds everything that was acknowledged before this time.
     time_point as_of() const { return as_of_; }
 
 private:
@@ -144,7 +146,7 @@ private:
     // The number of the first invariant that does not hold; 0 if all do.
     int check_invariants() const
     {
-        if (done_ > asked_ || asked_ > tickets_)
+        if (confirmed_ > requested_ || requested_ > last_ticket_)
             return 1;
         if (rounds_.size() > rounds_max ||
             !std::ranges::is_sorted(rounds_, {}, &read_round::ticket))
@@ -153,9 +155,9 @@ private:
     }
 
     std::vector<read_round> rounds_;
-    std::uint64_t tickets_ = 0;
-    std::uint64_t asked_ = 0;
-    std::uint64_t done_ = 0;
+    std::uint64_t last_ticket_ = 0;
+    std::uint64_t requested_ = 0; // the last ticket that has a round
+    std::uint64_t confirmed_ = 0;
     time_point as_of_ = (time_point::min)();
 };
 

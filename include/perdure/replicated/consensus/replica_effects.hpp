@@ -23,9 +23,9 @@ struct outgoing_message {
     perdure::message message{}; ///< The message to send.
 };
 
-/// A command to be applied to the state.
+/// A committed command, which the driver applies to the state.
 struct chosen_command {
-    /// Its place in the log, the same on every member.
+    /// Its index in the log, the same on every member.
     log_index index = 0;
     /// The ticket from replica::execute(), if this member submitted the command; else 0.
     std::uint64_t ticket = 0;
@@ -33,7 +33,7 @@ struct chosen_command {
     std::span<std::byte const> bytes{};
 };
 
-/// A command of this member that it will not see applied.
+/// A command of this member that ends without a result, because this member will not apply it.
 struct ended_command {
     /// The ticket from replica::execute().
     std::uint64_t ticket = 0;
@@ -42,7 +42,8 @@ struct ended_command {
     bool took_effect = false;
 };
 
-/** The actions that a replica asks of its driver. Where order matters, it is that of the fields.
+/** The actions that a replica asks of its driver (etcd: `Ready`). Carry them out in the order of
+ *  the fields.
  *
  *  Views are valid until the next call of a function of the replica that is not const.
  */
@@ -52,18 +53,18 @@ struct replica_effects {
     std::vector<std::vector<std::byte>> records{};
     /// The change number of `records`, for on_disk.
     std::uint64_t change = 0;
-    /// Once `records` are on disk, the log may be trimmed before the record with which it began anew last. Without
-    /// replica_options::rewrite_bytes, that is the first of them.
+    /// Once `records` are on disk, you may trim the log before the last record that began it anew.
+    /// Without replica_options::rewrite_bytes, that is the first of `records`.
     bool trim = false;
 
     /// Messages to send. Any of them may be lost.
     std::vector<outgoing_message> messages{};
 
-    /// Commands to apply, in this order.
+    /// Committed commands to apply, in this order.
     std::vector<chosen_command> commands{};
     /// Commands of this member whose results it will not see.
     std::vector<ended_command> ended{};
-    /// With `commands` applied, reads up to this ticket may be answered from the state.
+    /// The last confirmed read. After applying `commands`, answer the reads up to this ticket.
     std::uint64_t reads = 0;
     /// The configuration has changed: see replica::members().
     bool members_changed = false;

@@ -22,26 +22,26 @@ struct replica_options {
     member_id self = 0; ///< This member's id.
     /** The ids and addresses of the founding members, including this one.
      *
-     *  They found a group when all of them are up and none has ever belonged to one. Once the group
+     *  They bootstrap a group when all of them are up and none has ever belonged to one. Once the group
      *  exists, its log names the members, and this list only says where to ask for the log. Give a
      *  member that is new, or has lost its disk, the present members, because one that lists only
-     *  itself would found its own group.
+     *  itself would bootstrap its own group.
      */
     std::vector<configured_member> members{};
     quorum_sizes sizes{}; ///< The quorum sizes of a new group; 0 stands for majorities.
 
-    /// A leader is replaced if no member knows that it was in touch with a quorum within this time.
-    /// Use at least ten round trips, from 1 ms to an hour. A leader whose process has ended is
-    /// replaced sooner.
+    /// A leader is replaced if no member knows that it was in contact with a quorum within this
+    /// time. Use at least ten round trips, from 1 ms to an hour. A leader whose process has ended
+    /// is replaced sooner.
     std::chrono::nanoseconds election_timeout = std::chrono::milliseconds(300);
-    /** For this long after it was in touch with a quorum, the leader answers reads alone. 0: it
+    /** For this long after its last contact with a quorum, the leader answers reads alone. 0: it
      *  asks a quorum for every read.
      *
      *  This is correct as long as clocks stay within clock_drift. At most election_timeout / (1 +
      *  clock_drift). The same on all members.
      */
     std::chrono::nanoseconds read_lease{0};
-    /// By how much one member's steady clock may run faster than another's: 0.01 is one in a hundred. In [0, 1].
+    /// How much faster one member's steady clock may run than another's; 0.01 is 1 %. In [0, 1].
     double clock_drift = 0.01;
 
     /// The most commands that this member has in flight: sent and not applied yet. At least 1.
@@ -62,7 +62,7 @@ struct replica_options {
     /// After a snapshot, the entries that follow it are written to the log again, this many bytes
     /// at a time. 0: all at once; a `replicated` state then takes 4 MiB.
     std::size_t rewrite_bytes = 0;
-    /// If not 0, this member never founds a group, and hears only the one that has this
+    /// If not 0, this member never bootstraps a group, and ignores all but the one with this
     /// configuration::group.
     std::uint64_t joins = 0;
 };

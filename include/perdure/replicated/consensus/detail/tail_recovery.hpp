@@ -6,6 +6,7 @@
 
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/message.hpp>
 #include <perdure/replicated/consensus/quorum.hpp>
 #include <perdure/time.hpp>
@@ -29,7 +30,7 @@ namespace perdure::detail {
  *   does after the loss of a disk. That cannot be undone, and the member's configuration may be
  *   outdated, so counting the intact voters is no proof.
  * - All voters are up, and the intact ones are too few or elect nobody. It then keeps its vote,
- *   because the group would otherwise stop for good. It leaves the lead to an intact voter.
+ *   because the group would otherwise stop for good. It lets an intact voter campaign first.
  *
  * Source: Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018.
  */
@@ -44,23 +45,26 @@ public:
     {
     }
 
-    /// Handles a heartbeat or a response. A heartbeat with `flag` comes from a member that waits
-    /// in the same way.
+    /// Handles a heartbeat or a heartbeat response.
     void hear(message const& m, time_point now)
     {
-        bool const is_ask = m.kind == message_kind::ask;
-        if ((!is_ask && m.kind != message_kind::answer) ||
+        bool const is_heartbeat = m.kind == message_kind::ask;
+        if ((!is_heartbeat && m.kind != message_kind::answer) ||
             (m.group != 0 && m.group != members_.group))
             return;
-        is_intact_[m.from] = !(is_ask && m.flag) && members_.find(m.from, m.disk) != nullptr;
+        bool const waits_too = is_heartbeat && heartbeat::of(m).has_damaged_tail;
+        is_intact_[m.from] = !waits_too && members_.find(m.from, m.disk) != nullptr;
         highest_ = (std::max)(highest_, m.attempt);
         if (silent_voters().empty())
             all_heard_ = (std::min)(all_heard_, now);
-        // A change of members that was under way at the start is chosen within the margin.
-        time_point const asked{std::chrono::nanoseconds(m.asked)};
-        if (!is_ask && m.flag && asked <= now && asked >= started_ + 2 * timeout_ &&
-            std::chrono::nanoseconds(m.silence) <= timeout_)
-            is_led_ = true;
+        if (is_heartbeat)
+            return;
+        // A change of members that was in flight at the start commits within two timeouts.
+        auto const response = heartbeat_response::of(m);
+        if (response.is_settled_leader && response.heartbeat_sent_at <= now &&
+            response.heartbeat_sent_at >= started_ + 2 * timeout_ &&
+            response.since_quorum_contact <= timeout_)
+            has_leader_ = true;
     }
 
     verdict decide(time_point now) const
@@ -68,7 +72,7 @@ public:
         auto const [promises, acceptances] =
             quorum_system(members_.voters(), members_.sizes).sizes();
         bool const are_enough = intact_voters() >= (std::max)(promises, acceptances);
-        if (is_led_ && (promises <= acceptances || are_enough))
+        if (has_leader_ && (promises <= acceptances || are_enough))
             return verdict::new_disk;
         if (!silent_voters().empty() || (are_enough && now - 20 * timeout_ < all_heard_))
             return verdict::wait;
@@ -83,7 +87,7 @@ public:
             return heard != is_intact_.end() && heard->second;
         });
     }
-    /// The ids of the voters that were not heard, for people.
+    /// The ids of the voters that have sent nothing, as text.
     std::string silent_voters() const
     {
         std::string ids;
@@ -102,7 +106,7 @@ private:
     std::chrono::nanoseconds timeout_;
     time_point started_;
     time_point all_heard_ = (time_point::max)();
-    bool is_led_ = false;                 ///< A leader has reached a quorum without this member.
+    bool has_leader_ = false;             ///< A leader has reached a quorum without this member.
     std::map<member_id, bool> is_intact_; ///< For each member that was heard.
     ballot highest_{};
 };

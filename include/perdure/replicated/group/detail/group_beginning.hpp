@@ -5,6 +5,8 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_BEGINNING_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/replicated/consensus/detail/message_bodies.hpp>
+#include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/detail/tail_recovery.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
@@ -56,7 +58,7 @@ public:
             return;
         }
         if (may_found(2)) // Two founders are a minority of a group that has grown to five.
-            replica_.found_after(now + to_be_called);
+            replica_access::delay_bootstrap(replica_, now + to_be_called);
         begin(now);
     }
 
@@ -82,13 +84,12 @@ public:
         if (!tail_ || now < next_heartbeat_)
             return std::nullopt;
         next_heartbeat_ = now + options_.consensus.election_timeout / 4;
-        return message{.kind = message_kind::ask,
-                       .from = options_.self,
-                       .disk = replica_.log().disk(),
-                       .group = tail_->members().group,
-                       .attempt = replica_.log().promised(),
-                       .asked = now.time_since_epoch().count(),
-                       .flag = true};
+        return detail::heartbeat{.sent_at = now, .has_damaged_tail = true}.into(
+            {.kind = message_kind::ask,
+             .from = options_.self,
+             .disk = replica_.log().disk(),
+             .group = tail_->members().group,
+             .attempt = replica_.log().promised()});
     }
 
     bool begun() const noexcept { return begun_; }
@@ -142,9 +143,9 @@ private:
         if (verdict == tail_recovery::verdict::new_disk)
             replica_.replay_gap();
         else
-            replica_.outbid(tail_->highest(), tail_->intact_voters() == 0
-                                                  ? now
-                                                  : now + 10 * options_.consensus.election_timeout);
+            replica_access::force_election(
+                replica_, tail_->highest(),
+                tail_->intact_voters() == 0 ? now : now + 10 * options_.consensus.election_timeout);
         tail_.reset();
         begin(now);
     }

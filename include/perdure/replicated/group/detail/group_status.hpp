@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_STATUS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_STATUS_HPP
 
+#include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/quorum.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/consensus/replica_options.hpp>
@@ -21,7 +22,7 @@ inline std::string why_not_joined(replica const& r, replica_options const& o, ti
 {
     if (o.joins != 0)
         return "this member is empty, and waits for a member of group " + std::to_string(o.joins);
-    auto group = r.called_by(now);
+    auto group = replica_access::contacted_by_group(r, now);
     for (auto const& other : r.others().reports())
         if (other.group != 0)
             return "this member is empty, and joins the group of member " +

@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/time.hpp>
 
@@ -112,7 +113,8 @@ public:
         decided_.clear();
         for (; !commands_.empty() && commands_.front().deadline <= now; commands_.pop_front()) {
             auto const& c = commands_.front();
-            bool const unsent = c.expires ? replica_.expire(c.ticket) : replica_.withdraw(c.ticket);
+            bool const unsent = c.expires ? replica_access::expire(replica_, c.ticket)
+                                          : replica_.withdraw(c.ticket);
             end_command(unsent ? errc::unavailable : errc::timed_out);
         }
         return decided_;

@@ -1,0 +1,83 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CONSENSUS_DETAIL_CAMPAIGN_TIMING_HPP
+#define PERDURE_REPLICATED_CONSENSUS_DETAIL_CAMPAIGN_TIMING_HPP
+
+#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/member_view.hpp>
+#include <perdure/replicated/consensus/election.hpp>
+#include <perdure/replicated/consensus/pulse.hpp>
+#include <perdure/replicated/consensus/replica_options.hpp>
+#include <perdure/time.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+// When a member may campaign, or promise to a candidate. Only read leases depend on these times for
+// their safety.
+
+namespace perdure::detail {
+
+/// How long others must refuse candidates, so that the leader may read alone for `read_lease`.
+inline std::chrono::nanoseconds lease_with_drift(replica_options const& o)
+{
+    return std::chrono::nanoseconds(
+        static_cast<std::int64_t>(static_cast<double>(o.read_lease.count()) * (1 + o.clock_drift)));
+}
+
+/// The time from which a promise to `candidate` breaks no read lease. An earlier run of this
+/// process may have granted one, and its holder is unknown.
+inline time_point lease_expiry(member_view const& me, member_id candidate, ballot transferred_by)
+{
+    auto const expiry = me.election_timer.free_at(candidate, transferred_by);
+    if (me.options.read_lease.count() == 0)
+        return expiry;
+    return (std::max)(expiry, me.started_at + lease_with_drift(me.options));
+}
+
+/// The time from which this member may campaign, unless it hears of a leader.
+inline time_point election_deadline(member_view const& me)
+{
+    auto const expiry = lease_expiry(me, me.options.self, {});
+    if (me.is_follower() && me.quorum) {
+        bool const is_only_voter = me.quorum->members().size() == 1;
+        bool const has_bootstrapped =
+            !me.log.promised() && me.applied.members.group == me.log.disk();
+        if (is_only_voter || has_bootstrapped)
+            return expiry;
+    }
+    // Members that lag wait longer, because they would have to catch up before they lead.
+    bool const lags = std::ranges::any_of(me.heartbeats.reports(), [&](member_report const& r) {
+        return r.chosen > me.log.length();
+    });
+    auto const delay = lags ? me.options.election_timeout / 2 : std::chrono::nanoseconds(0);
+    return (std::max)(expiry, me.election_timer.due() + delay);
+}
+
+/// Starts the election early if a quorum cannot connect to the leader. Those members campaign in
+/// descending order of ids, because the highest id wins among concurrent ballots.
+inline void check_leader_reachable(member_view const& me, election& timer, time_point now)
+{
+    auto const leader = timer.leader();
+    if (!leader || !me.quorum || !me.is_follower())
+        return;
+    std::size_t disconnected = me.is_voter() && me.unreachable_leader() ? 1 : 0;
+    std::size_t turn = 0;
+    for (auto const& r : me.heartbeats.reports())
+        if (r.misses == leader && me.is_active(r, now) && pulse::counts(r, me.applied.members)) {
+            ++disconnected;
+            turn += r.id > me.options.self;
+        }
+    auto const [promises, acceptances] = me.quorum->sizes();
+    if (disconnected >= (std::max)(promises, acceptances))
+        timer.missed(now, turn);
+    else
+        timer.not_missed();
+}
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,48 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CONSENSUS_DETAIL_LOG_RETENTION_HPP
+#define PERDURE_REPLICATED_CONSENSUS_DETAIL_LOG_RETENTION_HPP
+
+#include <perdure/replicated/consensus/detail/member_view.hpp>
+#include <perdure/replicated/consensus/entry.hpp>
+#include <perdure/replicated/consensus/log.hpp>
+#include <perdure/time.hpp>
+
+#include <algorithm>
+
+namespace perdure::detail {
+
+/* Decides which of the entries that a snapshot covers stay in memory (Raft: log compaction).
+ *
+ * The newest `bytes_kept` stay for members that lag. A member that lags by more than a snapshot
+ * needs the entries after the one that it fetches. Without them it would fetch snapshots as long as
+ * the load lasts, so they stay too, up to `bytes_waiting_max`.
+ */
+class log_retention {
+public:
+    /// Call it before the log continues from a new snapshot.
+    void before_snapshot(replicated_log const& log) { previous_snapshot_ = log.snapshot(); }
+    /// Whether the last compact() kept entries for a member that catches up.
+    bool waits_for_member() const { return waits_for_member_; }
+
+    /// @param last_heartbeat  Members that were active at this time count.
+    void compact(member_view const& me, replicated_log& log, time_point last_heartbeat)
+    {
+        auto last = log.snapshot();
+        for (auto const& r : me.heartbeats.reports())
+            if (r.chosen < previous_snapshot_ && r.round != 0 && me.is_active(r, last_heartbeat))
+                last = (std::min)(last, r.chosen);
+        waits_for_member_ = last != log.snapshot();
+        log.release(me.options.bytes_kept, last);
+        log.release((std::max)(me.options.bytes_kept, me.options.bytes_waiting_max));
+    }
+
+private:
+    log_index previous_snapshot_ = 0;
+    bool waits_for_member_ = false;
+};
+
+} // namespace perdure::detail
+
+#endif

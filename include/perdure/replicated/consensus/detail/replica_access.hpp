@@ -1,0 +1,51 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CONSENSUS_DETAIL_REPLICA_ACCESS_HPP
+#define PERDURE_REPLICATED_CONSENSUS_DETAIL_REPLICA_ACCESS_HPP
+
+#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/time.hpp>
+
+#include <algorithm>
+#include <cstdint>
+
+namespace perdure::detail {
+
+/// Operations of a replica that only perdure's own driver needs.
+struct replica_access {
+    /// Before start(), for a member that keeps its vote although its last write is lost. Promises a
+    /// ballot above `highest`, which forces an election that assumes nothing about this log. The
+    /// member does not campaign before `until`, so that one with an intact log can.
+    static void force_election(replica& r, ballot highest, time_point until)
+    {
+        r.no_campaign_before_ = until;
+        r.log_.begin_behind(r.log_.boot()); // The lost write may have counted a start.
+        r.log_.promise((std::max)(highest, r.log_.promised()).next(r.options_.self));
+    }
+
+    /// Before start(): bootstraps no group before this time. Meanwhile an existing group can
+    /// contact its members that have lost their disks.
+    static void delay_bootstrap(replica& r, time_point until) { r.discovery_.found_after(until); }
+
+    /// As replica::withdraw(), for a command that must not take effect much later. The member stops
+    /// sending it once all commands in flight are withdrawn. Further commands wait for that.
+    static bool expire(replica& r, std::uint64_t ticket)
+    {
+        if (r.commands_.withdraw(ticket))
+            return true;
+        r.commands_.expire(ticket);
+        return false;
+    }
+
+    /// While the member has no group: a group that has sent it heartbeats lately, or 0.
+    static std::uint64_t contacted_by_group(replica const& r, time_point now)
+    {
+        return r.contacted_by_group(now);
+    }
+};
+
+} // namespace perdure::detail
+
+#endif
