@@ -73,9 +73,9 @@ OWN = [
           "if (BUG && o.members.size() > 1) c.command_bytes_max = (std::min)(c.command_bytes_max, message - 171); SAME"),
          ("proposers * of_each, catching_up}", "proposers * of_each, BUG ? 0 : catching_up}")], stops=True),
     Bug("members-that-differ", "operations", "Members do not compare their results.",
-        [("auto const differs = results_.hear(with, theirs);", "if (BUG) return; SAME")]),
+        [("auto const theirs = group_message::decode_results(bytes);", "if (BUG) return false; SAME")]),
     Bug("rolling-upgrade", "upgrades", "An upgraded member writes commands that the others cannot read.",
-        [("return forms_.used();", "if (BUG) return nullptr; SAME")], stops=True),
+        [("return core_.forms().used();", "if (BUG) return nullptr; SAME")], stops=True),
     Bug("lock-beside-key", "locks", "A key that begins with the name of a lock counts as its holder.",
         [("auto const at = queues_.find(queue);",
           "if (BUG) { auto const v = values_.lower_bound(queue + '/');"

@@ -117,7 +117,7 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         check(in, or_error(group::decode_checked_part), without_kind);
         break;
     case 7:
-        check(in, or_error(group::decode_wish), without_kind);
+        check(in, or_error(group::decode_change), without_kind);
         break;
     case 8:
         check(in, or_error([](auto b) { return perdure::detail::decode_command_forms(b); }),

@@ -45,8 +45,8 @@ std::vector<std::byte> shortened(std::vector<std::byte> const& file)
     while (used != 0 && file[used - 1] == std::byte{})
         --used;
     out.insert(out.end(), file.begin() + wal_format::page_bytes,
-               file.begin() + static_cast<std::ptrdiff_t>(
-                                  std::min(file.size(), std::max(used, wal_format::page_bytes) + 16)));
+               file.begin() + static_cast<std::ptrdiff_t>(std::min(
+                                  file.size(), std::max(used, wal_format::page_bytes) + 16)));
     return out;
 }
 
@@ -188,7 +188,8 @@ void placement_seeds()
         for (unsigned choices : {0u, 1u}) {
             auto input = bytes;
             input.insert(input.begin(), static_cast<std::byte>(choices));
-            write("placement", "seed-" + std::to_string(kind) + "-" + std::to_string(choices), input);
+            write("placement", "seed-" + std::to_string(kind) + "-" + std::to_string(choices),
+                  input);
         }
     }
 }
@@ -238,7 +239,7 @@ void group_seeds()
     for (std::uint8_t kind = 5; kind != 8; ++kind) {
         auto all = kind == 5   ? group::encode(group::snapshot_ask{7, 262144})
                    : kind == 6 ? group::encode(group::snapshot_part{7, 5, 2, as_bytes("ate")})
-                               : group::encode(group_examples::wish());
+                               : group::encode(group_examples::change());
         all.erase(all.begin());
         add(kind, "group-" + std::to_string(kind), all);
     }

@@ -67,13 +67,13 @@ inline log_point point()
     return p;
 }
 
-inline perdure::detail::group_message::numbered_wish wish()
+inline perdure::detail::group_message::forwarded_change change()
 {
     return {.number = 4,
-            .wish = {.what = perdure::detail::member_wish::kind::add,
-                     .who = 3,
-                     .role = member_role::voter,
-                     .address = "c:1"}};
+            .request = {.what = perdure::detail::change_request::kind::add,
+                        .who = 3,
+                        .role = member_role::voter,
+                        .address = "c:1"}};
 }
 
 struct numbers {

@@ -74,7 +74,7 @@ TEST_CASE("group format: the bytes of version 1.0", "[replicated][core]")
           "03070000000000000005000000000000000200000000000000617465");
     CHECK(hex(group::encode(group::checked_part{9, 4, {7, 5, 2, as_bytes("ate")}})) ==
           "10090000000000000004000000070000000000000005000000000000000200000000000000617465");
-    CHECK(hex(group::encode(group_examples::wish())) ==
+    CHECK(hex(group::encode(group_examples::change())) ==
           "04040000000000000001030000000103000000633a31");
     CHECK(hex(group::encode_refusal(4)) == "050400000000000000");
 

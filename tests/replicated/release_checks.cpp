@@ -4,7 +4,7 @@
 // The checks that stay in release builds. Each test makes the mistake that a bug would make.
 
 #include "support/catch.hpp"
-#include <perdure/replicated/group/detail/own_requests.hpp>
+#include <perdure/replicated/group/detail/pending_requests.hpp>
 #include <perdure/replicated/group/detail/replica_writer.hpp>
 
 #include <cstdint>
@@ -13,20 +13,6 @@
 using namespace perdure;
 
 namespace {
-
-struct counting_log final : detail::durable_log {
-    void open(std::weak_ptr<detail::log_listener>, opened_function) override {}
-    void append(detail::record_list, error_code&) override {}
-    void replay(position, visit_function, replayed_function) override {}
-    void trim(position up_to) override { trimmed = up_to; }
-    void close(done_function) override {}
-    wal_format::log_id id() const override { return {}; }
-    position first_position() const override { return 1; }
-    position next_position() const override { return 1; }
-    wal_counters counters() const override { return {}; }
-
-    position trimmed = 0;
-};
 
 /// A replica that has read a disk with this name, promise and commit index.
 replica recovered(std::uint64_t disk, ballot promised, log_index chosen)
@@ -70,32 +56,32 @@ TEST_CASE("release checks: the log is trimmed only up to a safe snapshot", "[rep
     CHECK(writer.check(todo, 3) == errc::broken_invariant);
     CHECK(!writer.check(todo, 4));
 
-    counting_log log;
+    detail::group_effects out;
     SECTION("records that nobody wrote")
     {
-        CHECK(writer.written(10, 1, log) == errc::broken_invariant);
-        CHECK(log.trimmed == 0);
+        CHECK(writer.on_written(10, 1, {}, out) == errc::broken_invariant);
+        CHECK(out.trim == 0);
     }
     SECTION("more records than were written")
     {
-        REQUIRE(!writer.write(todo, log));
-        CHECK(writer.written(10, 2, log) == errc::broken_invariant);
-        CHECK(log.trimmed == 0);
+        writer.write(todo, {}, out);
+        CHECK(writer.on_written(10, 2, {}, out) == errc::broken_invariant);
+        CHECK(out.trim == 0);
     }
     SECTION("the right records")
     {
-        REQUIRE(!writer.write(todo, log));
-        CHECK(!writer.written(10, 1, log));
-        CHECK(log.trimmed == 9);
+        writer.write(todo, {}, out);
+        CHECK(!writer.on_written(10, 1, {}, out));
+        CHECK(out.trim == 9);
     }
 }
 
 TEST_CASE("release checks: only chosen entries are handed over, each once", "[replicated][core]")
 {
     auto r = recovered(7, {5, 2}, 4);
-    detail::own_requests requests(r);
+    detail::pending_requests requests(r);
     r.restore({.index = 2});
-    requests.skip_to(2);
+    requests.on_snapshot_loaded();
     r.restore({.index = 4});
     CHECK(!requests.check({.commands = {{.index = 3}, {.index = 4}}}));
     CHECK(requests.check({.commands = {{.index = 2}}}) == errc::broken_invariant);

@@ -553,7 +553,7 @@ TEST_CASE("tls: a client's certificate gives commands, and cannot change the gro
     };
     if (is_shared)
         send(0, group::encode(group::group_list{{"sums", 1}}));
-    send(1, group::encode(group::numbered_wish{
+    send(1, group::encode(group::forwarded_change{
                 1, {.who = 2, .role = perdure::member_role::observer, .address = "127.0.0.1:0"}}));
     send(1, group::begin(group::kind::hello));
     bool is_welcome = false;

@@ -31,13 +31,13 @@ namespace perdure {
  */
 class group_member {
     template <class Token>
-    auto wish(detail::member_wish w, Token&& token)
+    auto change(detail::change_request w, Token&& token)
     {
         return asio::async_initiate<Token, void(error_code)>(
             detail::initiation(
                 group_,
                 [](auto handler, std::shared_ptr<detail::replicated_group> const& group,
-                   detail::member_wish const& what) {
+                   detail::change_request const& what) {
                     group->change(what,
                                   detail::make_arriving<>(std::move(handler), group->executor()));
                 }),
@@ -62,8 +62,8 @@ public:
     [[nodiscard]] auto async_add_member(member_id who, std::string address,
                                         member_role role = member_role::voter, Token&& token = {})
     {
-        return wish({detail::member_wish::kind::add, who, role, std::move(address)},
-                    std::forward<Token>(token));
+        return change({detail::change_request::kind::add, who, role, std::move(address)},
+                      std::forward<Token>(token));
     }
     /// The same. In a coroutine, pass a variable: GCC 12 corrupts memory in `co_await async_add_member({4, "..."})`.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
@@ -79,7 +79,7 @@ public:
                                                              Token&& token = {})
     {
         detail::warn_of_co_await_bug<
-            detail::may_be_awaited<decltype(wish({}, std::forward<Token>(token)))>>();
+            detail::may_be_awaited<decltype(change({}, std::forward<Token>(token)))>>();
         return async_add_member(member.id, member.address, role, std::forward<Token>(token));
     }
     /// @endcond
@@ -88,16 +88,16 @@ public:
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_remove_member(member_id who, Token&& token = {})
     {
-        return wish({detail::member_wish::kind::remove, who, member_role::voter, {}},
-                    std::forward<Token>(token));
+        return change({detail::change_request::kind::remove, who, member_role::voter, {}},
+                      std::forward<Token>(token));
     }
     /// Transfers leadership to a voter, for example before the leader's machine is taken down. As
     /// async_add_member.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_hand_over(member_id to, Token&& token = {})
     {
-        return wish({detail::member_wish::kind::lead, to, member_role::voter, {}},
-                    std::forward<Token>(token));
+        return change({detail::change_request::kind::hand_over, to, member_role::voter, {}},
+                      std::forward<Token>(token));
     }
 
     /** Takes a snapshot of all states of this member now, and trims its log. Other members take

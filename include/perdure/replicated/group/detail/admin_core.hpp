@@ -43,7 +43,7 @@ public:
         /// `done`: carry it out, and then call finished(). Otherwise, answer with this.
         outcome result = outcome::done;
         std::string reason{};
-        log_index proved_for = 0; ///< See member_wish::based_on.
+        log_index proved_for = 0; ///< See change_request::based_on.
     };
 
     admin_core(replica const& r, working_voters const& voters, replicated_options const& o)

@@ -82,7 +82,7 @@ private:
         if (v.result != outcome::done)
             return send(v.caller, {r.number, v.result, v.reason});
         completion const done{shared_from_this(), v.caller, r.number};
-        auto const change = [&](member_wish::kind what, member_role role, std::string address) {
+        auto const change = [&](change_request::kind what, member_role role, std::string address) {
             group_.change({what, r.who, role, std::move(address), v.proved_for},
                           make_arriving<>(done, group_.executor()));
         };
@@ -96,11 +96,11 @@ private:
         case admin_message::command::can_stop:
             return done({});
         case admin_message::command::add:
-            return change(member_wish::kind::add, r.role, r.address);
+            return change(change_request::kind::add, r.role, r.address);
         case admin_message::command::remove:
-            return change(member_wish::kind::remove, member_role::voter, {});
+            return change(change_request::kind::remove, member_role::voter, {});
         case admin_message::command::hand_over:
-            return change(member_wish::kind::lead, member_role::voter, {});
+            return change(change_request::kind::hand_over, member_role::voter, {});
         case admin_message::command::snapshot:
             return group_.snapshot(make_arriving<snapshot_info>(done, group_.executor()));
         case admin_message::command::backup:

@@ -8,7 +8,7 @@
 #include <perdure/detail/fields.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/message.hpp>
-#include <perdure/replicated/group/detail/replicated_engine.hpp>
+#include <perdure/replicated/group/detail/change_request.hpp>
 #include <perdure/replicated/group/result_comparison.hpp>
 
 #include <cstddef>
@@ -28,7 +28,7 @@
  *                    1: its state may hold effects of later entries. Without it, or with 0, it must not
  *                    1, if present: answer with a checked_part
  *   3 snapshot_part  8 index of the snapshot, 8 its size, 8 offset, and the bytes from there on
- *   4 wish           8 number, 1 kind, 4 member, 1 role, 4 size of the address, and the address: asks the leader for a configuration change
+ *   4 change         8 number, 1 kind, 4 member, 1 role, 4 size of the address, and the address: asks the leader for a configuration change
  *                    8, if present: the index of the only configuration that it may change
  *   5 refusal        8 number of a configuration change that the leader refuses
  *   6 results        2 size of the rest, and the fields of a result_digest: this is what my commands came to
@@ -47,7 +47,7 @@ enum class kind : std::uint8_t {
     consensus = 1,
     snapshot_ask,
     snapshot_part,
-    wish,
+    change,
     refusal,
     results,
     results_ask,
@@ -103,12 +103,12 @@ struct checked_part {
     snapshot_part part{};
     static void fields(auto& io, auto& p) { io(p.digest, p.checksum, p.part); }
 };
-struct numbered_wish {
+struct forwarded_change {
     std::uint64_t number = 0;
-    member_wish wish{};
+    change_request request{};
     static void fields(auto& io, auto& w)
     {
-        io(w.number, w.wish.what, w.wish.who, w.wish.role, w.wish.address);
+        io(w.number, w.request.what, w.request.who, w.request.role, w.request.address);
     }
 };
 
@@ -159,10 +159,10 @@ inline std::vector<std::byte> encode(snapshot_part const& p)
 {
     return encode_fields(kind::snapshot_part, p);
 }
-inline std::vector<std::byte> encode(numbered_wish const& w)
+inline std::vector<std::byte> encode(forwarded_change const& w)
 {
-    return w.wish.based_on == 0 ? encode_fields(kind::wish, w)
-                                : encode_fields(kind::wish, w, w.wish.based_on);
+    return w.request.based_on == 0 ? encode_fields(kind::change, w)
+                                   : encode_fields(kind::change, w, w.request.based_on);
 }
 inline std::vector<std::byte> encode_refusal(std::uint64_t number)
 {
@@ -221,15 +221,15 @@ inline std::optional<checked_part> decode_checked_part(std::span<std::byte const
     auto const p = decode_fields<checked_part>(bytes);
     return p && is_valid(p->part) ? p : std::nullopt;
 }
-inline std::optional<numbered_wish> decode_wish(std::span<std::byte const> bytes)
+inline std::optional<forwarded_change> decode_change(std::span<std::byte const> bytes)
 {
     byte_reader in(bytes);
-    std::optional<numbered_wish> w(std::in_place);
+    std::optional<forwarded_change> w(std::in_place);
     field_reader{in}(*w);
     if (in.remaining() >= sizeof(log_index))
-        w->wish.based_on = in.u64();
+        w->request.based_on = in.u64();
     auto const is_known = [](auto e) { return e >= decltype(e){1} && e <= decltype(e){3}; };
-    if (!in.ok() || !is_known(w->wish.what) || !is_known(w->wish.role) || w->wish.who == 0)
+    if (!in.ok() || !is_known(w->request.what) || !is_known(w->request.role) || w->request.who == 0)
         w.reset();
     return w;
 }

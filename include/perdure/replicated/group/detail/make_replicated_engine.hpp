@@ -33,12 +33,11 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     durable_codec codec{types, storage.archive, snapshot_layout::of_member()};
     codec.types.beside = std::make_shared<std::map<std::string, durable_types>>();
     auto const trials = try_snapshots(storage, codec);
-    auto const log = std::make_shared<group_log<World>>(world, options, codec, trials);
+    auto const member = std::make_shared<group_runner<World>>(world, options, codec, trials);
     auto const state = std::make_shared<state_runner<World>>(
-        world, storage, codec, log, [log](durable_options const&) { return log->make_snapshots(); },
-        trials);
-    log->serve_clients(state);
-    return {state, log};
+        world, storage, codec, std::make_shared<group_log<World>>(member),
+        [member](durable_options const&) { return member->make_snapshots(); }, trials);
+    return {state, member->serve(state)};
 }
 
 } // namespace perdure::detail

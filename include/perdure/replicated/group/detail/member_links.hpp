@@ -45,8 +45,8 @@ private:
 };
 
 /// Makes `peers` connect to exactly the members of `known`.
-inline void call_members(peer_engine& peers, configuration const& known,
-                         replicated_options const& options)
+inline void connect_members(peer_engine& peers, configuration const& known,
+                            replicated_options const& options)
 {
     if (known.index == 0)
         return;

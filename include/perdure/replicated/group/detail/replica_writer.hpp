@@ -4,43 +4,29 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_REPLICA_WRITER_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_REPLICA_WRITER_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/durable_log.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/on_disk.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
-#include <perdure/replicated/group/options.hpp>
+#include <perdure/replicated/group/detail/group_effects.hpp>
+#include <perdure/time.hpp>
+#include <perdure/wal/position.hpp>
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
-#include <span>
-#include <vector>
 
 namespace perdure::detail {
 
-/// The options of the log on a member's disk.
-inline wal_options member_log_options(replicated_options const& o)
-{
-    auto result = o.storage.log;
-    result.directory = state_directory(o.directory).log();
-    // Salvage reports which records are lost, and the member fetches them from the others.
-    result.mode = recovery_mode::salvage;
-    result.verify_everything = true;
-    // After a snapshot the log may be written anew in one group.
-    result.waiting_bytes_max = wal_format::record_bytes_limit;
-    // Other members may accept longer commands than this one.
-    result.record_bytes_max = wal_format::record_bytes_limit;
-    return result;
-}
-
-/// Writes the records of a replica to the log, and reports to the replica which of its changes are on disk.
-///
-/// Invariants:
-/// 1. On one disk, the promise and the commit index only grow.
-/// 2. The log is trimmed only after a new beginning, which follows a safe snapshot.
-/// 3. Changes reach the disk whole and in order.
+/* Follows a replica's records on their way to the disk, and reports to the replica which are there.
+ *
+ * Invariants:
+ * 1. On one disk, the promise and the commit index only grow.
+ * 2. The log is trimmed only after it has begun anew, which follows a safe snapshot.
+ * 3. Writes reach the disk whole and in order.
+ */
 class replica_writer {
 public:
     explicit replica_writer(replica& r) : replica_(r) {}
@@ -68,57 +54,59 @@ public:
         return {};
     }
 
-    error_code write(replica_effects const& todo, durable_log& log)
+    /// Moves the records of the replica's last step to `out`.
+    void write(replica_effects const& todo, time_point now, group_effects& out)
     {
-        BOOST_ASSERT(changes_.empty() || changes_.back().number < todo.change);
-        log_change c{todo.change, todo.begins_anew, todo.trim};
-        auto const all = replica_.take_records();
-        std::vector<std::span<std::byte const>> const records(all.begin(), all.end());
-        c.records = records.size();
-        BOOST_ASSERT(c.records != 0);
-        for (auto const r : records)
-            c.bytes += r.size();
-        error_code ec;
-        log.append(records, ec);
-        if (!ec) {
-            note_state();
-            changes_.push_back(c);
-            unwritten_ += c.bytes;
-        }
-        return ec;
+        BOOST_ASSERT(in_flight_.empty() || in_flight_.back().number < todo.change);
+        BOOST_ASSERT(out.records.empty() && !todo.records.empty());
+        out.records = replica_.take_records();
+        pending_write w{todo.change, todo.begins_anew, todo.trim, out.records.size()};
+        for (auto const& r : out.records)
+            w.bytes += r.size();
+        note_state();
+        if (in_flight_.empty())
+            silent_since_ = now;
+        in_flight_.push_back(w);
+        bytes_in_flight_ += w.bytes;
     }
 
     /// These records are on disk. Trims what the replica no longer needs.
-    error_code written(position first, std::size_t count, durable_log& log)
+    error_code on_written(position first, std::size_t count, time_point now, group_effects& out)
     {
         position needed = 0; // The first record to keep.
         std::uint64_t number = 0;
-        for (; count != 0; changes_.pop_front()) {
-            if (changes_.empty() || changes_.front().records > count)
-                return PERDURE_BROKEN_INVARIANT; // A part of a change proves nothing.
-            auto const& c = changes_.front();
-            number = c.number;
-            if (c.begins_anew)
+        for (; count != 0; in_flight_.pop_front()) {
+            if (in_flight_.empty() || in_flight_.front().records > count)
+                return PERDURE_BROKEN_INVARIANT; // A part of a write proves nothing.
+            auto const& w = in_flight_.front();
+            number = w.number;
+            if (w.begins_anew)
                 began_anew_ = first;
-            if (c.trim)
+            if (w.trim)
                 needed = began_anew_;
-            first += c.records;
-            count -= c.records;
-            BOOST_ASSERT(unwritten_ >= c.bytes);
-            unwritten_ -= c.bytes;
+            first += w.records;
+            count -= w.records;
+            BOOST_ASSERT(bytes_in_flight_ >= w.bytes);
+            bytes_in_flight_ -= w.bytes;
         }
-        BOOST_ASSERT(!changes_.empty() || unwritten_ == 0);
+        BOOST_ASSERT(!in_flight_.empty() || bytes_in_flight_ == 0);
+        silent_since_ = now;
         replica_.stored(on_disk(number));
         if (needed > 1)
-            log.trim(needed - 1);
+            out.trim = needed - 1;
         return {};
     }
 
-    std::size_t unwritten_bytes() const noexcept { return unwritten_; }
+    /// Whether records pile up in memory, because the disk is full or has stalled.
+    bool piles_up(replica_options const& o, time_point now, bool is_full) const
+    {
+        return bytes_in_flight_ >= o.bytes_waiting_max &&
+               (is_full || now - silent_since_ > 4 * o.election_timeout);
+    }
 
 private:
-    /// On its way to the disk; see replica_effects.
-    struct log_change {
+    /// See replica_effects.
+    struct pending_write {
         std::uint64_t number = 0;
         bool begins_anew = false, trim = false;
         std::size_t records = 0, bytes = 0;
@@ -131,8 +119,9 @@ private:
     log_index chosen_ = 0;
 
     position began_anew_ = 0; ///< The record at which the log last began anew.
-    std::deque<log_change> changes_;
-    std::size_t unwritten_ = 0; ///< The size of changes_ in bytes.
+    fifo<pending_write> in_flight_;
+    std::size_t bytes_in_flight_ = 0;
+    time_point silent_since_{}; ///< The disk has owed an answer since then.
 };
 
 } // namespace perdure::detail

@@ -7,6 +7,7 @@
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/group/detail/change_request.hpp>
 #include <perdure/replicated/group/detail/leader_watch.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/group/report.hpp>
@@ -20,17 +21,6 @@
 
 namespace perdure::detail {
 
-/// A configuration change request. It is idempotent.
-struct member_wish {
-    enum class kind : std::uint8_t { add = 1, remove = 2, lead = 3 };
-    kind what = kind::add;
-    member_id who = 0;
-    member_role role = member_role::voter; ///< add
-    std::string address{};                 ///< add
-    /// The index of the only configuration that it may change; 0: any.
-    log_index based_on = 0;
-};
-
 /// The group of a replicated state. The functions of basic_replicated have the same names and
 /// document these.
 class replicated_group {
@@ -39,7 +29,7 @@ public:
     /// Opens the group's first state.
     virtual void open(state_engine&, arriving<replicated_report>&) = 0;
     virtual asio::any_io_executor const& executor() const noexcept = 0;
-    virtual void change(member_wish, arriving<>&) = 0;
+    virtual void change(change_request, arriving<>&) = 0;
     virtual void snapshot(arriving<snapshot_info>&) = 0;
     virtual replicated_status status() const = 0;
     /// It has the leader that status() names now.

@@ -41,7 +41,7 @@ public:
     using store_type = exchanged_snapshots<World>;
 
     struct calls {
-        std::function<void(member_id to, std::vector<std::byte> const& message)> send;
+        std::function<void(member_id to, std::vector<std::byte> message)> send;
         /// A snapshot was fetched and is stored here; null: that failed.
         std::function<void(std::shared_ptr<durable_image>)> fetched;
         /// A member asks for a snapshot, and no stored one is suitable.
@@ -62,7 +62,7 @@ public:
     }
 
     /// Releases a snapshot that nobody fetches any more, and ends a fetch that has timed out.
-    void give_up(time_point now)
+    void expire(time_point now)
     {
         BOOST_ASSERT(arriving_ ? fetching() : taken_ == 0);
         if (now >= hold_until_)

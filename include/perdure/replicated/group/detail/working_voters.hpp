@@ -25,7 +25,7 @@ public:
     working_voters(replica const& r, replica_options const& o) : replica_(r), options_(o) {}
 
     /// Call it at least with every heartbeat. @param is_full  this member's disk is full.
-    void look(time_point now, bool is_full)
+    void update(time_point now, bool is_full)
     {
         is_full_ = is_full;
         if (replica_.leader(now) == 0 || !replica_.has_caught_up()) {

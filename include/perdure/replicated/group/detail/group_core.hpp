@@ -1,0 +1,520 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_CORE_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_CORE_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/detail/life_cycle.hpp>
+#include <perdure/durable/record.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/consensus/message_codec.hpp>
+#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/detail/change_request.hpp>
+#include <perdure/replicated/group/detail/founding_point.hpp>
+#include <perdure/replicated/group/detail/group_beginning.hpp>
+#include <perdure/replicated/group/detail/group_effects.hpp>
+#include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/group/detail/group_status.hpp>
+#include <perdure/replicated/group/detail/member_forms.hpp>
+#include <perdure/replicated/group/detail/peer_identities.hpp>
+#include <perdure/replicated/group/detail/pending_changes.hpp>
+#include <perdure/replicated/group/detail/pending_requests.hpp>
+#include <perdure/replicated/group/detail/replica_writer.hpp>
+#include <perdure/replicated/group/detail/result_exchange.hpp>
+#include <perdure/replicated/group/detail/snapshot_points.hpp>
+#include <perdure/replicated/group/detail/working_voters.hpp>
+#include <perdure/replicated/group/options.hpp>
+#include <perdure/time.hpp>
+#include <perdure/world/detail/explained.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* One member of a group: a replica, and all decisions around it. A group_runner does its I/O.
+ *
+ * The replica orders the commands. This class adds the callers' deadlines, the operator's requests,
+ * the checks that stop a member, and the close. All inputs between two steps form one batch, which
+ * shares its messages and its sync. Times count the time that the machine is suspended.
+ *
+ * Invariants:
+ * 1. Each command and each change request gets one outcome, also if the member fails.
+ * 2. A member that has failed or left writes nothing, and its replica sends nothing.
+ * 3. The log closes only after that.
+ */
+class group_core {
+    using phase = life_cycle::phase;
+    using kind = group_message::kind;
+    using bytes = std::span<std::byte const>;
+
+public:
+    /// @param random  names the disk if it is new
+    group_core(replicated_options const& options, member_forms& forms, std::uint64_t random)
+        : options_(options),
+          forms_(forms),
+          random_(random),
+          shared_replica_(std::make_shared<replica>(options.consensus, random))
+    {
+        [[maybe_unused]] auto const ec = life_.begin_opening();
+    }
+    group_core(group_core const&) = delete;
+    group_core& operator=(group_core const&) = delete;
+
+    // -- opening, in this order
+
+    /// The opening restores the snapshot and replays the log into it.
+    replica& recovering_replica() noexcept { return replica_; }
+    /// The log has dropped a damaged tail. `newest` is the last configuration on this disk.
+    void on_damaged_tail(configuration newest, time_point now)
+    {
+        beginning_.lost_tail(std::move(newest), now);
+    }
+    /// Founds a group from a backup: see restored_log. @returns the point of its first snapshot.
+    log_point const& found_restored(log_index first)
+    {
+        replica_.restore(founding_point(options_.consensus, random_ | 1, first));
+        forms_.look({*replica_.members().find(options_.self)}); // The others may take long to come.
+        return replica_.point();
+    }
+    /// @param incomplete  This disk has lost a part of the log.
+    void on_recovered(time_point now, bool incomplete)
+    {
+        if (replica_.members().index == 0 && replica_.log().length() == 0)
+            forms_.begin_new();
+        else if (!incomplete && is_surely_alone())
+            next_.saves_forms = forms_.look(replica_.members().members);
+        requests_.on_snapshot_loaded();
+        writer_.note_state();
+        beginning_.open(now, incomplete);
+        snapshots_.on_loaded();
+    }
+    /// The connections are open.
+    void on_listening() noexcept { life_.opened(); }
+
+    // -- the program and the operator
+
+    /// `ec` says why the command is refused. Otherwise it comes back in group_effects::decided.
+    void propose(bytes record, time_point now, error_code& ec)
+    {
+        ec = life_.refusal();
+        auto const ticket = ec ? 0 : replica_.execute(record, ec);
+        if (ec)
+            return;
+        // A closing member's last commands only spare the others a wait. They must not hold up the
+        // last member that closes.
+        auto const patience = closes_soon_ ? (std::min)(options_.patience, 2 * election_timeout())
+                                           : options_.patience;
+        auto const r = decode_durable_record(record);
+        bool const has_key = r && !r->key.text.empty();
+        requests_.add_command(ticket, after(now, patience), has_key);
+        if (forms_.guesses() && r && (has_key || !r->state.empty()))
+            last_guess_ = ticket;
+        last_proposed_ = ticket;
+    }
+    /// Starts a linearizable read. @returns its ticket.
+    std::uint64_t read(time_point now)
+    {
+        auto const ticket = replica_.read();
+        requests_.add_read(ticket, after(now, options_.patience));
+        return ticket;
+    }
+    void on_reads_done(std::uint64_t up_to) { requests_.end_reads(up_to); }
+
+    /// Why no change is accepted. No error if one is.
+    error_code change_refusal() const
+    {
+        return closes_soon_ && life_.is(phase::open) ? errc::closed : life_.refusal();
+    }
+    /// @returns the number of its result in group_effects::changes.
+    std::uint64_t change(change_request request, time_point now)
+    {
+        BOOST_ASSERT(!change_refusal());
+        return changes_.add(std::move(request), now, after(now, options_.patience));
+    }
+
+    // -- the network
+
+    /// Whether this member accepts messages of that peer.
+    bool listens_to(member_id peer) const
+    {
+        return takes_part() && !replica_.is_other_group(identities_.group_of(peer));
+    }
+    /// @returns false if the message is for a service of the runner.
+    bool receive(member_id from, kind what, bytes body, time_point now)
+    {
+        if (!takes_part())
+            return true;
+        if (what == kind::forms)
+            identities_.set_group(from, group_message::decode_group(body));
+        if (what == kind::consensus)
+            on_consensus(from, body, now);
+        else if (!listens_to(from))
+            return true;
+        else if (what == kind::change)
+            on_change(from, body, now);
+        else if (what == kind::refusal)
+            changes_.on_refused(byte_reader(body).u64(), next_);
+        else if (what == kind::results)
+            on_results(from, body);
+        else if (what == kind::results_ask)
+            results_.on_request(from, body, next_);
+        else if (what == kind::forms)
+            on_forms(from, body);
+        else
+            return false;
+        return true;
+    }
+    void on_connected(member_id peer, time_point now)
+    {
+        send_forms(peer);
+        if (beginning_.begun())
+            replica_.reachable(peer, true, now);
+    }
+    void on_unreachable(member_id peer, time_point now)
+    {
+        if (beginning_.begun())
+            replica_.reachable(peer, false, now);
+    }
+    void on_disconnected(member_id peer)
+    {
+        forms_.disconnected(peer);
+        identities_.disconnected(peer);
+    }
+
+    // -- the disk and the state
+
+    /// See log_listener::written.
+    void on_written(error_code ec, position first, std::size_t count, time_point now)
+    {
+        if (takes_part() && !ec)
+            ec = writer_.on_written(first, count, now, next_);
+        if (ec)
+            fail({ec, "the log of this member"});
+        else if (std::exchange(is_congested_, false))
+            next_.reading = true;
+    }
+    /// The state reports the results of its commands here.
+    result_exchange& results() noexcept { return results_; }
+
+    /// Until its first step the state lacks the log's entries, so a snapshot gains nothing.
+    bool may_save() const noexcept { return takes_part() && has_stepped_; }
+    /// See snapshot_points::begin_saving.
+    std::vector<std::byte> begin_saving() { return snapshots_.begin_saving(); }
+    /// See snapshot_points::on_saved.
+    void on_saved(std::span<log_index const> kept)
+    {
+        if (auto const ec = snapshots_.on_saved(kept))
+            fail({ec, "the snapshot of this member"});
+    }
+    /// See snapshot_points::on_fetched.
+    log_index on_fetched(bytes resume)
+    {
+        auto const at = takes_part() ? snapshots_.on_fetched(resume) : 0;
+        if (at != 0)
+            requests_.on_snapshot_loaded();
+        return at;
+    }
+
+    // -- the end
+
+    /// Stops this member. The others continue.
+    void fail(group_effects::failure f)
+    {
+        if (!takes_part())
+            return;
+        life_.fail(f.ec);
+        next_.failed = std::move(f);
+        changes_.end_all(next_);
+        requests_.end_all_commands(next_);
+    }
+    /// A close will follow.
+    void hurry() noexcept { closes_soon_ = true; }
+    /// No command is in flight. The effect `closes` follows.
+    void close(time_point now)
+    {
+        BOOST_ASSERT(has_opened() && !life_.close_requested());
+        [[maybe_unused]] auto const ec = life_.begin_closing();
+        closing_since_ = now;
+    }
+    /// The log is closed, or the owner is gone.
+    void on_closed() noexcept { life_.closed(); }
+
+    // -- effects
+
+    /// The effects of all inputs since the last step. Further inputs do not change them.
+    group_effects const& step(time_point now, bool disk_is_full)
+    {
+        if (takes_part()) {
+            has_stepped_ = true;
+            requests_.end_overdue(now, next_);
+            changes_.step(now, next_);
+            beginning_.begin_if_due(now);
+            if (beginning_.begun()) {
+                step_replica(now, disk_is_full);
+            } else {
+                next_.broadcast = beginning_.heartbeat(now);
+                next_.deadline = (std::min)(beginning_.begins_at(), now + election_timeout());
+            }
+        }
+        if (life_.is(phase::closing) && !has_left_ && (life_.failure() || may_leave(now)))
+            has_left_ = next_.closes = true;
+        std::swap(effects_, next_);
+        next_.clear();
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        return effects_;
+    }
+    /// The time of the next step. Call it once the effects are done, because results count too.
+    time_point deadline() const
+    {
+        if (!takes_part())
+            return (time_point::max)();
+        auto const until = requests_.next_deadline(effects_.deadline);
+        return beginning_.begun() ? (std::min)(until, results_.next_report()) : until;
+    }
+
+    // -- observers
+
+    life_cycle const& life() const noexcept { return life_; }
+    bool has_opened() const noexcept { return !life_.is(phase::opening); }
+    /// Whether it is open, and has neither failed nor left.
+    bool takes_part() const noexcept
+    {
+        return (life_.is(phase::open) || life_.is(phase::closing)) && !life_.failure() &&
+               !has_left_;
+    }
+    replica const& consensus() const noexcept { return replica_; }
+    /// For services that may outlive this object.
+    std::shared_ptr<replica const> shared_consensus() const noexcept { return shared_replica_; }
+    std::uint64_t identity() const noexcept { return replica_.members().group; }
+    group_beginning const& beginning() const noexcept { return beginning_; }
+    snapshot_points const& snapshots() const noexcept { return snapshots_; }
+    working_voters const& voters() const noexcept { return voters_; }
+    member_forms const& forms() const noexcept { return forms_; }
+
+    replicated_status status(time_point now) const
+    {
+        bool const has_failed = life_.failure() && !life_.is(phase::closed);
+        auto s = status_of(replica_, options_.consensus, now,
+                           has_failed     ? "stopped: " + life_.failure().message()
+                           : takes_part() ? beginning_.why_it_waits()
+                                          : "not open");
+        for (auto& m : s.members) {
+            if (auto const d = results_.differing().find(m.id); d != results_.differing().end())
+                m.differs = d->second;
+            m.older = m.id != options_.self && forms_.is_older(m.id);
+            m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
+            m.can_stop = s.leader != 0 && voters_.are_quorum(replica_.members(), m.id, now);
+        }
+        return s;
+    }
+
+private:
+    /// The number of the first invariant that does not hold, or 0.
+    int check_invariants() const
+    {
+        if (!takes_part() && !life_.is(phase::closed) && !changes_.empty())
+            return 1;
+        bool const stops_now = effects_.failed || effects_.closes;
+        if (!takes_part() && !stops_now &&
+            !(effects_.records.empty() && effects_.consensus.empty()))
+            return 2;
+        return effects_.closes && takes_part() ? 3 : 0;
+    }
+
+    std::chrono::nanoseconds election_timeout() const
+    {
+        return options_.consensus.election_timeout;
+    }
+
+    /// Its snapshot names no other member and nothing follows it, as after async_found_group.
+    bool is_surely_alone() const
+    {
+        auto const& all = replica_.members().members;
+        return all.size() == 1 && all.front().id == options_.self &&
+               replica_.log().length() == replica_.point().index;
+    }
+
+    void step_replica(time_point now, bool disk_is_full)
+    {
+        bool const had_caught_up = replica_.has_caught_up();
+        auto const& todo = replica_.step(now);
+        if (auto const ec = writer_.check(todo, snapshots_.newest()))
+            return fail({ec, "the records of this member"});
+        if (auto const ec = requests_.check(todo))
+            return fail({ec, "the entries that this member has decided"});
+        voters_.update(now, disk_is_full);
+        if (!had_caught_up || todo.members_changed)
+            negotiate_forms();
+        next_.consensus = todo.messages;
+        if (!todo.records.empty()) {
+            writer_.write(todo, now, next_);
+            // Otherwise all that the other members send would stay in memory.
+            if (writer_.piles_up(options_.consensus, now, disk_is_full)) {
+                is_congested_ = true;
+                next_.reading = false;
+            }
+        }
+        next_.members_changed = todo.members_changed;
+        next_.fetch = todo.fetch;
+        next_.fetch_from = todo.fetch_from;
+        next_.deadline = changes_.on_reads_confirmed(todo.reads) ? now : todo.deadline;
+        requests_.decide(todo, next_);
+        results_.step(now, next_);
+        stop_if_log_diverges();
+    }
+
+    void stop_if_log_diverges()
+    {
+        if (is_majority(replica_.members(), [this](member_id id) {
+                auto const* const r = replica_.others().find(id);
+                return r && r->diverged != 0;
+            }))
+            fail({explained(errc::acknowledged_data_lost,
+                            "the log of this member, which differs from that of a majority"),
+                  "a majority has chosen other entries than this member, so a member's disk was "
+                  "restored from a copy; keep this directory for its commands, and start this "
+                  "member with an empty one",
+                  true});
+    }
+
+    /// Whether a closing member has finished its work for the group.
+    bool may_leave(time_point now)
+    {
+        if (!changes_.empty())
+            return false;
+        // perdure 0.2 would take entries for lost that are not written again yet.
+        if (replica_.log().rewrites() && now < closing_since_ + options_.patience)
+            return false;
+        // A leader first hands over, so that the others need not detect that it is gone.
+        if (replica_.leader(now) == options_.self && now < closing_since_ + election_timeout())
+            for (auto const& r : replica_.others().reports())
+                if (r.asked >= now - election_timeout() / 2 && replica_.hand_over(r.id, now))
+                    return false;
+        return true;
+    }
+
+    // -- one handler for each kind of message
+
+    void on_consensus(member_id from, bytes body, time_point now)
+    {
+        error_code ec;
+        auto m = decode_message(shared_bytes::copy(body), ec);
+        if (ec || m.from != from)
+            return;
+        identities_.set_group(from, m.group);
+        if (!listens_to(from))
+            return;
+        if (identities_.set_disk(from, m.disk))
+            results_.forget(from);
+        if (forms_.guesses() && !forms_.has_heard(from)) {
+            if (group_message::channel_of(m.kind) == 0) // Its forms would have come first.
+                correct_guess([this] { forms_.hear_nothing(); });
+            else if (last_guess_ != 0)
+                return; // They may still come. It is sent again.
+        }
+        if (beginning_.begun())
+            replica_.receive(std::move(m), now);
+        else
+            beginning_.hear(m, now);
+    }
+
+    void on_change(member_id from, bytes body, time_point now)
+    {
+        if (auto const c = group_message::decode_change(body);
+            c && !changes_.propose(c->request, now))
+            next_.control.push_back({from, group_message::encode_refusal(c->number)});
+    }
+
+    void on_results(member_id from, bytes body)
+    {
+        if (results_.on_results(from, body, next_) && options_.stops_when_different &&
+            results_.is_outvoted())
+            fail({errc::wrong_type, "the results of this member differ from those of a majority",
+                  true});
+    }
+
+    void on_forms(member_id from, bytes body)
+    {
+        bool const is_new_here =
+            forms_.guesses() && !forms_.has_heard(from) && !replica_.has_caught_up();
+        auto const version = forms_.apply_version();
+        correct_guess([&] { forms_.hear(from, body); });
+        // The waiting commands would have an effect that the group has left behind.
+        if (is_new_here && forms_.apply_version() != version)
+            requests_.give_up_commands(last_proposed_);
+        negotiate_forms();
+    }
+
+    // -- schema versions
+
+    /// Negotiates again, because the members or their versions may have changed.
+    void negotiate_forms()
+    {
+        auto const before = forms_.apply_version();
+        if (replica_.has_caught_up() && identity() != 0 && forms_.look(replica_.members().members))
+            next_.saves_forms = true;
+        if (forms_.apply_version() != before) // Others may not be connected to all members.
+            for (auto const& m : replica_.members().members)
+                if (m.id != options_.self)
+                    send_forms(m.id);
+    }
+
+    void send_forms(member_id to)
+    {
+        auto forms = group_message::begin(kind::forms);
+        byte_writer out(forms);
+        out.bytes(forms_.said());
+        out.u64(identity());
+        next_.control.push_back({to, std::move(forms)});
+    }
+
+    /// Commands that were written for guessed forms must not reach members that read less.
+    void correct_guess(auto hear)
+    {
+        if (last_guess_ == 0 || !forms_.guesses())
+            return hear();
+        auto const before = forms_.said();
+        hear();
+        if (forms_.said() != before)
+            requests_.give_up_commands(std::exchange(last_guess_, 0));
+    }
+
+    replicated_options const& options_;
+    member_forms& forms_;
+    std::uint64_t random_;
+    std::shared_ptr<replica> shared_replica_;
+    replica& replica_ = *shared_replica_;
+
+    group_beginning beginning_{replica_, options_};
+    replica_writer writer_{replica_};
+    snapshot_points snapshots_{replica_};
+    pending_requests requests_{replica_};
+    pending_changes changes_{replica_, options_.self, election_timeout()};
+    result_exchange results_{options_.self, replica_};
+    working_voters voters_{replica_, options_.consensus};
+    peer_identities identities_;
+    std::uint64_t last_guess_ = 0;    ///< The ticket of a command; see correct_guess().
+    std::uint64_t last_proposed_ = 0; ///< The ticket of the newest command.
+
+    life_cycle life_;
+    bool has_stepped_ = false;
+    bool is_congested_ = false; ///< It reads no messages until the disk answers.
+    bool closes_soon_ = false;
+    bool has_left_ = false; ///< The effect `closes` was given out.
+    time_point closing_since_{};
+
+    group_effects next_, effects_;
+};
+
+} // namespace perdure::detail
+
+#endif

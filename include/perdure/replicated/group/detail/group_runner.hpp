@@ -1,0 +1,393 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_RUNNER_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_RUNNER_HPP
+
+#include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/snapshot_trials.hpp>
+#include <perdure/durable/detail/usual_snapshots.hpp>
+#include <perdure/replicated/clients/detail/client_service.hpp>
+#include <perdure/replicated/group/detail/admin_service.hpp>
+#include <perdure/replicated/group/detail/group_effects.hpp>
+#include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/group/detail/group_operations.hpp>
+#include <perdure/replicated/group/detail/member_links.hpp>
+#include <perdure/replicated/group/detail/member_parts.hpp>
+#include <perdure/replicated/group/detail/snapshot_exchange.hpp>
+#include <perdure/replicated/link/detail/peer_engine.hpp>
+#include <perdure/snapshot/detail/exchanged_snapshots.hpp>
+#include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/runner.hpp>
+
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Runs a group_core: passes it the events of the network and the disk, and performs its effects.
+ *
+ * It also runs the services that need I/O, and routes their messages: the transfer of snapshots,
+ * clients, and perdure-ctl.
+ */
+template <class World>
+class group_runner final : public runner<group_runner<World>, World>,
+                           public log_listener,
+                           private peer_listener {
+    using kind = group_message::kind;
+    using bytes = std::span<std::byte const>;
+    using base = typename group_runner::runner;
+
+public:
+    group_runner(World world, replicated_options options, durable_codec codec,
+                 std::shared_ptr<snapshot_trials> trials)
+        : base(world),
+          parts_(world, std::move(options), std::move(codec), *this),
+          trials_(std::move(trials)),
+          store_(std::make_shared<exchanged_snapshots<World>>(
+              world, parts_.options.directory + "/snapshots", parts_.options.storage.snapshots)),
+          linger_(world)
+    {
+    }
+
+    member_parts<World>& parts() noexcept { return parts_; }
+    bool has_ended() const noexcept { return core_.life().is(life_cycle::phase::closed); }
+    /// Inputs of one turn of the loop share a step.
+    using base::run;
+    using base::run_later;
+
+    std::unique_ptr<durable_snapshots> make_snapshots()
+    {
+        return std::make_unique<usual_snapshots<durable_codec>>(store_, parts_.codec);
+    }
+
+    /// Connects the services to the state that runs on this member. @returns the state's group.
+    std::shared_ptr<replicated_group> serve(std::weak_ptr<state_engine> const& state)
+    {
+        operations_.attach(this->weak_from_this(), state);
+        admin_ = std::make_shared<admin_service>(operations_, core_.consensus(), core_.voters(),
+                                                 state, parts_.peers);
+        clients_ = std::make_shared<client_service<World>>(parts_.world, state,
+                                                           core_.shared_consensus(), parts_.peers);
+        return {this->shared_from_this(), &operations_};
+    }
+
+    /// Ends the opening. The first step is left to the caller.
+    error_code listen()
+    {
+        begin_exchanging();
+        core_.on_recovered(parts_.now(), parts_.replay.incomplete());
+        peers_.set_identity(parts_.options.joins);
+        error_code ec;
+        peers_.open(ec);
+        if (ec)
+            return ec;
+        if (auto const* const tail = core_.beginning().tail())
+            connect_members(peers_, tail->members(), parts_.options);
+        core_.on_listening();
+        return {};
+    }
+
+    /// A snapshot that begins during a fetch would be older than the fetched one.
+    bool may_save() const { return core_.may_save() && !exchange_->fetching(); }
+    /// See command_log::snapshot_taken.
+    void on_saved(bool whole, std::span<log_index const> kept)
+    {
+        exchange_->stored(core_.snapshots().saving(), whole);
+        core_.on_saved(kept);
+        run_later();
+    }
+
+    void close(command_log::done_function done)
+    {
+        closed_ = std::move(done);
+        if (core_.has_opened()) {
+            core_.close(parts_.now());
+            return run_later();
+        }
+        end_services(errc::closed);
+        peers_.stop();
+        close_log();
+    }
+
+    /// The owner is gone.
+    void abandon()
+    {
+        core_.on_closed();
+        parts_.owner = nullptr;
+        closed_ = nullptr;
+        operations_.abandon();
+        release_snapshots();
+        end_services(asio::error::operation_aborted);
+        linger_.cancel();
+        peers_.stop();
+        parts_.log.reset();
+    }
+
+private:
+    friend base;
+
+    /// The time that a stopped member's last messages get.
+    static constexpr std::chrono::milliseconds linger_time{50};
+
+    // -- effects
+
+    bool step()
+    {
+        if (!core_.has_opened())
+            return false;
+        auto const now = parts_.now();
+        if (core_.takes_part()) {
+            exchange_->expire(now);
+            admin_->step(now);
+        }
+        auto const& todo = core_.step(now, parts_.disk_is_full());
+        bool const was_running = core_.takes_part();
+        send(todo);
+        write(todo);
+        if (todo.members_changed)
+            follow_members();
+        if (todo.fetch != 0)
+            exchange_->fetch(todo.fetch_from, todo.fetch);
+        operations_.complete(todo, now);
+        for (auto const& [at, member] : todo.differences)
+            parts_.owner->differs(at,
+                                  "member " + std::to_string(member) +
+                                      " came to another result; do both have the same program?");
+        if (todo.failed)
+            stop(*todo.failed);
+        if (todo.closes)
+            begin_closing();
+        deliver(todo);
+        if (core_.takes_part())
+            this->run_at(timer_time(parts_.world, core_.deadline()));
+        return was_running && !core_.takes_part(); // An effect has failed.
+    }
+
+    void send(group_effects const& todo)
+    {
+        for (auto const& m : todo.control)
+            peers_.send(m.to, 0, m.bytes);
+        for (auto const& m : todo.consensus)
+            sender_.send(m);
+        if (todo.broadcast)
+            for (auto const& peer : peers_.status())
+                sender_.send({peer.peer, *todo.broadcast});
+    }
+
+    void write(group_effects const& todo)
+    {
+        if (todo.trim != 0)
+            parts_.log->trim(todo.trim);
+        if (!todo.records.empty()) {
+            records_.assign(todo.records.begin(), todo.records.end());
+            error_code ec;
+            parts_.log->append(records_, ec);
+            if (ec)
+                core_.on_written(ec, 0, 0, parts_.now());
+        }
+        if (todo.saves_forms)
+            parts_.forms->write();
+        if (todo.reading)
+            peers_.set_reading(*todo.reading);
+    }
+
+    void follow_members()
+    {
+        peers_.set_identity(core_.identity() != 0 ? core_.identity() : parts_.options.joins);
+        connect_members(peers_, core_.consensus().members(), parts_.options);
+        clients_->members_changed();
+    }
+
+    /// Calls the program, which may close or destroy this member.
+    void deliver(group_effects const& todo)
+    {
+        if (auto const ec = parts_.owner->decided(todo.decided))
+            core_.fail({ec});
+        if (todo.overdue_reads != 0 && parts_.owner)
+            parts_.owner->confirmed(todo.overdue_reads, errc::unavailable);
+        if (todo.confirmed_reads != 0 && core_.takes_part() &&
+            parts_.owner->confirmed(todo.confirmed_reads, {}))
+            core_.on_reads_done(todo.confirmed_reads);
+    }
+
+    // -- the end
+
+    void stop(group_effects::failure const& f)
+    {
+        end_services(f.ec);
+        if (f.lingers) {
+            linger_.expires_after(linger_time);
+            linger_.async_wait(asio::bind_executor(
+                this->executor_, [peers = parts_.peers](error_code) { peers->stop(); }));
+        } else {
+            peers_.stop();
+        }
+        this->call_last([this, f] { parts_.owner->stopped(f.ec, f.detail); });
+    }
+
+    void end_services(error_code why)
+    {
+        this->cancel_alarm();
+        parts_.forms->stop();
+        if (exchange_)
+            exchange_->stop_fetching();
+        operations_.end(why);
+    }
+
+    void begin_closing()
+    {
+        end_services(errc::closed);
+        linger_.cancel();
+        if (core_.life().failure())
+            close_log(); // The connections have ended with the failure.
+        else
+            peers_.close();
+    }
+    void peers_closed() override { close_log(); }
+
+    void close_log()
+    {
+        BOOST_ASSERT(!core_.takes_part()); // It would write to a closed log.
+        // Nothing may be written in the directory once its lock is gone.
+        parts_.forms->when_idle(this->on_loop([this] {
+            parts_.log->close(this->on_loop([this](error_code ec) {
+                core_.on_closed();
+                release_snapshots();
+                std::exchange(closed_, nullptr)(ec);
+            }));
+        }));
+    }
+
+    /// Their directory has its own lock.
+    void release_snapshots()
+    {
+        exchange_ = nullptr;
+        store_ = nullptr;
+    }
+
+    // -- snapshots in transfer
+
+    void begin_exchanging()
+    {
+        typename snapshot_exchange<World>::calls c;
+        c.send = this->on_loop([this](member_id to, std::vector<std::byte> const& message) {
+            peers_.send(to, group_message::bulk_channel, message);
+        });
+        c.fetched = this->on_loop([this](std::shared_ptr<durable_image> const& image) {
+            if (auto const at = core_.on_fetched(image ? bytes(image->resume) : bytes()))
+                parts_.owner->install(std::move(*image), at);
+            run_later();
+        });
+        c.wanted = this->on_loop([this](group_message::snapshot_ask const& a) {
+            if (core_.takes_part() && core_.consensus().point().index >= a.reaching)
+                parts_.owner->save(a.may_be_ahead);
+        });
+        auto const patience = (std::max)(10 * parts_.options.consensus.election_timeout,
+                                         std::chrono::nanoseconds(std::chrono::seconds(1)));
+        exchange_ = std::make_shared<snapshot_exchange<World>>(parts_.world, store_, parts_.codec,
+                                                               trials_, patience, std::move(c));
+    }
+
+    // -- inputs
+
+    void written(error_code ec, position first, std::size_t count) override
+    {
+        core_.on_written(ec, first, count, parts_.now());
+        run();
+    }
+
+    void message_received(member_id from, bytes all) override
+    {
+        if (all.empty())
+            return;
+        auto const self = this->shared_from_this(); // A query may destroy the owner.
+        auto const what = static_cast<kind>(all.front());
+        if (!core_.receive(from, what, all.subspan(1), parts_.now()))
+            route(from, what, all.subspan(1));
+    }
+
+    void route(member_id from, kind what, bytes body)
+    {
+        if (what == kind::snapshot_ask) {
+            if (auto a = group_message::decode_ask(body)) {
+                a->reaching = (std::max)(a->reaching, core_.snapshots().lowest_to_send());
+                exchange_->give(from, *a);
+            }
+        } else if (what == kind::snapshot_part) {
+            if (auto const p = group_message::decode_part(body))
+                exchange_->take(from, *p);
+        } else if (what == kind::checked_part) {
+            if (auto const p = group_message::decode_checked_part(body))
+                exchange_->take(from, *p);
+        } else if (what == kind::admin_request) {
+            admin_->received(from, false, body, parts_.now());
+        } else if (client_message::is_from_client(what)) {
+            clients_->received(from, what, body);
+        }
+    }
+
+    bool serves_clients() const override { return true; }
+    void request_received(member_id from, peer_rights rights, bytes all) override
+    {
+        if (all.empty() || !core_.takes_part())
+            return;
+        auto const what = static_cast<kind>(all.front());
+        if (what == kind::admin_request)
+            admin_->received(from, rights == peer_rights::client, all.subspan(1), parts_.now());
+        else if (client_message::is_from_client(what))
+            message_received(from, all);
+    }
+    void messages_end() override { run(); }
+
+    void peer_connected(member_id who, std::uint64_t /*boot*/) override
+    {
+        sender_.forget(who);
+        core_.on_connected(who, parts_.now());
+        run_later();
+    }
+    void peer_disconnected(member_id who) override
+    {
+        sender_.forget(who);
+        core_.on_disconnected(who);
+        clients_->disconnected(who);
+    }
+    void peer_unreachable(member_id who) override
+    {
+        core_.on_unreachable(who, parts_.now());
+        run_later();
+    }
+    void peer_written(member_id who) override { clients_->written(who); }
+
+    member_parts<World> parts_;
+    group_core& core_ = parts_.core;
+    peer_engine& peers_ = *parts_.peers;
+    member_sender sender_{peers_};
+    std::vector<bytes> records_; ///< Keeps its memory from one write to the next.
+    group_operations<World> operations_{parts_, [this] { run_later(); }};
+
+    std::shared_ptr<snapshot_trials> trials_;
+    std::shared_ptr<exchanged_snapshots<World>> store_;
+    std::shared_ptr<snapshot_exchange<World>> exchange_; ///< From listen() until the close.
+    std::shared_ptr<admin_service> admin_;
+    std::shared_ptr<client_service<World>> clients_;
+
+    typename World::timer linger_; ///< No alarm, because it also acts when it is cancelled.
+    command_log::done_function closed_;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,73 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_PARTS_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_PARTS_HPP
+
+#include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/durable_log.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/replicated/group/detail/forms_file.hpp>
+#include <perdure/replicated/group/detail/group_core.hpp>
+#include <perdure/replicated/group/detail/group_replay.hpp>
+#include <perdure/replicated/group/detail/link_share.hpp>
+#include <perdure/replicated/group/detail/member_forms.hpp>
+#include <perdure/replicated/group/options.hpp>
+#include <perdure/replicated/link/detail/peer_engine.hpp>
+#include <perdure/wal/basic_wal.hpp>
+
+#include <memory>
+#include <utility>
+
+namespace perdure::detail {
+
+/// The options of the log on a member's disk.
+inline wal_options member_log_options(replicated_options const& o)
+{
+    auto result = o.storage.log;
+    result.directory = state_directory(o.directory).log();
+    // Salvage reports which records are lost, and the member fetches them from the others.
+    result.mode = recovery_mode::salvage;
+    result.verify_everything = true;
+    // After a snapshot the log may be written anew in one group.
+    result.waiting_bytes_max = wal_format::record_bytes_limit;
+    // Other members may accept longer commands than this one.
+    result.record_bytes_max = wal_format::record_bytes_limit;
+    return result;
+}
+
+/// The objects that a member's group_runner shares with its group_log and its group_operations.
+template <class World>
+struct member_parts {
+    member_parts(World w, replicated_options o, durable_codec c, peer_listener& listener)
+        : world(std::move(w)),
+          options(std::move(o)),
+          codec(std::move(c)),
+          log(std::make_unique<durable_log_of<basic_wal<World>>>(world,
+                                                                 member_log_options(options))),
+          peers(make_group_peers(world, options, listener)),
+          forms(std::make_shared<forms_file<World>>(
+              world, options.directory, member_forms(options.self, forms_in(codec.types))))
+    {
+    }
+
+    /// Leases must expire while the machine is suspended.
+    time_point now() const { return world.now_with_suspend(); }
+    bool disk_is_full() const { return log && log->is_full(); }
+
+    World world;
+    replicated_options options;
+    durable_codec codec;
+    std::unique_ptr<durable_log> log; ///< Null once the owner is gone.
+    std::shared_ptr<peer_engine> peers;
+    std::shared_ptr<forms_file<World>> forms;
+    group_core core{options, forms->forms, world.entropy()};
+    group_replay replay{core.recovering_replica()};
+    log_owner* owner = nullptr; ///< From the replay on, and null again once it is gone.
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,249 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_PENDING_CHANGES_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_PENDING_CHANGES_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/detail/change_request.hpp>
+#include <perdure/replicated/group/detail/group_effects.hpp>
+#include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/time.hpp>
+#include <perdure/world/detail/explained.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* An operator's requests to change the configuration or the leader, each until it has an outcome.
+ *
+ * A request begins with a read barrier, so that it is never judged by an outdated configuration.
+ * Only the leader can carry it out, so other members forward it there again and again.
+ */
+class pending_changes {
+public:
+    pending_changes(replica& r, member_id self, std::chrono::nanoseconds retry_interval)
+        : replica_(r), self_(self), retry_interval_(retry_interval)
+    {
+    }
+
+    bool empty() const { return all_.empty(); }
+
+    /// @returns the number of its change_result.
+    std::uint64_t add(change_request request, time_point now, time_point deadline)
+    {
+        all_.push_back({.forwarded = {++last_number_, std::move(request)},
+                        .barrier = replica_.read(),
+                        .began = now,
+                        .deadline = deadline});
+        return last_number_;
+    }
+
+    /// The replica has confirmed the reads up to this ticket.
+    /// @returns whether a request waited for that.
+    bool on_reads_confirmed(std::uint64_t ticket)
+    {
+        auto const before = std::exchange(confirmed_, ticket);
+        return std::ranges::any_of(
+            all_, [&](pending const& p) { return p.barrier > before && p.barrier <= ticket; });
+    }
+
+    void step(time_point now, group_effects& out)
+    {
+        for (auto p = all_.begin(); p != all_.end();) {
+            auto const outcome = advance(*p, now, out);
+            if (outcome)
+                out.changes.push_back({p->forwarded.number, *outcome});
+            p = outcome ? all_.erase(p) : p + 1;
+        }
+    }
+
+    /// Starts the change, if this member leads. @returns false if the change is impossible.
+    bool propose(change_request const& c, time_point now)
+    {
+        if (is_outdated(c))
+            return true; // Its sender notices that.
+        auto const* const m = replica_.members().find(c.who);
+        switch (c.what) {
+        case change_request::kind::add:
+            return awaits_vote(c) || is_in_effect(c, now) ||
+                   replica_.add(c.who, c.address, now, c.role) != change_outcome::refused;
+        case change_request::kind::remove:
+            return is_in_effect(c, now) || replica_.remove(c.who, now) != change_outcome::refused;
+        case change_request::kind::hand_over:
+            if (m && m->role == member_role::voter)
+                replica_.hand_over(c.who, now);
+            return m && m->role == member_role::voter;
+        }
+        return true;
+    }
+
+    /// The leader has refused this request as impossible.
+    void on_refused(std::uint64_t number, group_effects& out)
+    {
+        auto const p = std::ranges::find_if(
+            all_, [number](pending const& one) { return one.forwarded.number == number; });
+        if (p == all_.end())
+            return;
+        out.changes.push_back({number, refusal_of(p->forwarded.request)});
+        all_.erase(p);
+    }
+
+    /// The outcome of all requests stays unknown.
+    void end_all(group_effects& out)
+    {
+        for (auto const& p : std::exchange(all_, {}))
+            out.changes.push_back({p.forwarded.number, errc::timed_out});
+    }
+
+private:
+    struct pending {
+        group_message::forwarded_change forwarded{};
+        std::uint64_t barrier = 0; ///< The ticket of its read.
+        time_point began{}, deadline{}, next_try{};
+        bool is_sent = false; ///< The leader may have begun it.
+        /// The configuration has shown it. A repetition could now undo a later change.
+        bool has_begun = false;
+    };
+
+    bool is_outdated(change_request const& c) const
+    {
+        return c.based_on != 0 && c.based_on != replica_.members().index;
+    }
+
+    /// Whether the member is added as asked, and gets its vote when it has caught up.
+    bool awaits_vote(change_request const& c) const
+    {
+        auto const* const m = replica_.members().find(c.who);
+        return c.what == change_request::kind::add && c.role == member_role::voter && m &&
+               m->role == member_role::joining && m->address == c.address;
+    }
+
+    bool is_in_effect(change_request const& c, time_point now) const
+    {
+        auto const* const m = replica_.members().find(c.who);
+        switch (c.what) {
+        case change_request::kind::add:
+            return m && m->role == c.role && m->address == c.address;
+        case change_request::kind::remove:
+            return !m;
+        case change_request::kind::hand_over:
+            return replica_.leader(now) == c.who;
+        }
+        return true;
+    }
+
+    /// @returns the outcome, if the request has one by now.
+    std::optional<error_code> advance(pending& p, time_point now, group_effects& out)
+    {
+        auto const& request = p.forwarded.request;
+        bool const is_late = now >= p.deadline;
+        bool const is_current = p.barrier <= confirmed_;
+        if (is_current && is_in_effect(request, now)) {
+            p.has_begun = request.what != change_request::kind::hand_over;
+            if (request.what == change_request::kind::hand_over ||
+                (is_stored_by_quorum() && (is_late || others_know_members(now))))
+                return error_code();
+            return is_late ? std::optional<error_code>(errc::timed_out) : std::nullopt;
+        }
+        if (is_late || (is_current && is_outdated(request)))
+            return errc::timed_out;
+        if (is_current && awaits_vote(request)) {
+            p.has_begun = true;
+            return std::nullopt;
+        }
+        if (p.has_begun)
+            return explained(errc::timed_out, "member " + std::to_string(request.who) +
+                                                  ", which a later request has changed again");
+        auto const leader = replica_.leader(now);
+        if (!is_current || leader == 0 || now < p.next_try)
+            return std::nullopt;
+        if (auto const* const holder = holder_of_address(request); holder && !p.is_sent) {
+            auto const* const r = replica_.others().find(holder->id);
+            if (!r || r->asked >= p.began)
+                return explained(asio::error::invalid_argument,
+                                 "the address " + request.address + ", at which member " +
+                                     std::to_string(holder->id) +
+                                     " answers; give each member its own");
+            if (now < p.began + retry_interval_)
+                return std::nullopt; // It is too early to conclude that the holder is gone.
+        }
+        p.next_try = now + retry_interval_;
+        p.is_sent = true;
+        if (leader != self_)
+            out.control.push_back({leader, group_message::encode(p.forwarded)});
+        else if (!propose(request, now))
+            return refusal_of(request);
+        return std::nullopt;
+    }
+
+    /// The member that has the address which a new one shall get; null if there is none.
+    configured_member const* holder_of_address(change_request const& c) const
+    {
+        auto const& all = replica_.members();
+        if (c.address.empty() || c.address.ends_with(":0") || all.find(c.who))
+            return nullptr;
+        auto const holder = std::ranges::find(all.members, c.address, &configured_member::address);
+        return holder == all.members.end() ? nullptr : &*holder;
+    }
+
+    /// The error for a request that the leader has refused.
+    error_code refusal_of(change_request const& c) const
+    {
+        auto text = "member " + std::to_string(c.who);
+        auto const* const m = replica_.members().find(c.who);
+        if (c.what == change_request::kind::hand_over)
+            text += m ? ", which has no vote; hand over to a voter"
+                      : ", which is not in the group; hand over to a voter";
+        else if (c.what == change_request::kind::remove || c.role != member_role::voter)
+            text += ", without whose vote the group would have no quorum; add a voter first";
+        else
+            text += ", whose vote consensus.sizes does not allow; add it as an observer";
+        return explained(asio::error::invalid_argument, std::move(text));
+    }
+
+    /* Voters that do not know that a change is chosen still need a quorum of the earlier members.
+     * The operator may switch one of those off as soon as the call succeeds. So a quorum of the new
+     * voters must know it, also after a power cut.
+     */
+    bool is_stored_by_quorum() const
+    {
+        auto const& all = replica_.members();
+        if (all.index == 0 || !replica_.has_stored_members())
+            return false;
+        return is_quorum(all, [&](member_id id) {
+            auto const* const r = replica_.others().find(id);
+            return r ? pulse::counts(*r, all) && r->stored >= all.index
+                     : all.find(id, replica_.log().disk()) != nullptr;
+        });
+    }
+
+    /// Whether all voters that answer know the change. Then the group can lose any one of them.
+    bool others_know_members(time_point now) const
+    {
+        return std::ranges::all_of(replica_.others().reports(), [&](member_report const& r) {
+            return r.asked < now - retry_interval_ || r.stored >= replica_.members().index ||
+                   !pulse::counts(r, replica_.members());
+        });
+    }
+
+    replica& replica_;
+    member_id self_;
+    std::chrono::nanoseconds retry_interval_;
+    std::vector<pending> all_;
+    std::uint64_t last_number_ = 0;
+    std::uint64_t confirmed_ = 0; ///< The ticket of the last read that is done.
+};
+
+} // namespace perdure::detail
+
+#endif

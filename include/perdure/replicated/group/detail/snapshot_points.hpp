@@ -1,0 +1,106 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_SNAPSHOT_POINTS_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_SNAPSHOT_POINTS_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/recoverable.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/consensus/log_point.hpp>
+#include <perdure/replicated/consensus/replica.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <deque>
+#include <span>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* The log positions of a member's snapshots, both its own and fetched ones. It decides from which
+ * one the replica's log continues.
+ *
+ * Invariants:
+ * 1. The newest snapshot only advances, and is never ahead of the state.
+ * 2. The log continues from a snapshot that is safe.
+ */
+class snapshot_points {
+public:
+    explicit snapshot_points(replica& r) : replica_(r) {}
+
+    /// The state was loaded, or has no snapshot, as of the replica's point.
+    void on_loaded() { newest_ = replica_.point(); }
+    /// The last entry of the newest snapshot that is safe here.
+    log_index newest() const noexcept { return newest_.index; }
+    /// The last entry of the snapshot that was begun last.
+    log_index saving() const noexcept { return saving_.index; }
+
+    /// @returns the bytes that the snapshot must carry.
+    std::vector<std::byte> begin_saving()
+    {
+        saving_ = replica_.point();
+        BOOST_ASSERT(saving_.index >= newest_.index);
+        return encode(saving_);
+    }
+
+    /// @param kept  the last entries of the snapshots that the store keeps
+    /// @returns broken_invariant if the log does not continue from the new snapshot.
+    error_code on_saved(std::span<log_index const> kept)
+    {
+        if (saving_.index < newest_.index)
+            return {}; // A newer one was fetched meanwhile.
+        older_.push_back(std::exchange(newest_, saving_));
+        // If the new snapshot rots, other voters have its entries. A lone member keeps them itself.
+        bool const is_alone = replica_.members().voters().size() <= 1;
+        auto const needed = first_needed(newest_.index, older_.back().index, kept,
+                                         {replica_.log().snapshot(), replica_.point().index});
+        if (!needed)
+            return PERDURE_BROKEN_INVARIANT;
+        while (older_.size() > 1 && older_[1].index <= *needed)
+            older_.pop_front();
+        if (!is_alone)
+            replica_.snapshot_taken(newest_);
+        else if (older_.front().index <= *needed)
+            replica_.snapshot_taken(older_.front());
+        BOOST_ASSERT(replica_.log().snapshot() <= newest_.index);
+        return {};
+    }
+
+    /// A fetched snapshot is on disk, so the log may continue from it.
+    /// @param resume  see begin_saving(); empty if the fetch has failed
+    /// @returns its last entry if it must replace the state, else 0.
+    log_index on_fetched(std::span<std::byte const> resume)
+    {
+        error_code ec;
+        auto const point = decode_log_point(resume, ec);
+        if (ec || point.index == 0) {
+            replica_.fetch_failed();
+            return 0;
+        }
+        if (!replica_.install(point))
+            return 0;
+        BOOST_ASSERT(point.index > newest_.index && replica_.log().snapshot() == point.index);
+        newest_ = point;
+        return point.index;
+    }
+
+    /// The entry that a snapshot for another member must reach. One from before a forced restart
+    /// names another group, and is of no use: see lone_member.
+    log_index lowest_to_send() const
+    {
+        return newest_.members.group != replica_.members().group ? newest_.index + 1 : 0;
+    }
+
+private:
+    replica& replica_;
+    log_point newest_{};
+    std::deque<log_point>
+        older_; ///< Earlier snapshots of this process that the store may still have.
+    log_point saving_{};
+};
+
+} // namespace perdure::detail
+
+#endif

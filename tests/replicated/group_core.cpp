@@ -1,0 +1,286 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// The decisions of a member, without a World.
+
+#include "support/catch.hpp"
+#include <perdure/replicated/group/detail/group_core.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+using namespace perdure;
+using namespace std::chrono_literals;
+using detail::change_request;
+
+namespace {
+
+constexpr std::chrono::milliseconds election_timeout{100};
+constexpr std::chrono::seconds patience{2};
+
+replicated_options options_of(member_id self)
+{
+    replicated_options o;
+    o.directory = "member";
+    o.self = self;
+    o.members = {{1, "one:1"}, {2, "two:1"}, {3, "three:1"}};
+    o.consensus.election_timeout = election_timeout;
+    o.patience = patience;
+    o = detail::checked(std::move(o));
+    o.consensus.bytes_waiting_max = 10'000;
+    return o;
+}
+
+/// A core, and all that its effects have done.
+struct member {
+    explicit member(member_id self) : options(options_of(self)), forms(self, {}) {}
+
+    replicated_options options;
+    detail::member_forms forms;
+    detail::group_core core{options, forms, 1000 * std::uint64_t{options.self}};
+
+    bool is_cut_off = false, disk_stalls = false, disk_is_full = false;
+    position written = 0, appended = 0;
+    std::size_t messages_sent = 0;
+    bool reads_messages = true, has_closed = false;
+    std::vector<error_code> commands; ///< The outcomes of its own.
+    std::map<std::uint64_t, error_code> changes;
+    std::uint64_t confirmed_reads = 0, overdue_reads = 0;
+    std::optional<detail::group_effects::failure> failed;
+};
+
+/// Three members with a leader. Messages and writes take one millisecond.
+class group {
+public:
+    group()
+    {
+        for (member_id id = 1; id <= 3; ++id) {
+            auto& core = members_.emplace_back(id).core;
+            core.on_recovered(now, false);
+            core.on_listening();
+        }
+        for (auto& m : members_)
+            for (auto const& peer : members_)
+                if (&peer != &m)
+                    m.core.on_connected(peer.options.self, now);
+        run(1s);
+        REQUIRE(at(1).core.consensus().leader(now) != 0);
+    }
+
+    member& at(member_id id) { return members_.at(id - 1); }
+    member& leader() { return at(at(1).core.consensus().leader(now)); }
+    member& follower() { return at(leader().options.self % 3 + 1); }
+
+    error_code propose(member& m, std::size_t size = 10)
+    {
+        error_code ec;
+        m.core.propose(std::vector<std::byte>(size), now, ec);
+        return ec;
+    }
+
+    void run(std::chrono::nanoseconds time)
+    {
+        for (auto const end = now + time; now < end; now += 1ms) {
+            for (auto const& [from, to, bytes] : std::exchange(network_, {}))
+                if (to <= members_.size() && !at(to).is_cut_off && at(to).reads_messages)
+                    at(to).core.receive(from, static_cast<detail::group_message::kind>(bytes[0]),
+                                        std::span(bytes).subspan(1), now);
+            for (auto& m : members_)
+                step(m);
+        }
+    }
+
+    time_point now{1h};
+
+private:
+    struct packet {
+        member_id from, to;
+        std::vector<std::byte> bytes;
+    };
+
+    void send(member& from, member_id to, std::vector<std::byte> bytes)
+    {
+        ++from.messages_sent;
+        if (!from.is_cut_off)
+            network_.push_back({from.options.self, to, std::move(bytes)});
+    }
+
+    void step(member& m)
+    {
+        if (!m.disk_stalls && m.written != m.appended) {
+            m.core.on_written({}, m.written + 1, static_cast<std::size_t>(m.appended - m.written),
+                              now);
+            m.written = m.appended;
+        }
+        auto const& todo = m.core.step(now, m.disk_is_full);
+        for (auto const& c : todo.control)
+            send(m, c.to, c.bytes);
+        for (auto const& c : todo.consensus) {
+            auto bytes = detail::group_message::begin(detail::group_message::kind::consensus);
+            encode_message(c.message, bytes);
+            send(m, c.to, std::move(bytes));
+        }
+        m.appended += todo.records.size();
+        m.reads_messages = todo.reading.value_or(m.reads_messages);
+        for (auto const& [number, ec] : todo.changes)
+            CHECK(m.changes.emplace(number, ec).second);
+        for (auto const& d : todo.decided)
+            if (d.awaited)
+                m.commands.push_back(d.ec);
+        m.overdue_reads = (std::max)(m.overdue_reads, todo.overdue_reads);
+        m.confirmed_reads = (std::max)(m.confirmed_reads, todo.confirmed_reads);
+        m.core.on_reads_done(todo.confirmed_reads);
+        if (todo.failed)
+            CHECK(!std::exchange(m.failed, todo.failed));
+        if (todo.closes)
+            CHECK(!std::exchange(m.has_closed, true));
+    }
+
+    std::deque<member> members_;
+    std::vector<packet> network_;
+};
+
+using outcomes = std::vector<error_code>;
+
+} // namespace
+
+TEST_CASE("group core: a command commits only on the disks of a quorum", "[replicated][core]")
+{
+    group g;
+    auto& caller = g.follower();
+    for (member_id id = 1; id <= 3; ++id)
+        g.at(id).disk_stalls = &g.at(id) != &g.leader();
+    REQUIRE(!g.propose(caller));
+    g.run(50ms);
+    CHECK(caller.commands.empty());
+    caller.disk_stalls = false;
+    g.run(10ms);
+    CHECK(caller.commands == outcomes{error_code()});
+}
+
+TEST_CASE("group core: requests end at their deadlines", "[replicated][core]")
+{
+    group g;
+    auto& caller = g.follower();
+    auto const confirmed = caller.core.read(g.now);
+    g.run(10ms);
+    CHECK(caller.confirmed_reads >= confirmed);
+
+    caller.is_cut_off = true;
+    REQUIRE(!g.propose(caller)); // It is sent, so its outcome is unknown.
+    g.run(1s);
+    REQUIRE(!g.propose(caller)); // No leader is known any more.
+    auto const overdue = caller.core.read(g.now);
+    auto const change = caller.core.change({.what = change_request::kind::remove, .who = 3}, g.now);
+    g.run(patience - 1ms);
+    CHECK(caller.commands == outcomes{errc::timed_out});
+    CHECK(caller.overdue_reads == 0);
+    CHECK(caller.core.deadline() <= g.now + 1ms);
+    g.run(2ms);
+    CHECK(caller.commands == outcomes{errc::timed_out, errc::unavailable});
+    CHECK(caller.overdue_reads == overdue);
+    CHECK(caller.changes.at(change) == errc::timed_out);
+}
+
+TEST_CASE("group core: records that pile up stop the reading of messages", "[replicated][core]")
+{
+    group g;
+    auto& slow = g.follower();
+    auto const send_bytes = [&](std::size_t thousands) {
+        for (; thousands != 0; --thousands) {
+            REQUIRE(!g.propose(g.leader(), 1000));
+            g.run(1ms);
+        }
+        g.run(10ms);
+    };
+    slow.disk_stalls = true;
+    SECTION("a full disk, as soon as the limit is reached")
+    {
+        slow.disk_is_full = true;
+        send_bytes(5);
+        CHECK(slow.reads_messages);
+        send_bytes(6);
+    }
+    SECTION("a slow disk, only after four election timeouts")
+    {
+        send_bytes(11);
+        CHECK(slow.reads_messages);
+        g.run(4 * election_timeout);
+        send_bytes(1);
+        g.run(2 * election_timeout); // The leader has given up on it, so it fetches the entry.
+    }
+    CHECK(!slow.reads_messages);
+    slow.disk_stalls = slow.disk_is_full = false;
+    g.run(1ms);
+    CHECK(slow.reads_messages);
+}
+
+TEST_CASE("group core: a failed member ends all requests, and then is silent", "[replicated][core]")
+{
+    group g;
+    auto& m = g.follower();
+    REQUIRE(!g.propose(m));
+    auto const change = m.core.change({.what = change_request::kind::remove, .who = 3}, g.now);
+    m.core.on_written(errc::log_failed, 0, 0, g.now);
+    auto const before = std::pair(m.appended, m.messages_sent);
+    g.run(1s);
+    REQUIRE(m.failed);
+    CHECK(m.failed->ec == errc::log_failed);
+    CHECK(m.commands == outcomes{errc::timed_out});
+    CHECK(m.changes.at(change) == errc::timed_out);
+    CHECK(g.propose(m) == errc::log_failed);
+    CHECK(m.core.change_refusal() == errc::log_failed);
+    CHECK(std::pair(m.appended, m.messages_sent) == before);
+
+    CHECK(!m.has_closed);
+    m.core.close(g.now);
+    g.run(5ms);
+    CHECK(m.has_closed);
+}
+
+TEST_CASE("group core: a leader hands over before it closes", "[replicated][core]")
+{
+    group g;
+    auto& leaving = g.leader();
+    auto& staying = g.follower();
+    leaving.core.hurry();
+    CHECK(leaving.core.change_refusal() == errc::closed);
+    leaving.core.close(g.now);
+    g.run(election_timeout / 2);
+    CHECK(leaving.has_closed);
+    auto const next = staying.core.consensus().leader(g.now);
+    CHECK(next != 0);
+    CHECK(next != leaving.options.self);
+}
+
+TEST_CASE("group core: the leader's refusal reaches the member that asked", "[replicated][core]")
+{
+    group g;
+    auto& m = g.follower();
+    auto const change = m.core.change({.what = change_request::kind::hand_over, .who = 9}, g.now);
+    g.run(20ms);
+    CHECK(m.changes.at(change) == asio::error::invalid_argument);
+}
+
+TEST_CASE("group core: a waiting request does not undo a later change", "[replicated][core]")
+{
+    group g;
+    // Member 4 never answers, so this request waits for its vote.
+    auto const add = g.follower().core.change({.who = 4, .address = "four:1"}, g.now);
+    g.run(3 * election_timeout);
+    REQUIRE(g.leader().core.consensus().members().find(4));
+    auto const remove =
+        g.leader().core.change({.what = change_request::kind::remove, .who = 4}, g.now);
+    g.run(patience);
+    CHECK(!g.leader().changes.at(remove));
+    CHECK(g.follower().changes.at(add) == errc::timed_out);
+    CHECK(!g.leader().core.consensus().members().find(4));
+}
