@@ -289,7 +289,7 @@ TEST_CASE("snapshot exchange: a part that is damaged, or of another file, is not
         exchange::calls{note, [](auto const&) { FAIL("the fetch has ended"); }, {}});
     auto const bytes = as_bytes("abc");
     auto const give = [&](std::uint64_t digest, std::uint32_t checksum, std::uint64_t offset) {
-        fetcher->take(2, group::checked_part{digest, checksum, {7, 12, offset, bytes}});
+        fetcher->on_part(2, group::checked_part{digest, checksum, {7, 12, offset, bytes}});
         machines.run_for(100ms);
     };
     fetcher->fetch(2, 1);

@@ -26,7 +26,7 @@
 
 namespace perdure::detail {
 
-/// Brings a replica back to where it was, from the snapshot and the log on this member's disk.
+/// Recovers a replica from the snapshot and the log on this member's disk.
 ///
 /// Invariant: the replica gets no record after one has failed.
 class group_replay {

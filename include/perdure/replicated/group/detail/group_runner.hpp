@@ -295,10 +295,10 @@ private:
             if (core_.takes_part() && core_.consensus().point().index >= a.reaching)
                 parts_.owner->save(a.may_be_ahead);
         });
-        auto const patience = (std::max)(10 * parts_.options.consensus.election_timeout,
-                                         std::chrono::nanoseconds(std::chrono::seconds(1)));
+        auto const timeout = (std::max)(10 * parts_.options.consensus.election_timeout,
+                                        std::chrono::nanoseconds(std::chrono::seconds(1)));
         exchange_ = std::make_shared<snapshot_exchange<World>>(parts_.world, store_, parts_.codec,
-                                                               trials_, patience, std::move(c));
+                                                               trials_, timeout, std::move(c));
     }
 
     // -- inputs
@@ -324,14 +324,14 @@ private:
         if (what == kind::snapshot_ask) {
             if (auto a = group_message::decode_ask(body)) {
                 a->reaching = (std::max)(a->reaching, core_.snapshots().lowest_to_send());
-                exchange_->give(from, *a);
+                exchange_->serve(from, *a);
             }
         } else if (what == kind::snapshot_part) {
             if (auto const p = group_message::decode_part(body))
-                exchange_->take(from, *p);
+                exchange_->on_part(from, *p);
         } else if (what == kind::checked_part) {
             if (auto const p = group_message::decode_checked_part(body))
-                exchange_->take(from, *p);
+                exchange_->on_part(from, *p);
         } else if (what == kind::admin_request) {
             admin_->received(from, false, body, parts_.now());
         } else if (client_message::is_from_client(what)) {

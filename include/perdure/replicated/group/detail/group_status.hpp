@@ -17,7 +17,7 @@
 
 namespace perdure::detail {
 
-/// The reason why a member with an empty disk has no group yet. Empty if a founding is to come.
+/// The reason why a member with an empty disk has no group yet. Empty if it will found one.
 inline std::string why_not_joined(replica const& r, replica_options const& o, time_point now)
 {
     if (o.joins != 0)
@@ -60,11 +60,11 @@ inline std::string why_no_leader(replica const& r, member_id self, std::size_t a
     return "an election is under way";
 }
 
-/// A member's view of its group. `stands_still` is the reason why it is paused, or empty.
+/// A member's view of its group. `why_inactive` is empty if the member takes part.
 inline replicated_status status_of(replica const& r, replica_options const& o, time_point now,
-                                   std::string const& stands_still)
+                                   std::string const& why_inactive)
 {
-    bool const open = stands_still.empty();
+    bool const open = why_inactive.empty();
     auto const& members = r.members();
     replicated_status s;
     s.self = o.self;
@@ -88,11 +88,11 @@ inline replicated_status status_of(replica const& r, replica_options const& o, t
             m.role == member_role::voter)
             one.role = member_role::joining;
         if (m.id != o.self) {
-            auto const* const said = r.others().find(m.id);
-            one.length = said ? said->length : 0;
-            one.reachable = said && said->asked >= now - o.election_timeout;
-            one.differs = said ? said->diverged : 0;
-            if (one.reachable && said->disk != m.disk)
+            auto const* const report = r.others().find(m.id);
+            one.length = report ? report->length : 0;
+            one.reachable = report && report->asked >= now - o.election_timeout;
+            one.differs = report ? report->diverged : 0;
+            if (one.reachable && report->disk != m.disk)
                 one.role = member_role::joining; // The voter was this machine's previous disk.
         }
         lost += m.role == member_role::voter && members.index != 0 && one.role != m.role;
@@ -103,7 +103,7 @@ inline replicated_status status_of(replica const& r, replica_options const& o, t
         s.why_no_leader = why_not_joined(r, o, now);
     if (s.leader == 0 && s.why_no_leader.empty())
         s.why_no_leader =
-            open ? why_no_leader(r, o.self, s.members.size(), reachable, lost) : stands_still;
+            open ? why_no_leader(r, o.self, s.members.size(), reachable, lost) : why_inactive;
     return s;
 }
 

@@ -50,7 +50,7 @@ inline void connect_members(peer_engine& peers, configuration const& known,
 {
     if (known.index == 0)
         return;
-    // A removed member is not called. It may still connect, to learn of its removal.
+    // A removed member is not dialled. It may still connect, to learn of its removal.
     for (auto const& p : peers.status())
         if (!known.find(p.peer))
             peers.put_peer({p.peer, {}});

@@ -27,9 +27,9 @@
 
 namespace perdure::detail {
 
-/* Transfers snapshots between members, from file to file: one that this member fetches, and one that others fetch.
+/* Transfers snapshots between members, from file to file. A member fetches one, and serves one.
  *
- * The receiver asks for one part after the other, and so sets the pace. Used on the loop.
+ * This is Raft's InstallSnapshot, except that the receiver requests each part, and so sets the pace.
  *
  * Invariants:
  * 1. Parts are kept only during a fetch, and begin with the first byte.
@@ -48,15 +48,15 @@ public:
         std::function<void(group_message::snapshot_ask const&)> wanted;
     };
 
-    /// `patience`: how long the other side may be silent.
+    /// @param timeout  the time that the other side may be silent
     snapshot_exchange(World world, std::shared_ptr<store_type> store, durable_codec codec,
-                      std::shared_ptr<snapshot_trials> trials, std::chrono::nanoseconds patience,
+                      std::shared_ptr<snapshot_trials> trials, std::chrono::nanoseconds timeout,
                       calls c)
         : world_(std::move(world)),
           store_(std::move(store)),
           codec_(std::move(codec)),
           trials_(std::move(trials)),
-          patience_(patience),
+          timeout_(timeout),
           calls_(std::move(c))
     {
     }
@@ -64,64 +64,64 @@ public:
     /// Releases a snapshot that nobody fetches any more, and ends a fetch that has timed out.
     void expire(time_point now)
     {
-        BOOST_ASSERT(arriving_ ? fetching() : taken_ == 0);
-        if (now >= hold_until_)
-            held_ = nullptr;
-        if (from_ != 0 && now >= take_until_) {
+        BOOST_ASSERT(incoming_ ? fetching() : received_ == 0);
+        if (now >= release_at_)
+            served_ = nullptr;
+        if (from_ != 0 && now >= fetch_deadline_) {
             stop_fetching();
             calls_.fetched(nullptr);
         }
     }
 
-    // -- the one that is fetched
+    // -- fetching
 
     void fetch(member_id from, log_index reaching)
     {
         stop_fetching();
         from_ = from;
         reaching_ = reaching;
-        ask();
+        request_part();
     }
     bool fetching() const noexcept { return from_ != 0; }
     void stop_fetching()
     {
         from_ = 0;
-        forget_parts();
+        discard_parts();
     }
 
-    void take(member_id from, group_message::checked_part const& p)
+    void on_part(member_id from, group_message::checked_part const& p)
     {
         if (from_ != 0 && from == from_ && crc32c(p.part.bytes) != p.checksum)
-            return ask();
-        take(from, p.part, p.digest);
+            return request_part();
+        on_part(from, p.part, p.digest);
     }
     /// Two files of one index and size can differ, for example in the order of a hash map. `digest`
     /// tells them apart. Releases up to 0.3.0 send none.
-    void take(member_id from, group_message::snapshot_part const& p, std::uint64_t digest = 0)
+    void on_part(member_id from, group_message::snapshot_part const& p, std::uint64_t digest = 0)
     {
         if (from_ == 0 || from != from_)
             return;
-        if (arriving_ && (p.index != index_ || p.size != size_ || digest != digest_))
-            forget_parts(); // The sender has a newer one by now.
-        if (p.offset != taken_)
-            return taken_ == 0 ? ask() : void(); // Else it comes a second time.
-        if (!arriving_)
+        if (incoming_ && (p.index != index_ || p.size != size_ || digest != digest_))
+            discard_parts(); // The sender has a newer one by now.
+        if (p.offset != received_)
+            return received_ == 0 ? request_part() : void(); // Otherwise it is a duplicate.
+        if (!incoming_)
             begin(p);
         digest_ = digest;
-        taken_ += p.bytes.size();
-        take_until_ = (time_point::max)(); // The local disk has no timeout.
-        bool const last = taken_ == size_;
-        arriving_->add(p.bytes, [weak = this->weak_from_this(), last, number = number_] {
-            if (auto const self = weak.lock(); self && !last && self->number_ == number)
-                self->ask();
+        received_ += p.bytes.size();
+        fetch_deadline_ = (time_point::max)(); // The local disk has no timeout.
+        bool const last = received_ == size_;
+        incoming_->add(p.bytes, [weak = this->weak_from_this(), last, attempt = attempt_] {
+            if (auto const self = weak.lock(); self && !last && self->attempt_ == attempt)
+                self->request_part();
         });
         if (last)
-            arriving_->finish();
+            incoming_->finish();
     }
 
-    // -- the one that others fetch
+    // -- serving
 
-    void give(member_id to, group_message::snapshot_ask const& a) { give(to, a, true); }
+    void serve(member_id to, group_message::snapshot_ask const& a) { serve(to, a, true); }
 
     /// A snapshot was stored here. @param whole  see applied_state::whole.
     void stored(log_index index, bool whole)
@@ -129,35 +129,35 @@ public:
         if (whole)
             whole_ = index;
         if (auto const [to, a] = std::exchange(waiting_, {}); to != 0)
-            give(to, a, false);
+            serve(to, a, false);
     }
 
 private:
     using opened = typename store_type::opened;
 
-    /// @param may_wait  for another snapshot, if none will do.
-    void give(member_id to, group_message::snapshot_ask const& a, bool may_wait)
+    /// @param may_wait  If no snapshot is suitable, the request waits for a new one.
+    void serve(member_id to, group_message::snapshot_ask const& a, bool may_wait)
     {
-        hold_until_ = after(world_.now_with_suspend(), patience_);
-        if (!held_ || !will_do(*held_, a))
+        release_at_ = after(world_.now_with_suspend(), timeout_);
+        if (!served_ || !is_suitable(*served_, a))
             return open(to, a, may_wait);
-        auto const offset = a.offset < held_->info().raw_size ? a.offset : 0;
+        auto const offset = a.offset < served_->info().raw_size ? a.offset : 0;
         auto const bytes = std::make_shared<std::vector<std::byte>>(snapshot_part_bytes);
         world_.async_file_job(
-            [store = store_, held = held_, bytes, offset](auto&, error_code& ec) {
-                bytes->resize(store->read_at(*held, offset, *bytes, ec));
+            [store = store_, served = served_, bytes, offset](auto&, error_code& ec) {
+                bytes->resize(store->read_at(*served, offset, *bytes, ec));
                 return crc32c(*bytes);
             },
-            on_loop([to, a, may_wait, offset, bytes,
-                     held = held_](snapshot_exchange& self, error_code ec, std::uint32_t checksum) {
-                auto const& of = held->info();
+            on_loop([to, a, may_wait, offset, bytes, served = served_](
+                        snapshot_exchange& self, error_code ec, std::uint32_t checksum) {
+                auto const& of = served->info();
                 group_message::checked_part const p{
                     of.digest.low, checksum, {of.position, of.raw_size, offset, *bytes}};
                 if (!ec)
                     return self.calls_.send(to, a.wants_check ? encode(p) : encode(p.part));
-                self.held_ = nullptr;
-                if (may_wait)
-                    self.want(to, a); // The file is bad. The state is still here.
+                self.served_ = nullptr;
+                if (may_wait) // The file is damaged, so the state is saved again.
+                    self.wait_for_snapshot(to, a);
             }));
     }
 
@@ -173,45 +173,45 @@ private:
                                    });
     }
 
-    void ask()
+    void request_part()
     {
-        take_until_ = after(world_.now_with_suspend(), patience_);
+        fetch_deadline_ = after(world_.now_with_suspend(), timeout_);
         calls_.send(from_, encode(group_message::snapshot_ask{
-                               .reaching = reaching_, .offset = taken_, .wants_check = true}));
+                               .reaching = reaching_, .offset = received_, .wants_check = true}));
     }
 
     void begin(group_message::snapshot_part const& p)
     {
-        BOOST_ASSERT(!arriving_ && p.offset == 0);
+        BOOST_ASSERT(!incoming_ && p.offset == 0);
         index_ = p.index;
         size_ = p.size;
         auto const image = std::make_shared<durable_image>();
-        arriving_ = store_->take([image, codec = codec_, trials = trials_](byte_source& source) {
+        incoming_ = store_->take([image, codec = codec_, trials = trials_](byte_source& source) {
             auto const bytes = source.rest();
             codec.decode(source, *image);
             trials->loaded(bytes);
         });
-        arriving_->waiting.push(
-            on_loop([image, number = number_](snapshot_exchange& self, error_code ec,
-                                              snapshot_info const&) {
-                if (self.number_ != number)
+        incoming_->waiting.push(
+            on_loop([image, attempt = attempt_](snapshot_exchange& self, error_code ec,
+                                                snapshot_info const&) {
+                if (self.attempt_ != attempt)
                     return;
                 BOOST_ASSERT(self.fetching()); // A fetch ends once.
                 self.stop_fetching();
                 self.calls_.fetched(ec ? nullptr : image);
             }));
-        arriving_->start(p.index, codec_.id(), codec_.version());
+        incoming_->start(p.index, codec_.id(), codec_.version());
     }
 
-    void forget_parts()
+    void discard_parts()
     {
-        ++number_;
-        taken_ = 0;
-        if (arriving_)
-            std::exchange(arriving_, nullptr)->cancel();
+        ++attempt_;
+        received_ = 0;
+        if (incoming_)
+            std::exchange(incoming_, nullptr)->cancel();
     }
 
-    bool will_do(opened const& s, group_message::snapshot_ask const& a) const
+    bool is_suitable(opened const& s, group_message::snapshot_ask const& a) const
     {
         bool const may_be_ahead = codec_.types.snapshots_may_be_ahead;
         return s.info().position >= a.reaching &&
@@ -221,21 +221,21 @@ private:
     void open(member_id to, group_message::snapshot_ask const& a, bool may_wait)
     {
         if (std::exchange(opening_, true))
-            return; // It will ask again.
+            return; // The receiver repeats its request.
         store_->open_newest(on_loop([to, a, may_wait](snapshot_exchange& self, error_code ec,
                                                       std::shared_ptr<opened> const& found) {
             BOOST_ASSERT(self.opening_);
             self.opening_ = false;
-            if (!ec && self.will_do(*found, a)) {
-                self.held_ = found;
-                self.give(to, a, may_wait);
+            if (!ec && self.is_suitable(*found, a)) {
+                self.served_ = found;
+                self.serve(to, a, may_wait);
             } else if (may_wait) {
-                self.want(to, a);
+                self.wait_for_snapshot(to, a);
             }
         }));
     }
 
-    void want(member_id to, group_message::snapshot_ask const& a)
+    void wait_for_snapshot(member_id to, group_message::snapshot_ask const& a)
     {
         waiting_ = {to, a};
         calls_.wanted(a);
@@ -245,25 +245,25 @@ private:
     std::shared_ptr<store_type> store_;
     durable_codec codec_;
     std::shared_ptr<snapshot_trials> trials_;
-    std::chrono::nanoseconds patience_;
+    std::chrono::nanoseconds timeout_;
     calls calls_;
 
     member_id from_ = 0; ///< 0: nothing is fetched.
     log_index reaching_ = 0;
-    log_index index_ = 0;                                     ///< Of the snapshot whose parts come,
-    std::uint64_t size_ = 0;                                  ///< and of all its bytes.
-    std::uint64_t digest_ = 0;                                ///< Of the sender's file.
-    std::uint64_t taken_ = 0;                                 ///< So many came.
-    std::shared_ptr<typename store_type::arriving> arriving_; ///< Null before the first part.
-    std::uint64_t number_ = 0; ///< Results with another number are stale.
-    time_point take_until_{};
+    log_index index_ = 0;        ///< The last entry of the snapshot that arrives.
+    std::uint64_t size_ = 0;     ///< Its size in bytes.
+    std::uint64_t digest_ = 0;   ///< Of the sender's file.
+    std::uint64_t received_ = 0; ///< The bytes that have arrived.
+    std::shared_ptr<typename store_type::arriving> incoming_; ///< Null before the first part.
+    std::uint64_t attempt_ = 0; ///< Results with another number are stale.
+    time_point fetch_deadline_{};
 
-    std::shared_ptr<opened> held_;
+    std::shared_ptr<opened> served_; ///< It stays open while members fetch it.
     bool opening_ = false;
-    log_index whole_ = 0; ///< The last one here that holds no effects of later entries.
+    log_index whole_ = 0; ///< The last stored snapshot without effects of later entries.
     std::pair<member_id, group_message::snapshot_ask>
         waiting_{}; ///< The last request that had to wait; 0: none.
-    time_point hold_until_{};
+    time_point release_at_{};
 };
 
 } // namespace perdure::detail
