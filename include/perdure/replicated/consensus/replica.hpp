@@ -699,9 +699,9 @@ private:
     void broadcast_heartbeat(time_point now)
     {
         last_heartbeat_ = now;
-        detail::heartbeat body{.round = heartbeats_.next_round(),
-                               .sent_at = now,
-                               .unreachable_leader = me().unreachable_leader()};
+        detail::heartbeat_request body{.round = heartbeats_.next_round(),
+                                       .sent_at = now,
+                                       .unreachable_leader = me().unreachable_leader()};
         if (role_.leading() && !role_.handed_over() && options_.read_lease.count() != 0) {
             body.lease = detail::lease_with_drift(options_);
             election_.lease(role_.attempt(), now + body.lease);
@@ -715,7 +715,7 @@ private:
 
     void on_heartbeat(message const& m, time_point now)
     {
-        auto const request = detail::heartbeat::of(m);
+        auto const request = detail::heartbeat_request::of(m);
         if (request.lease.count() > 0 && m.attempt >= log_.promised())
             election_.lease(m.attempt, now + request.lease);
         heartbeats_.misses(m.from, request.unreachable_leader);

@@ -24,7 +24,7 @@
 namespace perdure::detail {
 
 /// message_kind::ask. Every member sends it to every other one.
-struct heartbeat {
+struct heartbeat_request {
     std::uint64_t round = 0; ///< Never reused, so it identifies the responses.
     time_point sent_at{};    ///< By the sender's clock.
     /// For this long, the receiver must promise only to the sender.
@@ -32,7 +32,7 @@ struct heartbeat {
     ballot unreachable_leader{};   ///< The leader, if the sender cannot connect to it.
     bool has_damaged_tail = false; ///< The sender takes no part yet; see tail_recovery.
 
-    static heartbeat of(message const& m)
+    static heartbeat_request of(message const& m)
     {
         return {.round = m.round,
                 .sent_at = time_point(std::chrono::nanoseconds(m.asked)),

@@ -52,7 +52,7 @@ public:
         if ((!is_heartbeat && m.kind != message_kind::answer) ||
             (m.group != 0 && m.group != members_.group))
             return;
-        bool const waits_too = is_heartbeat && heartbeat::of(m).has_damaged_tail;
+        bool const waits_too = is_heartbeat && heartbeat_request::of(m).has_damaged_tail;
         is_intact_[m.from] = !waits_too && members_.find(m.from, m.disk) != nullptr;
         highest_ = (std::max)(highest_, m.attempt);
         if (silent_voters().empty())

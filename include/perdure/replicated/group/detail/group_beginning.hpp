@@ -84,7 +84,7 @@ public:
         if (!tail_ || now < next_heartbeat_)
             return std::nullopt;
         next_heartbeat_ = now + options_.consensus.election_timeout / 4;
-        return detail::heartbeat{.sent_at = now, .has_damaged_tail = true}.into(
+        return detail::heartbeat_request{.sent_at = now, .has_damaged_tail = true}.into(
             {.kind = message_kind::ask,
              .from = options_.self,
              .disk = replica_.log().disk(),
