@@ -4,24 +4,23 @@
 /* A replicated state on three processes of this machine, each with its log on disk; commands carry 256 bytes.
  *
  *   many commands:  1 024 under way in the leader's process, beside `durable` alone with as many
- *   one command:    one at a time, the median; floor: two syncs of as many bytes and two messages to and fro on loopback
+ *   one command:    one at a time, the median
  *   reads:          confirmed by a majority, 64 under way
  *   digests:        what three members spend on comparing a command's result, as a share of the time that it takes with 1 024 under way
- *   over the network:  clients with a connection each, which wait for every answer; floor: see bare_group, and for reads a server that
- *                   answers at once; beside etcd with its own benchmark client, where PERDURE_ETCD names benchmarks/etcd.sh. Medians of
- *                   three turns
+ *   over the network:  clients with a connection each, which wait for every answer; beside etcd with its own benchmark
+ *                   client, where PERDURE_ETCD names benchmarks/etcd.sh. The floor of reads is a server that answers at once. Medians
+ *                   of three turns
  *   the leader is killed, or frozen with SIGSTOP:  the longest time in which no write of another member's 16 clients ends; election
  *                   timeout 100 ms
  *
- * All three share this machine's processors and disk, which three machines would not.
+ * All three share this machine's processors and disk, which three machines would not. replicated/compare.py compares commands with
+ * embedded libraries and with their floor.
  *
  *     benchmark_replicated [--smoke]
  *     benchmark_replicated --kills 1000    only the last: so many kills, and a tenth as many freezes
  */
 
-#include "replicated/bare_group.hpp"
 #include "support/measure.hpp"
-#include "wal/setup.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/result_comparison.hpp>
@@ -370,35 +369,6 @@ double durable_alone(std::string const& directory, std::size_t count)
     return rate;
 }
 
-/// Microseconds for a message to another process and back.
-double round_trip(benchmark::settings const& s)
-{
-    asio::io_context io;
-    tcp::acceptor acceptor(io, {asio::ip::address_v4::loopback(), 0});
-    pid_t const child = fork();
-    tcp::socket socket(io);
-    std::array<char, 256> message{};
-    if (child == 0) {
-        socket.connect(acceptor.local_endpoint());
-        socket.set_option(tcp::no_delay(true));
-        boost::system::error_code ec;
-        while (asio::read(socket, asio::buffer(message), ec) != 0)
-            asio::write(socket, asio::buffer(message), ec);
-        std::_Exit(0);
-    }
-    acceptor.accept(socket);
-    socket.set_option(tcp::no_delay(true));
-    auto const us = benchmark::median_of(s, [&] {
-        auto const from = steady::now();
-        asio::write(socket, asio::buffer(message));
-        asio::read(socket, asio::buffer(message));
-        return 1e6 * seconds_since(from);
-    });
-    socket.close();
-    ::waitpid(child, nullptr, 0);
-    return us;
-}
-
 /// Nanoseconds that a member spends on a command to compare its result with those of two others.
 double comparing(benchmark::settings const& s)
 {
@@ -417,10 +387,8 @@ double comparing(benchmark::settings const& s)
     });
 }
 
-/// `floor_of_one`: microseconds that one command takes at least.
 void measure_throughput(asio::io_context& io, machines& all, group& here,
-                        benchmark::settings const& s, std::string const& directory,
-                        double floor_of_one, benchmark::bare_group const& bare)
+                        benchmark::settings const& s, std::string const& directory)
 {
     std::size_t const many = s.smoke ? 2000 : 100'000;
     time_all(io, many / 10, 1024, execute_on(here)); // Warm.
@@ -430,8 +398,7 @@ void measure_throughput(asio::io_context& io, machines& all, group& here,
     benchmark::print_row("of their time, digests take", 3 * comparing(s) * rate / 1e7, "%");
     benchmark::print_row(
         "one command at a time, median",
-        benchmark::median_of(s, [&] { return 1e6 * time_all(io, 1, 1, execute_on(here)); }), "us",
-        0, "", floor_of_one);
+        benchmark::median_of(s, [&] { return 1e6 * time_all(io, 1, 1, execute_on(here)); }), "us");
     auto const ask = [&](std::size_t, std::function<void(error_code)> const& ended) {
         here.async_query([](table const& t) { return t.values.size(); },
                          [ended](error_code ec, std::size_t) { ended(ec); });
@@ -450,8 +417,7 @@ void measure_throughput(asio::io_context& io, machines& all, group& here,
         std::vector<double> ours, floor, theirs;
         for (int turn = s.smoke ? 1 : 3; turn != 0; --turn) {
             ours.push_back(over_network(io, all.service(2), clients, count, reads ? to_read : 1));
-            floor.push_back(
-                over_network(io, reads ? all.service(2) : bare.service(), clients, count, to_echo));
+            floor.push_back(reads ? over_network(io, all.service(2), clients, count, to_echo) : 0);
             theirs.push_back(benchmark::ask_peer("PERDURE_ETCD", (reads ? "read " : "put ") +
                                                                      std::to_string(clients) + " " +
                                                                      std::to_string(count / 3)));
@@ -477,9 +443,6 @@ int main(int argc, char** argv)
         s.repetitions = 301;
     std::filesystem::remove_all(directory);
     std::filesystem::create_directory(directory);
-    auto const message = round_trip(s);
-    auto const synced = 1e6 * benchmark::raw_file(directory).cycle(value.size(), s.repetitions);
-    benchmark::bare_group const bare(directory, sizeof(request));
     machines all(directory);
     all.start(2);
     all.start(3);
@@ -494,7 +457,7 @@ int main(int argc, char** argv)
     if (argc == 3 && std::string(argv[1]) == "--kills")
         kills = std::max(std::atoi(argv[2]), 1);
     else
-        measure_throughput(io, all, here, s, directory, 2 * synced + 2 * message, bare);
+        measure_throughput(io, all, here, s, directory);
     measure_failover(io, all, here, kills);
     all.kill(2);
     all.kill(3);

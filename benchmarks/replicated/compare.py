@@ -1,0 +1,193 @@
+#!/usr/bin/env python3
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""Compares perdure's groups with dragonboat, hashicorp/raft and the floor. compare.sh builds their members, and runs this script.
+
+Three members run in three processes of this machine, and sync their logs. The state is a counter, and commands are strings of bytes.
+The libraries take turns, and a figure or ratio is the median of the turns. Where a peer runs with several settings, its best one counts.
+"""
+import argparse
+import random
+import resource
+import statistics
+import sys
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TypeVar
+
+from members import BUILD, Contender, Disturbed, Run, started, wait_until
+
+T = TypeVar("T")
+Runs = dict[tuple[Contender, int, int], list[Run]]  # By contender, number of groups, and commands in flight.
+
+
+def tuned_go(program: str, settings: str = "") -> list[Contender]:
+    """Go collects garbage less often than by default. On few cores, one thread is often faster than several."""
+    return [Contender(program, f"{settings} GOGC=400 {threads}") for threads in ("GOMAXPROCS=1", "")]
+
+
+# All libraries have an election timeout of one second, so that a busy machine does not replace the leader.
+PERDURE = Contender("perdure", "ELECTION_MS=1000")
+ONE_GROUP = {
+    "perdure": [PERDURE],
+    "dragonboat": tuned_go("dragonboat", "LOG=tan WORKERS=1"),
+    "hashicorp/raft": tuned_go("hashicorp"),
+    "floor": [Contender("floor")],
+}
+PEERS = ("dragonboat", "hashicorp/raft")
+# Each row has a number of groups. hashicorp/raft has no support for many groups, and the floor is that of one.
+MANY_GROUPS = {
+    "perdure, 1 group": (1, [PERDURE]),
+    "perdure, 64 groups": (64, [PERDURE]),
+    "perdure, 64 groups, 16 file threads": (64, [Contender("perdure", "ELECTION_MS=1000 FILE_THREADS=16")]),
+    "dragonboat, 64 groups": (64, tuned_go("dragonboat", "WORKERS=1")),
+    "floor": (1, [Contender("floor")]),
+}
+IDLE = {
+    "perdure, default election timeout": Contender("perdure"),
+    "perdure, election timeout 1 s": PERDURE,
+    "dragonboat, election timeout 1 s": Contender("dragonboat", "WORKERS=1 QUIESCE=1 GOMAXPROCS=1"),
+}
+# Go collects garbage as by default here, which needs less memory.
+MEMORY = {
+    "perdure": PERDURE,
+    "dragonboat": Contender("dragonboat", "LOG=tan WORKERS=1 GOMAXPROCS=1"),
+    "hashicorp/raft": Contender("hashicorp", "GOMAXPROCS=1"),
+}
+
+
+@dataclass(frozen=True)
+class Measure:
+    name: str
+    of: Callable[[Run], float]
+    higher_is_better: bool = False
+
+    def median(self, turns: list[Run]) -> float:
+        return statistics.median(map(self.of, turns))
+
+    def best(self, candidates: Iterable[list[Run]]) -> list[Run]:
+        return sorted(candidates, key=self.median, reverse=self.higher_is_better)[0]
+
+
+MEASURES = [
+    Measure("processor us a command", lambda run: run.processor_us),
+    Measure("commands a second", lambda run: run.rate, higher_is_better=True),
+    Measure("median latency, us", lambda run: run.latency_us),
+]
+
+
+def three_digits(figure: float) -> str:
+    return f"{float(f'{figure:.3g}'):,.12g}".replace(",", " ")
+
+
+def print_row(*cells: str | float) -> None:
+    texts = (cell if isinstance(cell, str) else three_digits(cell) for cell in cells)
+    print("| " + " | ".join(texts) + " |", flush=True)
+
+
+def print_header(*cells: str) -> None:
+    print()
+    print_row(*cells)
+    print("|---" * len(cells) + "|")
+
+
+def retried(measurement: Callable[[], T]) -> T:
+    for _ in range(3):
+        try:
+            return measurement()
+        except Disturbed as why:
+            print(f"This measurement does not count: {why}.", file=sys.stderr)
+    sys.exit("It failed three times. Try again on a quieter machine.")
+
+
+@dataclass
+class Comparison:
+    turns: int
+    seconds: float
+    directory: Path
+
+    def in_turns(self, entries: list[tuple[Contender, int]], command_bytes: int, in_flight: list[int]) -> Runs:
+        """All members stay up, so that short turns follow each other closely. A shared disk changes its speed within seconds."""
+        runs: Runs = defaultdict(list)
+        with ExitStack() as cleanup:
+            running = {entry: cleanup.enter_context(started(*entry, command_bytes, self.directory)) for entry in entries}
+            for members in running.values():
+                members.let_first_lead()
+                members.run(64, 0.2)  # To warm up.
+            for n in in_flight:
+                for _ in range(self.turns):
+                    for contender, groups in random.sample(entries, len(entries)):  # Each leaves work for the disk.
+                        runs[contender, groups, n].append(running[contender, groups].run(n, self.seconds))
+        return runs
+
+    def peak_mb(self, contender: Contender, command_bytes: int, count: int) -> float:
+        with started(contender, 1, command_bytes, self.directory) as members:
+            members.let_first_lead()
+            members.run(1024, 100, count)
+            return members.memory_mb("VmHWM")
+
+    def one_group(self) -> None:
+        print_header("one group: bytes", "in flight", "measure", *ONE_GROUP, "perdure / better peer (quartiles)", "perdure / floor")
+        entries = [(contender, 1) for settings in ONE_GROUP.values() for contender in settings]
+        for command_bytes, in_flight in (256, [1, 64, 1024]), (65536, [64]):
+            runs = retried(lambda: self.in_turns(entries, command_bytes, in_flight))
+            for n in in_flight:
+                for m in MEASURES:
+                    best = {name: m.best(runs[contender, 1, n] for contender in settings) for name, settings in ONE_GROUP.items()}
+                    ours, peer = best["perdure"], m.best(best[name] for name in PEERS)
+                    low, middle, high = statistics.quantiles((m.of(a) / m.of(b) for a, b in zip(ours, peer)), method="inclusive")
+                    to_floor = statistics.median(m.of(a) / m.of(b) for a, b in zip(ours, best["floor"]))
+                    print_row(str(command_bytes), str(n), m.name, *map(m.median, best.values()),
+                              f"{middle:.2f} ({low:.2f} to {high:.2f})", f"{to_floor:.2f}")
+
+    def many_groups(self) -> None:
+        print_header("256 bytes, 64 in flight in all", *(m.name for m in MEASURES))
+        entries = [(contender, groups) for groups, settings in MANY_GROUPS.values() for contender in settings]
+        runs = retried(lambda: self.in_turns(entries, 256, [64]))
+        for name, (groups, settings) in MANY_GROUPS.items():
+            print_row(name, *(m.median(m.best(runs[contender, groups, 64] for contender in settings)) for m in MEASURES))
+
+    def idle(self) -> None:
+        print_header("1 000 idle groups, in each process", "groups with a leader", "% of a core", "descriptors", "disk, MB", "memory, MB")
+        for name, contender in IDLE.items():
+            with started(contender, 1000, 256, self.directory) as members:
+                if wait_until(lambda: members.status().with_leader == members.groups, 30, 1):
+                    time.sleep(25 if "QUIESCE" in contender.settings else 3)  # dragonboat rests after 20 seconds.
+                before = members.processor_seconds()
+                time.sleep(3)
+                share = (members.processor_seconds() - before) / 3 / len(members.processes)
+                print_row(name, str(members.status().with_leader), 100 * share, str(members.descriptors()), members.disk_mb(),
+                          members.memory_mb("VmRSS"))
+
+    def memory(self) -> None:
+        print_header("peak MB of a member, 1 024 in flight", *MEMORY)
+        for command_bytes, count in (1, 2_000_000), (256, 500_000):
+            print_row(f"{count:,} commands of {command_bytes} B".replace(",", " "),
+                      *(retried(lambda: self.peak_mb(contender, command_bytes, count)) for contender in MEMORY.values()))
+
+
+def main() -> None:
+    tables = {"one": Comparison.one_group, "many": Comparison.many_groups, "idle": Comparison.idle, "memory": Comparison.memory}
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--only", choices=tables, help="print just this table")
+    parser.add_argument("--turns", type=int, default=21, help="of the tables one and many (21)")
+    parser.add_argument("--seconds", type=float, default=0.5, help="the length of a turn (0.5)")
+    parser.add_argument("--directory", type=Path, default=BUILD, help="on the disk to measure, with 5 GB free (the build directory)")
+    given = parser.parse_args()
+    if given.turns < 2 or not 0.1 <= given.seconds <= 100:
+        parser.error("--turns must be at least 2, and --seconds from 0.1 to 100")
+    if not given.directory.is_dir():
+        parser.error(f"--directory is {given.directory}, which is no directory")
+    most_descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_descriptors, most_descriptors))
+    for name, table in tables.items():
+        if given.only in (None, name):
+            table(Comparison(given.turns, given.seconds, given.directory))
+
+
+if __name__ == "__main__":
+    main()

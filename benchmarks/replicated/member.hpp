@@ -1,0 +1,90 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_BENCHMARKS_REPLICATED_MEMBER_HPP
+#define PERDURE_BENCHMARKS_REPLICATED_MEMBER_HPP
+
+// What the members in C++ share. members.py describes their arguments, orders and answers.
+
+#include "../support/measure.hpp"
+
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <iostream>
+#include <string>
+#include <vector>
+
+namespace benchmark {
+
+struct member_arguments {
+    explicit member_arguments(char** argv)
+        : self(static_cast<unsigned>(std::stoul(argv[1]))),
+          directory(argv[2]),
+          groups(std::stoul(argv[3])),
+          command(std::stoul(argv[4]), 'v'),
+          ports{argv[5], argv[6], argv[7]}
+    {
+    }
+
+    unsigned self;
+    std::string directory;
+    std::size_t groups;
+    std::string command;
+    std::array<std::string, 3> ports;
+};
+
+/// Counts and times the commands of one order "run".
+class load {
+public:
+    using clock = std::chrono::steady_clock;
+
+    /// Reads the numbers of the order.
+    explicit load(std::istream& order)
+    {
+        double seconds = 0;
+        order >> in_flight_ >> seconds >> most_;
+        begin_ = now_ = clock::now();
+        end_ = begin_ + std::chrono::microseconds(static_cast<std::int64_t>(1e6 * seconds));
+    }
+
+    /// Counts one more command as given, unless enough are in flight or the run is over.
+    bool give()
+    {
+        if (given_ - ended_ == in_flight_ || given_ == most_ || now_ >= end_)
+            return false;
+        ++given_;
+        return true;
+    }
+    /// When the last command ended.
+    clock::time_point now() const { return now_; }
+    void ended(clock::time_point given_at, clock::time_point now)
+    {
+        now_ = now;
+        if (ended_++ % 17 == 0) // A prime, so that the samples cover all places of a batch.
+            latencies_.push_back(std::chrono::duration<double>(now - given_at).count());
+    }
+    bool none_in_flight() const { return ended_ == given_; }
+
+    void answer() const
+    {
+        std::cout << ended_ << ' ' << std::chrono::duration<double>(now_ - begin_).count() << ' '
+                  << median(latencies_) << '\n'
+                  << std::flush;
+    }
+
+private:
+    std::size_t in_flight_ = 0, most_ = 0, given_ = 0, ended_ = 0;
+    clock::time_point begin_, now_, end_;
+    std::vector<double> latencies_;
+};
+
+inline void answer_status(std::size_t with_leader, std::size_t led, std::size_t applied)
+{
+    std::cout << with_leader << ' ' << led << ' ' << applied << '\n' << std::flush;
+}
+
+} // namespace benchmark
+
+#endif

@@ -1,0 +1,132 @@
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""Runs the three members of a group as processes on 127.0.0.1, and measures what they use.
+
+A member's arguments are: its id from 1 to 3, its directory, the number of groups, the bytes of a command, and the three ports.
+It answers each line of its input with one line, and exits if a command fails:
+
+    status                       groups that have a leader, groups that this member leads, commands that it has applied
+    lead                         the same, and the member asks to lead all groups
+    run IN_FLIGHT SECONDS MOST   commands that ended, the seconds that they took, their median latency in seconds
+
+A run spreads its commands evenly over the groups, and gives a new one when one ends, until SECONDS have passed or MOST are given.
+"""
+import os
+import select
+import socket
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+BUILD = Path(__file__).resolve().parents[2] / "build/benchmarks/benchmarks"
+
+
+class Disturbed(Exception):
+    """The measurement does not count, for example because the leader changed."""
+
+
+@dataclass(frozen=True)
+class Contender:
+    program: str
+    settings: str = ""  # Environment variables, as "A=1 B=2".
+
+
+class Status(NamedTuple):
+    with_leader: int
+    led: int
+    applied: int
+
+
+class Run(NamedTuple):
+    processor_us: float  # For each command, of all members together.
+    rate: float
+    latency_us: float
+
+
+def wait_until(condition: Callable[[], bool], seconds: float, pause: float) -> bool:
+    deadline = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(pause)
+    return True
+
+
+class Members:
+    def __init__(self, name: str, processes: list[subprocess.Popen[bytes]], directory: Path, groups: int) -> None:
+        self.name = name
+        self.processes = processes
+        self.directory = directory
+        self.groups = groups
+
+    def ask(self, order: str, member: int = 0) -> list[str]:
+        process = self.processes[member]
+        assert process.stdin and process.stdout
+        try:
+            process.stdin.write(f"{order}\n".encode())
+        except BrokenPipeError:
+            raise Disturbed(f"member {member + 1} of {self.name} has ended") from None
+        if select.select([process.stdout], [], [], 120)[0] and (answer := process.stdout.readline()):
+            return str(answer, "ascii").split()
+        raise Disturbed(f"member {member + 1} of {self.name} did not answer '{order}'")
+
+    def status(self, member: int = 0, order: str = "status") -> Status:
+        return Status(*map(int, self.ask(order, member)))
+
+    def let_first_lead(self) -> None:
+        if not wait_until(lambda: self.status(order="lead").led == self.groups, 30, 0.2):
+            raise Disturbed(f"member 1 of {self.name} did not become the leader")
+
+    def run(self, in_flight: int, seconds: float, most: int = 1 << 40) -> Run:
+        """Commands enter at the leader. The processor time includes what the slower follower does after the last answer."""
+        before = self.processor_seconds()
+        count, took, latency = map(float, self.ask(f"run {in_flight} {seconds} {most}"))
+        first = self.status()
+        if first.led != self.groups:
+            raise Disturbed(f"the leader of {self.name} changed")
+        if not wait_until(lambda: all(self.status(member).applied == first.applied for member in (1, 2)), 5, 0.02):
+            raise Disturbed(f"a follower of {self.name} did not apply every command")
+        return Run(1e6 * (self.processor_seconds() - before) / count, count / took, 1e6 * latency)
+
+    def processor_seconds(self) -> float:
+        """In user and kernel mode, of all threads. The clock's id is the one that clock_getcpuclockid computes on Linux."""
+        return sum(time.clock_gettime(~process.pid << 3 | 2) for process in self.processes)
+
+    def memory_mb(self, field: str) -> float:
+        """Of the largest member: VmRSS is what it has now, and VmHWM is its peak."""
+        lines = (line for process in self.processes for line in Path(f"/proc/{process.pid}/status").read_text().splitlines())
+        return max(int(line.split()[1]) for line in lines if line.startswith(field)) * 1024 / 1e6
+
+    def descriptors(self) -> int:
+        return max(len(os.listdir(f"/proc/{process.pid}/fd")) for process in self.processes)
+
+    def disk_mb(self) -> float:
+        """What one member has allocated."""
+        du = subprocess.run(["du", "--summarize", "--block-size=1", self.directory / "1"], stdout=subprocess.PIPE, text=True)
+        return int(du.stdout.split()[0]) / 1e6
+
+
+def free_ports() -> list[str]:
+    with ExitStack() as taken:
+        return [str(taken.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]) for _ in range(3)]
+
+
+@contextmanager
+def started(contender: Contender, groups: int, command_bytes: int, under: Path) -> Iterator[Members]:
+    environment = os.environ | dict(setting.split("=") for setting in contender.settings.split())
+    ports = free_ports()
+    with ExitStack() as cleanup:
+        directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(dir=under)))
+        processes = []
+        for member in ("1", "2", "3"):
+            command = [str(BUILD / f"{contender.program}_member"), member, str(directory / member), str(groups), str(command_bytes), *ports]
+            process = subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+            processes.append(cleanup.enter_context(process))
+        for process in processes:
+            cleanup.callback(process.kill)
+        yield Members(contender.program, processes, directory, groups)
