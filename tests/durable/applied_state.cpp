@@ -8,11 +8,14 @@
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/snapshot/slices.hpp>
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace {
 
@@ -100,4 +103,24 @@ TEST_CASE("applied state: a newer snapshot takes the place of one that is not wh
     CHECK(p.state.whole());
     CHECK(p.state.shown() == 4);
     CHECK(p.shown() == std::map<std::uint64_t, std::uint64_t>{{1, 2}});
+}
+
+TEMPLATE_TEST_CASE("commands of bytes have the archive's form, and no other is read", "[durable]",
+                   std::string, std::vector<std::byte>, std::vector<char>,
+                   std::vector<unsigned char>)
+{
+    using bytes_codec = archive_command_codec<TestType>;
+    for (std::size_t const size : {0U, 1U, 700U}) {
+        TestType command;
+        while (command.size() != size)
+            command.push_back(static_cast<typename TestType::value_type>(command.size() + 200));
+        std::vector<std::byte> bytes;
+        detail::append_byte_command(bytes, command);
+        CHECK(bytes == bytes_codec::encode(command)); // That one uses the archive.
+        CHECK((bytes_codec::decode(bytes) == command));
+        CHECK(!bytes_codec::decode(bytes, 2).has_value());
+        CHECK(!bytes_codec::decode(std::span(bytes).first(bytes.size() - 1)).has_value());
+        bytes.emplace_back();
+        CHECK(!bytes_codec::decode(bytes).has_value());
+    }
 }

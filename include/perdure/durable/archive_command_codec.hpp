@@ -4,10 +4,11 @@
 #ifndef PERDURE_DURABLE_ARCHIVE_COMMAND_CODEC_HPP
 #define PERDURE_DURABLE_ARCHIVE_COMMAND_CODEC_HPP
 
-#include <perdure/fwd.hpp>
+#include <perdure/durable/detail/byte_command.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/versions.hpp>
 #include <perdure/error.hpp>
+#include <perdure/fwd.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/codec.hpp>
 
@@ -84,11 +85,17 @@ struct archive_command_codec {
                                          std::uint16_t written = version())
     {
         try {
-            auto read = [bytes](auto& value) {
-                memory_source source(bytes);
-                portable_codec{}.decode(source, value);
-            };
-            return detail::read_version<Command>(written, read);
+            if constexpr (detail::byte_command<Command>) {
+                if (written != version())
+                    return std::nullopt;
+                return detail::read_byte_command<Command>(bytes);
+            } else {
+                auto read = [bytes](auto& value) {
+                    memory_source source(bytes);
+                    portable_codec{}.decode(source, value);
+                };
+                return detail::read_version<Command>(written, read);
+            }
         } catch (std::exception const&) {
             return std::nullopt;
         }

@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_DURABLE_TYPES_OF_HPP
 
 #include <perdure/durable/archive_command_codec.hpp>
+#include <perdure/durable/detail/byte_command.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/listed_queries.hpp>
@@ -129,7 +130,10 @@ public:
                     errc::cannot_encode, "the command's type cannot load what it has saved"));
             record.insert(record.end(), bytes.begin(), bytes.end());
         };
-        if constexpr (is_archived) {
+        if constexpr (is_archived && byte_command<Command>) {
+            if (!readers)
+                return append_byte_command(record, *command);
+        } else if constexpr (is_archived) {
             if (!readers) { // Short commands need no memory from the heap then.
                 memory_sink sink;
                 portable_codec{}.encode(*command, sink);
