@@ -489,6 +489,21 @@ TEST_CASE("peer_link: closing writes what waits", "[replicated][sim]")
     CHECK(ec == errc::already_open);
 }
 
+TEST_CASE("peer_link: closing ends if the last connected peer is removed", "[replicated][sim]")
+{
+    group g(2);
+    g.start_all();
+    g.c.run_for(1s);
+    g.c.freeze("m2");
+    std::optional<error_code> closed;
+    g[1].async_close([&](error_code ec) { closed = ec; });
+    g.c.run_for(100ms);
+    REQUIRE(!closed);
+    g[1].remove_peer(2);
+    g.c.run_for(10s);
+    CHECK(closed == error_code());
+}
+
 TEST_CASE("peer_link: peers come and go", "[replicated][sim]")
 {
     group g(3);

@@ -252,6 +252,8 @@ public:
                 end(*c);
         std::erase_if(strangers_, [](auto const& c) { return c->stage == stage::closed; });
         peers_.erase(id);
+        if (state_ == state::closing) // close() may have waited for only this peer.
+            run_on(executor_, [self = this->shared_from_this()] { self->finish_closing(); });
     }
 
     std::vector<peer_link_status> status() const override
