@@ -210,6 +210,25 @@ TEST_CASE("peer_link: strangers are welcome where the options say so", "[replica
     CHECK(g[1].status().size() == 1);
 }
 
+TEST_CASE("peer_link: a send that waits for a guest ends when the guest is forgotten",
+          "[replicated][sim]")
+{
+    group g(1);
+    auto host = g.options(1), guest = g.options(7);
+    host.welcomes_strangers = guest.guest = true;
+    g.start(name(1), host);
+    g.start(name(7), guest);
+    REQUIRE(g.c.run_until([&] { return g.connected(1, 7); }, 1s));
+    g.c.crash(name(7));
+    REQUIRE(g.c.run_until([&] { return !g.connected(1, 7); }, 10s));
+    REQUIRE(g[1].status().size() == 1);
+    std::optional<error_code> sent;
+    g[1].async_send(7, "the answer", [&](error_code ec) { sent = ec; });
+    g.c.run_for(10s);
+    CHECK(g[1].status().empty());
+    CHECK(sent == errc::unknown_member);
+}
+
 TEST_CASE("peer_link: who is no peer is refused, and both are told why", "[replicated][sim]")
 {
     group g(2);

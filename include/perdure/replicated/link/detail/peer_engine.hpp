@@ -33,6 +33,8 @@ public:
     /// Dialling the peer failed, most likely because its process has ended. The engine keeps
     /// dialling.
     virtual void peer_unreachable(member_id) {}
+    /// A guest has left and is no peer any more, so sends to it fail with unknown_member.
+    virtual void peer_forgotten(member_id) {}
     /// The bytes stay until this returns.
     virtual void message_received(member_id from, std::span<std::byte const>) = 0;
     /// Whether peers with a client's or an operator's rights may connect.

@@ -134,6 +134,7 @@ private:
 
     void peer_connected(member_id id, std::uint64_t) override { send_waiting(id); }
     void peer_written(member_id id) override { send_waiting(id); }
+    void peer_forgotten(member_id id) override { send_waiting(id); }
 
     void send_waiting(member_id id)
     {

@@ -774,12 +774,21 @@ private:
             if (c->stage == stage::open && c->unused != 0 && turn_ - c->unused > unused_turns_max)
                 lose(c, errc::wrong_cluster, "it has none of this process's groups");
         }
-        std::erase_if(peers_, [this](auto const& known) {
-            auto const& p = known.second;
-            return p.guest && !p.link && p.address.empty() && !p.call &&
-                   std::ranges::none_of(strangers_,
-                                        [&known](auto const& c) { return c->peer == known.first; });
-        });
+        forget_guests();
+    }
+
+    void forget_guests()
+    {
+        std::vector<member_id> gone;
+        for (auto const& [id, p] : peers_)
+            if (p.guest && !p.link && p.address.empty() && !p.call &&
+                std::ranges::find(strangers_, id, &connection::peer) == strangers_.end())
+                gone.push_back(id);
+        for (auto const id : gone)
+            peers_.erase(id);
+        for (auto const id : gone)
+            if (listener_)
+                listener_->peer_forgotten(id);
     }
 
     // -- events
