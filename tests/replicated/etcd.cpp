@@ -259,6 +259,34 @@ TEST_CASE("etcd: another cluster at the address of a member is not used", "[repl
     CHECK(g.other.sign_ins == 0);
 }
 
+TEST_CASE("etcd: the cost of releasing many locks does not pile up", "[replicated][sim]")
+{
+    group g(9);
+    std::vector<outcome_of<coordination_lease>> locks;
+    for (int i = 0; i != 30; ++i) {
+        locks.push_back(g.lock(1, "shard " + std::to_string(i), 1h));
+        REQUIRE(g.ends(locks.back()));
+    }
+    SECTION("each is revoked once")
+    {
+        std::size_t requests = 0;
+        g.draw = [&](unsigned) { return ++requests, mishap::none; };
+        for (auto const& lock : locks)
+            lock->value = {};
+        g.run_for(10s);
+        CHECK(requests <= 2 * locks.size()); // A new connection also sends a probe.
+        CHECK(g.ends(g.lock(2, "shard 29")));
+    }
+    SECTION("closing waits for a silent etcd once")
+    {
+        for (auto const* const server : {"d", "e", "f"})
+            g.machines.crash(server);
+        bool closed = false;
+        g.close(1, [&](error_code) { closed = true; });
+        CHECK(g.run_until([&] { return closed; }, 2 * etcd_options().patience));
+    }
+}
+
 TEST_CASE("etcd: the next member is asked where one cannot answer yet", "[replicated][sim]")
 {
     auto const no_limit = std::chrono::nanoseconds::max();

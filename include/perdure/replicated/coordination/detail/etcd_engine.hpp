@@ -103,7 +103,7 @@ public:
         if (auto const found = held_.extract(epoch)) {
             found.mapped()->beat.cancel();
             ended_.insert(found.mapped()->number);
-            start(revoke());
+            start(revoke({found.mapped()->number}));
         }
     }
 
@@ -115,7 +115,7 @@ public:
         for (auto const& [epoch, h] : held_)
             ended_.insert(h->number);
         stop(errc::closed);
-        start(revoke(), [who](std::exception_ptr const&) { who->complete_all({}); });
+        start(revoke(ended_), [who](std::exception_ptr const&) { who->complete_all({}); });
     }
 
     /// Every write also stores its writer's mark under this key.
@@ -515,13 +515,15 @@ private:
         l.lost.complete_all({});
     }
 
-    asio::awaitable<void> revoke()
+    /// Revokes leases one after another. A lease that is not revoked expires.
+    asio::awaitable<void> revoke(std::set<std::uint64_t> ids)
     {
-        while (!ended_.empty()) {
-            auto const number = *ended_.begin();
-            json::object const lease{{"ID", std::to_string(number)}};
-            co_await ask("/v3/lease/revoke", lease); // Else it expires.
-            ended_.erase(number);
+        for (auto const id : ids) {
+            json::object const lease{{"ID", std::to_string(id)}};
+            auto const answer = co_await ask("/v3/lease/revoke", lease);
+            ended_.erase(id);
+            if (answer.ec == errc::unavailable || answer.ec == errc::wrong_cluster)
+                co_return; // Each of the others would wait for the same timeout.
         }
     }
 
