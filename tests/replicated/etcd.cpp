@@ -295,6 +295,23 @@ TEST_CASE("etcd: the next member is asked where one cannot answer yet", "[replic
     CHECK(g.set(1, "a", "1") != 0);
 }
 
+TEST_CASE("etcd: an erase whose response is lost still reports whether it erased the value",
+          "[replicated][sim]")
+{
+    group g(10);
+    auto const erase = [&](mishap first) {
+        g.get(1, "other"); // Leaves an idle connection, so the next request is the erase.
+        g.draw = [first](unsigned) mutable { return std::exchange(first, mishap::none); };
+        return g.result<std::uint64_t>(1, [](any_coordination& c, auto done) {
+            c.async_erase("job", coordination_command::any, done);
+        });
+    };
+    auto const written = g.set(2, "job", "1");
+    CHECK(erase(mishap::lost) == written + 1);
+    CHECK(erase(mishap::lost) == 0);
+    CHECK(g.get(2, "job").revision == 0);
+}
+
 TEST_CASE("etcd: whoever needs a token signs in once for all", "[replicated][sim]")
 {
     group g(8, {.user = "app"});

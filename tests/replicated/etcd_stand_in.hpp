@@ -179,7 +179,7 @@ private:
             auto const last = std::find_if(changes.rbegin(), changes.rend(), [&](auto const& c) {
                 return c.revision <= then && c.key == key;
             });
-            if (last != changes.rend())
+            if (last != changes.rend() && text_in(last->event, "type") != "DELETE")
                 out["kvs"] = json::array{object_in(last->event, "kv")};
             return;
         }

@@ -331,6 +331,8 @@ private:
             if (answer.body.contains("succeeded")) {
                 auto const& erased = object_in(response, "response_delete_range");
                 bool const idle = erase && number_in(erased, "deleted") == 0;
+                if (idle && answer.unsure && seen != 0)
+                    co_return co_await find_erase(key, seen, mark);
                 co_return std::pair(error_code(), idle ? 0 : answer.revision());
             }
             if (answer.unsure) { // It may be an earlier attempt that changed it.
@@ -362,6 +364,21 @@ private:
             co_return std::pair(error_code(errc::timed_out), std::uint64_t(0));
         bool const ours = text_in(first_in(array_in(signs.body, "kvs")), "value") == mark;
         co_return std::pair(error_code(), ours ? revision : 0);
+    }
+
+    /// The revision at which an earlier attempt erased a key that is now absent; 0: none did. An
+    /// absent key passes the condition too, so a retry succeeds without erasing anything.
+    eventually<std::uint64_t> find_erase(std::string_view key, std::uint64_t seen,
+                                         std::string_view mark)
+    {
+        json::object const request{{"key", key}, {"revision", std::to_string(seen)}};
+        auto const before = co_await ask("/v3/kv/range", request);
+        if (before.ec)
+            co_return std::pair(error_code(errc::timed_out), std::uint64_t(0));
+        // The condition protects values that are newer than `seen`.
+        if (array_in(before.body, "kvs").empty())
+            co_return std::pair(error_code(), std::uint64_t(0));
+        co_return co_await find_change(key, seen + 1, mark);
     }
 
     // -- leases
