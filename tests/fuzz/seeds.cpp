@@ -211,7 +211,7 @@ void peer_seeds()
     out.put_greeting({.from = 2, .to = 1, .message_bytes_max = 65536, .cluster = "orders"});
     add();
     write("peer_frame", "greeting", all);
-    out.put_beat();
+    out.put_heartbeat();
     out.put_message(1, std::vector<std::byte>(40'000));
     out.put_message(0, as_bytes("hello"));
     add();

@@ -85,7 +85,7 @@ TEST_CASE("peer format: the bytes of version 1.0", "[replicated][core]")
     CHECK(hex(greeting_of_two()) == "7064706c01002a0000000600020000000100000000000100"
                                     "88776655443322116f72646572733e9a7653");
     peer_outbox out(1 << 20);
-    out.put_beat();
+    out.put_heartbeat();
     CHECK(hex(write_all(out)) == "c74b674800000000");
     out.put_message(3, as_bytes("hello"));
     CHECK(hex(write_all(out)) == "b356a8120500010368656c6c6f");
@@ -113,7 +113,7 @@ TEST_CASE("peer format: version 1.1 adds an identity", "[replicated][core]")
     CHECK(copy(encode(g, room)) == expected);
 
     peer_outbox out(1 << 20);
-    out.put_beat(9);
+    out.put_heartbeat(9);
     auto const beat = write_all(out);
     CHECK(hex(std::span(beat).subspan(4)) == "080000000900000000000000");
     format::frame f;

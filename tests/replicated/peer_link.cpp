@@ -586,7 +586,7 @@ asio::awaitable<void> begin_messages(world w, tcp::endpoint to, member_id self, 
     namespace format = perdure::detail::peer_format;
     perdure::detail::peer_outbox out(4096);
     out.put_greeting({.from = self, .to = 1, .message_bytes_max = 1, .boot = 7, .cluster = "test"});
-    out.put_beat();
+    out.put_heartbeat();
     world::stream s(w);
     co_await s.async_connect(to, asio::use_awaitable);
     std::array<std::span<std::byte const>, 1> next;

@@ -29,7 +29,7 @@
 
 namespace perdure {
 
-/// The bytes of a message to send: of a span, a string, or whatever a log takes as a record; see record_like.
+/// A view of a message to send: a span of bytes, a string, or any other record_like type.
 /// @par Thread safety  As that of the message.
 class message_view {
 public:
@@ -54,7 +54,7 @@ private:
     std::span<std::byte const> bytes_;
 };
 
-/** Messages between the members of a group, over one TCP connection for each two of them.
+/** A transport for messages between the members of a group, with one TCP connection for each pair.
  *
  *      perdure::peer_link peers(io, {.self = 1, .listen = "0.0.0.0:7001", .cluster = "orders",
  *                                    .peers = {{2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}}});
@@ -68,18 +68,18 @@ private:
  *  link never resends. If a message must arrive, let the receiver answer it, and send it again if
  *  the answer is missing.
  *
- *  A channel has a number from 0 to 7. Channels take turns, so that a snapshot on one does not hold
- *  up a vote on another.
+ *  A channel has a number from 0 to 7. Channels are multiplexed, so that a snapshot on one does not
+ *  delay a vote on another.
  *
- *  A caller must know the name of the cluster and the id of a member. That keeps mistakes out, not
- *  attackers.
+ *  To connect, a process must know the cluster's name and a member's id. That prevents mistakes,
+ *  not attacks: see tls().
  *
  *  Protocol: docs/formats/peer_link.md.
  *
  *  @par Memory         160 KiB for each peer that sends or receives, plus the queues that the
  *                      options allow.
  *  @par Destroying     ends the connections; queued messages are lost, see async_close(). The link
- *                      and the loop may go in any order.
+ *                      and the loop may be destroyed in any order.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe; use it from its executor,
  *                      which on a loop with several threads must be a strand.
  */
@@ -92,7 +92,8 @@ public:
     using world_type = World;
     using executor_type = typename detail::executor_of_world<World>::type;
 
-    /// On an execution context, an executor or a World. @throws std::invalid_argument, see validate.
+    /// Makes a link on an execution context, an executor or a World.
+    /// @throws std::invalid_argument, see validate.
     template <world_source<World> Source>
     basic_peer_link(Source&& where, peer_link_options options)
         : mailbox_(std::make_shared<mailbox>(
@@ -114,7 +115,7 @@ public:
     /** Listens, and begins to connect. The link works from now on, even if no caller waits for
      *  messages.
      *
-     *  @par Errors  the system's, if it cannot listen there; it may be tried again. already_open.
+     *  @par Errors  the system's, if it cannot listen; you may call it again. already_open.
      */
     void open(error_code& ec) { engine().open(ec); }
     void open()
@@ -126,7 +127,8 @@ public:
                                                       engine().options().listen);
     }
 
-    /// Where it listens, as a peer's options name it: "127.0.0.1:40123" for a port that the system chose. Empty if it does not.
+    /// The listening address, such as "127.0.0.1:40123". Use it to find a port that the system
+    /// chose. Empty if the link does not listen.
     std::string address() const { return engine().address(); }
 
     /** Refuses new messages and writes the queued ones. Completes when every connected peer has
@@ -153,15 +155,15 @@ public:
     /** Sends a message when there is a connection and room.
      *
      *  The message is copied before this returns (with a deferred operation: when it is started).
-     *  It completes when the message is on its way: it arrives unless the connection breaks.
-     *  Without a connection, or while waiting_bytes_max wait there, it waits, and messages are sent
-     *  in the order of the calls.
+     *  The operation completes when the message is in the send queue. It then arrives unless the
+     *  connection breaks. The operation waits while there is no connection, or the queue holds
+     *  waiting_bytes_max bytes. Messages are sent in the order of the calls.
      *
      *  @param channel  0 to 7, else asio::error::invalid_argument; 0 if none is given
      *  @par Completion signature        void(error_code)
-     *  @par Errors                      too_large, for this side or the peer; unknown_member: it is
-     *                                   no peer, or not any more; closed;
-     *                                   asio::error::operation_aborted. It was not sent.
+     *  @par Errors                      too_large, for this side or the peer; unknown_member: `to`
+     *                                   is not a peer, or was removed; closed;
+     *                                   asio::error::operation_aborted. The message was not sent.
      *  @par Per-operation cancellation  terminal, partial, total: while it waits; then it was not
      *                                   sent.
      *  @par Executor                    the handler's associated executor, else get_executor();
@@ -189,7 +191,7 @@ public:
      *  send many messages at a time. Messages that are sent while the network is busy share one
      *  write.
      *
-     *  @returns  no error if it is on its way, as with async_send. Else why it was dropped:
+     *  @returns  no error if the message is queued, as with async_send. Else why it was dropped:
      *            asio::error::not_connected; overloaded: there is no room, or others wait for it;
      *            too_large; unknown_member; closed.
      */
@@ -198,7 +200,7 @@ public:
         return mailbox_->try_send(to, channel, message);
     }
 
-    /** Waits for the next message, of whatever peer and channel.
+    /** Waits for the next message, from any peer and channel.
      *
      *  @par Completion signature        void(error_code, peer_message)
      *  @par Errors                      closed, after all earlier messages were fetched;
@@ -226,16 +228,17 @@ public:
 
     // -- peers
 
-    /// Adds a peer, or gives it another address, which counts from the next connection on.
+    /// Adds a peer, or changes its address. An existing connection stays open.
     /// @throws std::invalid_argument, see peer_link_options::peers.
     void add_peer(member_address const& peer)
     {
         detail::validate(peer);
         engine().put_peer(peer);
     }
-    /// Ends its connection. From now on it is refused. Nothing happens if there is no such peer.
+    /// Removes a peer and closes its connection. Later connections from it are refused, unless
+    /// welcomes_strangers is set. Nothing happens if there is no such peer.
     void remove_peer(member_id peer) { mailbox_->remove_peer(peer); }
-    /// Adds and removes peers until they are these. Connections to those that stay are kept.
+    /// Replaces the list of peers. Peers that remain keep their connections.
     void set_peers(std::vector<member_address> const& peers)
     {
         for (auto const& known : status())

@@ -18,12 +18,12 @@ namespace perdure {
 
 /// The kind of a peer_link_event.
 enum class peer_link_event_kind : std::uint8_t {
-    connected,    ///< Messages pass from now on.
+    connected,    ///< The connection is established.
     disconnected, ///< The connection broke. Messages in flight may be lost.
     unreachable,  ///< Connecting fails. It is reported again only if the cause changes.
-    /// A caller that is not a peer was refused. The same caller is reported again after a minute.
+    /// An incoming connection was refused. The same refusal is reported at most once a minute.
     refused,
-    deaf, ///< Connections cannot be accepted. The link keeps trying.
+    deaf, ///< Accepting a connection has failed. The link keeps trying.
 };
 
 constexpr std::string_view to_string(peer_link_event_kind k) noexcept
@@ -60,10 +60,10 @@ struct peer_link_status {
     /// The connection's address, else the address that is dialled. Empty if the peer must connect
     /// to this side.
     std::string address{};
-    bool connected = false;             ///< Whether messages pass.
+    bool connected = false;             ///< Whether the connection is established.
     std::chrono::nanoseconds lasted{0}; ///< How long it has been connected, or disconnected.
     error_code cause{};                 ///< Why it is not connected, as far as that is known.
-    std::size_t waiting_bytes = 0; ///< Bytes that were sent and that the network has not taken yet.
+    std::size_t waiting_bytes = 0;      ///< The bytes in its send queue.
     friend bool operator==(peer_link_status const&, peer_link_status const&) = default;
 };
 

@@ -21,7 +21,7 @@
 
 namespace perdure {
 
-/// A member of a group, and where it is reached.
+/// The id and the network address of a member of a group.
 struct member_address {
     member_id id = 0; ///< The member's id.
     /// "10.0.0.2:7001", "[fe80::2]:7001" or "orders-2.example:7001". A name is resolved again for
@@ -58,33 +58,34 @@ struct peer_link_options {
     /// All other members. An entry for `self` is ignored, so that all members can have the same
     /// list.
     std::vector<member_address> peers{};
-    /// If true, an unknown caller becomes a peer, until remove_peer. If false, it is refused.
+    /// Accepts unknown peers. If true, a process that connects with an unknown id becomes a peer,
+    /// until remove_peer. If false, it is refused.
     bool welcomes_strangers = false;
     /// Encrypts and authenticates connections: see tls.hpp. Set it on all members or on none.
     /// Empty: plain connections.
     std::shared_ptr<stream_security const> security{};
 
     /// Longer messages are neither sent nor received. At most 1 GiB. The incomplete messages of all
-    /// peers together may take eight times this much memory, or 64 MiB if that is more. Beyond that,
-    /// the link drops connections that hold much, with errc::overloaded.
+    /// peers together may take eight times this much memory, or 64 MiB if that is more. Beyond
+    /// that, the link drops the connections that use the most, with errc::overloaded.
     std::uint32_t message_bytes_max = 64U * 1024 * 1024;
-    /// The size of the send queue for each peer and channel. A longer message waits alone. At least
-    /// 4 KiB.
+    /// The size of the send queue for each peer and channel. An empty queue also accepts a longer
+    /// message. At least 4 KiB.
     std::uint32_t waiting_bytes_max = 4U * 1024 * 1024;
-    /// The most bytes that may be received and not fetched. Beyond that the link stops reading, and
-    /// messages wait at their senders.
+    /// The size of the receive queue, in bytes. Beyond that the link stops reading, and messages
+    /// wait at their senders (backpressure).
     std::uint32_t unread_bytes_max = 16U * 1024 * 1024;
-    /// A peer that is silent for this long is disconnected, as is one that takes longer to answer a
-    /// connection. A live peer sends four heartbeats in that time. At least 20 ms.
+    /// The idle and handshake timeout. A peer that is silent for this long is disconnected. A live
+    /// peer sends four heartbeats in that time. At least 20 ms.
     std::chrono::milliseconds silence_max{2000};
-    /// The longest pause between two attempts to connect. Pauses start at a few milliseconds, are
-    /// random, and double. After a connection that lasted for a tenth of this time, the first
+    /// The longest backoff between two attempts to connect. Delays start at a few milliseconds,
+    /// double, and have jitter. After a connection that lasted for a tenth of this time, the first
     /// attempt follows at once.
     std::chrono::milliseconds retry_max{1000};
     /// Called on the link's executor for each peer_link_event. Costs nothing if empty.
     std::function<void(peer_link_event const&)> on_event{};
-    /// If true, peers that welcome strangers forget this one when its connection ends. It is meant
-    /// for clients, which come and go.
+    /// Marks this process as a transient peer, such as a client. Peers that know it only through
+    /// `welcomes_strangers` forget it when its connection ends.
     bool guest = false;
 };
 

@@ -16,24 +16,29 @@ template <class World>
 class link_share;
 }
 
-/** Lets several groups of one process use one port, and one connection to each other process (multi-group, multi-Raft).
+/** Multiplexes several groups (multi-Raft): they use one port, and one connection to each other
+ *  process.
  *
  *      auto const one_port = std::make_shared<perdure::shared_connections>();
  *      perdure::replicated<shard, change> first(io, {.directory = "0", .self = 1, .members = all, .group = "0", .connections = one_port});
  *      perdure::replicated<shard, change> second(io, {.directory = "1", .self = 1, .members = all, .group = "1", .connections = one_port});
  *
- *  Each group keeps its log, its leader and its members, and opens and closes when it likes. The port is open while one of them is.
+ *  Each group has its own log, leader and members, and opens and closes independently. The port is
+ *  open while any group is open.
  *
- *  The groups run on one executor and have different names. A process has the same id and address in all of them. The connections have the
- *  `network` options of the group that was constructed first; each open group gets their events. If a group shares its connections, all its members must.
+ *  The groups must run on one executor and have different names. A process has the same id and
+ *  address in all of them. The connections use the `network` options of the group that was
+ *  constructed first, and each open group gets their events. If one member of a group uses shared
+ *  connections, all its members must.
  *
- *  @par Thread safety  Distinct objects: safe. One object: construct and use its groups on their executor.
+ *  @par Thread safety  Distinct objects: safe. One object: construct and use its groups on their
+ *                      executor.
  */
 class shared_connections {
     template <class>
     friend class detail::link_share;
 
-    std::optional<peer_link_options> options_; ///< From the first group on.
+    std::optional<peer_link_options> options_; ///< Set by the first group.
     std::weak_ptr<void> link_;                 ///< A shared_link, while a group is open.
 };
 

@@ -51,17 +51,17 @@ struct tls_files {
 
 namespace detail {
 
-/// Makes both sides check each other.
+/// Requires mutual TLS: each side verifies the other's certificate.
 inline void require_certificates(asio::ssl::context& context)
 {
     context.set_verify_mode(asio::ssl::verify_peer | asio::ssl::verify_fail_if_no_peer_cert);
     SSL_CTX_set_min_proto_version(context.native_handle(), TLS1_3_VERSION);
-    // By default, OpenSSL trusts an authority only if it has signed itself.
+    // By default, OpenSSL trusts an authority only if its certificate is self-signed.
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(context.native_handle()),
                                 X509_V_FLAG_PARTIAL_CHAIN);
 }
 
-/// The context for new connections. If it comes from files, it follows their changes.
+/// The context for new connections. If it comes from files, it is reloaded when they change.
 class tls_credentials {
 public:
     explicit tls_credentials(std::shared_ptr<asio::ssl::context> context)
@@ -75,8 +75,8 @@ public:
     {
     }
 
-    /// Files that cannot be used may be half replaced. The last good context then stays, and the
-    /// next call tries again.
+    /// If the files cannot be loaded, a renewal may have replaced only some. The last good context
+    /// then stays in use, and the next call tries again.
     std::shared_ptr<asio::ssl::context> current()
     {
         std::lock_guard const lock(mutex_);
@@ -122,9 +122,9 @@ private:
             context->use_certificate_chain_file(files.certificate, ec);
             check(ec, "certificate", files.certificate);
             context->use_private_key_file(files.key, asio::ssl::context::pem, ec);
+            // So far OpenSSL has compared the keys only if they use the same algorithm.
             if (!ec && SSL_CTX_check_private_key(context->native_handle()) != 1)
-                ec = asio::error::
-                    invalid_argument; // OpenSSL has only compared keys of the same algorithm.
+                ec = asio::error::invalid_argument;
             check(ec, "key", files.key);
         }
         context->load_verify_file(files.authorities, ec);
@@ -140,7 +140,7 @@ private:
 };
 
 /// A stream of some World under TLS. An accepted stream does its handshake with the first read, so
-/// that one caller cannot block the others.
+/// that one slow client cannot block the acceptor.
 class tls_stream final : public stream_inside {
 public:
     tls_stream(std::unique_ptr<stream_inside> below, std::shared_ptr<asio::ssl::context> context)
@@ -155,7 +155,7 @@ public:
         stream_.set_verify_callback(asio::ssl::host_name_verification(host));
         error_code is_name;
         asio::ip::make_address(host, is_name);
-        if (is_name) // A server may have a certificate for each of its names.
+        if (is_name) // SNI: a server may have a certificate for each of its names.
             SSL_set_tlsext_host_name(stream_.native_handle(), host.c_str());
     }
 
@@ -168,19 +168,19 @@ public:
     void connect(asio::ip::tcp::endpoint const& to, world_completion done) override
     {
         auto const executor = done.get_executor();
-        auto shake = [this, done = std::move(done)](error_code ec) mutable {
+        auto handshake = [this, done = std::move(done)](error_code ec) mutable {
             if (ec)
                 return done(ec);
             ready_ = true;
             stream_.async_handshake(asio::ssl::stream_base::client, std::move(done));
         };
-        stream_.next_layer().async_connect(to, asio::bind_executor(executor, std::move(shake)));
+        stream_.next_layer().async_connect(to, asio::bind_executor(executor, std::move(handshake)));
     }
     void read_some(std::unique_ptr<read_operation> o) override
     {
         if (ready_) {
             auto const buffers = o->buffers();
-            return stream_.async_read_some(buffers, result_completion(std::move(o), as_it_is));
+            return stream_.async_read_some(buffers, result_completion(std::move(o), unchanged));
         }
         auto const executor = o->executor;
         auto read = [this, o = std::move(o)](error_code ec) mutable {
@@ -195,7 +195,7 @@ public:
     void write_some(std::unique_ptr<write_operation> o) override
     {
         auto const buffers = o->buffers();
-        stream_.async_write_some(buffers, result_completion(std::move(o), as_it_is));
+        stream_.async_write_some(buffers, result_completion(std::move(o), unchanged));
     }
     // Sends no TLS close_notify. Messages carry their own length, so a truncation is noticed.
     void shutdown(error_code& ec) override { stream_.next_layer().shutdown(ec); }
@@ -231,7 +231,7 @@ public:
     }
 
 private:
-    static constexpr auto as_it_is = [](std::size_t moved) { return moved; };
+    static constexpr auto unchanged = [](std::size_t bytes) { return bytes; };
 
     any_stream const& below() const { return stream_.next_layer(); }
 
@@ -262,19 +262,19 @@ public:
 private:
     struct accepting final : accept_operation {
         accepting(std::unique_ptr<accept_operation> o, std::shared_ptr<tls_credentials> c)
-            : asked(std::move(o)), credentials(std::move(c))
+            : outer(std::move(o)), credentials(std::move(c))
         {
-            executor = asked->executor;
-            slot = asked->slot;
+            executor = outer->executor;
+            slot = outer->slot;
         }
         void complete(error_code ec) override
         {
-            auto* const o = asked.release();
+            auto* const o = outer.release();
             o->result = std::make_unique<tls_stream>(std::move(result), credentials->current());
             delete this;
             o->complete(ec);
         }
-        std::unique_ptr<accept_operation> asked;
+        std::unique_ptr<accept_operation> outer;
         std::shared_ptr<tls_credentials> credentials;
     };
 
@@ -343,8 +343,8 @@ private:
 
 } // namespace detail
 
-/** Connections between members by TLS 1.3, for peer_link_options::security; there, both sides show
- *  a certificate.
+/** Mutual TLS 1.3 between members, for peer_link_options::security. Both sides present a
+ *  certificate.
  *
  *      .network = {.security = perdure::tls({.certificate = "node.pem", .key = "node.key", .authorities = "members.pem"})}
  *
@@ -355,16 +355,16 @@ private:
  *  - `perdure:client` may only send commands and queries to a group.
  *  - `perdure:operator` may also use `perdure-ctl`, if replicated_options::remote_admin allows it.
  *
- *  The last two need ids from 2^31 on, as clients draw them, so keep the members' ids below that.
- *  Any other `perdure:` URI, or a second one, admits nobody. A certificate without a role may be
- *  any member. So give each group its own authority, which signs for nobody else. TLS works only in
- *  the real World, not in a simulated one.
+ *  The last two need ids from 2^31 on, which clients choose by default, so keep the members' ids
+ *  below that. Any other `perdure:` URI, or a second one, admits nobody. A certificate without a
+ *  role may be any member. So give each group its own authority, which signs for nobody else. TLS
+ *  works only in the real World, not in a simulated one.
  *
- *  For etcd_options::security too; there, the server's certificate must be for the name or address
- *  by which it is called, and TLS 1.2 will do.
+ *  It also serves as etcd_options::security. The server's certificate must then match the name or
+ *  address in etcd_options::members, and TLS 1.2 is accepted.
  *
- *  @param context  with certificate and authorities, for keys that are in no file. It is changed:
- *                  both sides will be checked.
+ *  @param context  holds the certificate and the authorities, for keys that are not in files. This
+ *                  function changes it to require and verify the other side's certificate.
  */
 inline std::shared_ptr<stream_security const> tls(std::shared_ptr<asio::ssl::context> context)
 {
@@ -372,9 +372,9 @@ inline std::shared_ptr<stream_security const> tls(std::shared_ptr<asio::ssl::con
         std::make_shared<detail::tls_credentials>(std::move(context)));
 }
 
-/** The same from files. They are read now, and again for a new connection if they have changed, so
- *  a renewal needs no restart. While they cannot be used, the last good ones stay in use. Open
- *  connections continue.
+/** Mutual TLS from PEM files. They are read now, and again for a new connection if they have
+ *  changed, so a renewal needs no restart. While they cannot be loaded, the last good ones stay in
+ *  use. Open connections continue.
  *
  *  @throws boost::system::system_error that names the field and the file.
  */

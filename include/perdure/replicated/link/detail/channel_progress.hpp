@@ -10,9 +10,9 @@ namespace perdure::detail {
 
 /// The bytes of one channel since its connection began. Both are 0 without a connection.
 struct channel_progress {
-    /// A message has left once `written` reaches the value that this had after its send.
+    /// Read this after a send. That message is written once `written` reaches the same value.
     std::uint64_t queued = 0;
-    std::uint64_t written = 0; ///< The network has taken these.
+    std::uint64_t written = 0; ///< The bytes that the socket has accepted.
 };
 
 } // namespace perdure::detail

@@ -20,25 +20,25 @@
 
 namespace perdure::detail {
 
-/// The stage of a connection.
+/// The stages of a connection. Their order matters, because the code compares them.
 enum class peer_stage : std::uint8_t {
     connecting,
-    greeting, ///< The other side's greeting is awaited.
-    /// The caller was welcomed. It may have given up since, so this side waits for its first frame.
-    welcomed,
-    open,    ///< Messages pass.
-    refused, ///< Ends when the answer is written.
-    leaving, ///< Ends when the other side has read everything.
+    awaiting_greeting,
+    /// An incoming connection was accepted. Its first frame proves that the peer still wants it.
+    awaiting_frame,
+    open,     ///< It carries messages.
+    refused,  ///< It closes once the refusal is written.
+    draining, ///< It closes once the peer has read everything.
     closed,
 };
 
 /// One connection, with its read buffer and its send queue.
 ///
-/// Invariant: begin <= end <= read.size().
+/// Invariant: begin <= end <= buffer.size().
 template <class Stream>
 struct peer_connection {
-    static constexpr std::size_t read_bytes = std::size_t(128) * 1024;
-    static_assert(read_bytes >= peer_format::frame_bytes_max);
+    static constexpr std::size_t buffer_bytes_max = std::size_t(128) * 1024;
+    static_assert(buffer_bytes_max >= peer_format::frame_bytes_max);
 
     peer_connection(Stream s, std::uint32_t message_bytes_max, std::uint32_t waiting_bytes_max)
         : stream(std::move(s)),
@@ -47,44 +47,45 @@ struct peer_connection {
     {
     }
 
-    std::span<std::byte const> unread() const { return {read.data() + begin, end - begin}; }
-    /// Where the next bytes go. The buffer grows only when a read has filled it, so a quiet peer
-    /// costs little memory.
+    std::span<std::byte const> unread() const { return {buffer.data() + begin, end - begin}; }
+    /// The space for the next read. The buffer grows only when a read has filled it, so a quiet
+    /// peer costs little memory.
     std::span<std::byte> room()
     {
-        BOOST_ASSERT(begin <= end && end <= read.size());
-        if (read.empty())
-            read.resize(peer_format::greeting_bytes_max);
-        else if (end == read.size() && stage >= peer_stage::welcomed)
-            read.resize((std::min)(4 * read.size(), read_bytes));
+        BOOST_ASSERT(begin <= end && end <= buffer.size());
+        if (buffer.empty())
+            buffer.resize(peer_format::greeting_bytes_max);
+        else if (end == buffer.size() && stage >= peer_stage::awaiting_frame)
+            buffer.resize((std::min)(4 * buffer.size(), buffer_bytes_max));
         if (begin == end)
             begin = end = 0;
-        if (begin != 0 && read.size() - end < peer_format::frame_bytes_max) {
-            std::memmove(read.data(), read.data() + begin, end - begin);
+        if (begin != 0 && buffer.size() - end < peer_format::frame_bytes_max) {
+            std::memmove(buffer.data(), buffer.data() + begin, end - begin);
             end -= std::exchange(begin, 0);
         }
-        return std::span(read).subspan(end);
+        return std::span(buffer).subspan(end);
     }
 
     Stream stream;
     peer_stage stage = peer_stage::connecting;
     member_id peer = 0;                     ///< 0 until it is known.
-    peer_rights rights = peer_rights::none; ///< Known with its greeting.
+    peer_rights rights = peer_rights::none; ///< Set when its greeting arrives.
     std::string address{};
-    std::uint64_t boot = 0;              ///< The peer's; 0 until it has answered.
-    std::uint64_t identity = 0;          ///< Of the peer's cluster; 0 until it has named one.
+    std::uint64_t boot = 0;              ///< The peer's boot id; 0 until its greeting arrives.
+    std::uint64_t identity = 0;          ///< The peer's cluster; 0 until it has sent one.
     std::uint32_t message_bytes_max = 0; ///< The longest message that the peer accepts.
-    unsigned heard = 0;                  ///< The turn in which it last did something.
-    unsigned doubted = 0;                ///< The turn in which another process claimed its id.
-    unsigned unused = 0;                 ///< The turn since which it is of no use; 0: it is used.
+    unsigned active_tick = 0;            ///< When it last made progress.
+    unsigned contested_tick = 0;         ///< When another process claimed its id; 0: never.
+    unsigned unused_tick = 0;            ///< When peer_engine::set_unused marked it; 0: it is used.
     bool reading = false;
     bool writing = false;
 
-    std::vector<std::byte> read{};
-    std::size_t begin = 0; ///< The first unused byte in `read`.
-    std::size_t end = 0;   ///< The end of the bytes in `read`.
+    std::vector<std::byte> buffer{};
+    std::size_t begin = 0; ///< The first unprocessed byte in `buffer`.
+    std::size_t end = 0;   ///< The end of the bytes in `buffer`.
     peer_inbox inbox;
-    std::uint64_t counted = 0; ///< The part of the link's budget that `inbox` has.
+    std::uint64_t charged_bytes =
+        0; ///< The memory of `inbox`, as the receive_budget has counted it.
     peer_outbox outbox;
 };
 

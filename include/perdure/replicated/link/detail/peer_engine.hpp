@@ -35,7 +35,7 @@ public:
     virtual void peer_unreachable(member_id) {}
     /// A guest has left and is no peer any more, so sends to it fail with unknown_member.
     virtual void peer_forgotten(member_id) {}
-    /// The bytes stay until this returns.
+    /// The bytes are valid until this returns.
     virtual void message_received(member_id from, std::span<std::byte const>) = 0;
     /// Whether peers with a client's or an operator's rights may connect.
     virtual bool serves_clients() const { return false; }
@@ -43,7 +43,7 @@ public:
     virtual void request_received(member_id /*from*/, peer_rights, std::span<std::byte const>) {}
     /// Follows the last message of a batch, so that the listener can act on all of them.
     virtual void messages_end() {}
-    /// The network has accepted bytes, so there may be room for more.
+    /// A write has completed, so the send queue may have room again.
     virtual void peer_written(member_id) {}
     /// close() has finished.
     virtual void peers_closed() {}
@@ -52,10 +52,9 @@ protected:
     ~peer_listener() = default;
 };
 
-/** The connections to all peers, behind the templates of basic_peer_link, whose functions document
- *  these.
+/** The connections to all peers. The functions of basic_peer_link document those of the same name.
  *
- *  Everything is used from the executor, and nothing waits.
+ *  Call it only on its executor. No function blocks.
  */
 class peer_engine {
 public:
@@ -66,7 +65,7 @@ public:
 
     /// Listens and connects.
     virtual void open(error_code&) = 0;
-    /// Its listening address, as peers name it; empty if it does not listen.
+    /// Its listening address as "host:port"; empty if it does not listen.
     virtual std::string address() const = 0;
     /// Writes the queued messages, ends all connections, and then calls peers_closed().
     virtual void close() = 0;
@@ -76,36 +75,36 @@ public:
     /** Copies a message into the connection's queue.
      *
      *  @param channel  below peer_format::channels
-     *  @returns why not: not_connected, overloaded, too_large, unknown_member, closed, invalid_argument.
+     *  @returns on failure: not_connected, overloaded, too_large, unknown_member, closed,
+     *           invalid_argument.
      */
     virtual error_code send(member_id to, std::uint8_t channel, std::span<std::byte const>) = 0;
-    /// Tells which of the channel's messages still wait in the queue.
+    /// Shows which of the channel's messages are still queued.
     virtual channel_progress progress(member_id to, std::uint8_t channel) const = 0;
-    /// While it is false, no message is delivered, and incoming bytes stay in the network's
-    /// buffers.
+    /// Backpressure: while false, no message is delivered, and incoming bytes stay in the sockets.
     virtual void set_reading(bool) = 0;
 
-    /** Sets the number that tells this cluster from others of its name; 0: it is not known yet.
+    /** Sets the cluster id, which distinguishes clusters of the same name; 0: it is not known yet.
      *
-     *  Peers that name another one are refused, and lose their connection with their next frame.
-     *  Such a connection would keep out the cluster's own member with that id.
+     *  Peers with another cluster id are refused, or disconnected at their next frame. Their
+     *  connection would keep out this cluster's member with the same member id.
      */
     virtual void set_identity(std::uint64_t) = 0;
 
-    /** Reports whether the connection to a peer is of no use, because it may lead to the wrong
-     *  process. It then gives way to another caller with that id, and is soon dialled anew.
+    /** Marks a peer's connection as unused, because it may lead to the wrong process. Another
+     *  process with that id may then replace it. Otherwise it is soon closed and dialled again.
      */
     virtual void set_unused(member_id, bool) {}
 
-    /// `or_at` is an alternative address, which is tried in turn with the main one. Empty: none.
-    virtual void put_peer(member_address const&, std::string const& or_at = {}) = 0;
+    /// Adds a peer or changes its addresses. If `alternative` is not empty, attempts alternate.
+    virtual void put_peer(member_address const&, std::string const& alternative = {}) = 0;
     virtual void remove_peer(member_id) = 0;
     virtual std::vector<peer_link_status> status() const = 0;
 };
 
-/** A closed engine.
+/** Makes an engine that is not open yet.
  *
- *  @param world  has its streams, see streams_of
+ *  @param world  must have streams, see streams_of
  *  @throws std::invalid_argument, see validate.
  */
 template <class World>

@@ -16,11 +16,12 @@
 #include <span>
 #include <string_view>
 
-/* The wire format of a peer link, as docs/formats/peer_link.md describes it: a greeting each, then frames.
+/* The wire format of a peer link, as docs/formats/peer_link.md describes it. Each side sends a
+ * greeting (the handshake), and then frames.
  *
- *     greeting   0  4  magic "pdpl"            12  4  member that speaks
- *                4  1  major version           16  4  member that is spoken to
- *                5  1  minor version           20  4  size of the largest message that it takes
+ *     greeting   0  4  magic "pdpl"            12  4  sender's member id
+ *                4  1  major version           16  4  receiver's member id
+ *                5  1  minor version           20  4  longest message that the sender accepts
  *                6  2  size of the greeting    24  8  boot id
  *                8  1  answer                  32  C  name of the cluster
  *                9  1  1: a guest              ..  8  identity of the cluster, since 1.1
@@ -40,7 +41,7 @@ inline constexpr std::uint8_t major_version = 1;
 inline constexpr std::uint8_t minor_version = 0;
 inline constexpr std::uint8_t minor_with_identity = 1; ///< Written only if there is an identity.
 
-inline constexpr std::size_t greeting_start = 8; ///< Up to its size: the same in every version.
+inline constexpr std::size_t greeting_start = 8; ///< The prefix that all versions share.
 inline constexpr std::size_t greeting_fixed = 32;
 inline constexpr std::size_t greeting_bytes_max = 1024;
 inline constexpr std::size_t cluster_bytes_max = 255;
@@ -50,16 +51,16 @@ inline constexpr std::size_t frame_bytes_max = frame_header + 0xffff;
 inline constexpr std::uint32_t message_bytes_limit = 1U << 30; ///< No field may claim more.
 inline constexpr std::size_t channels = 8;
 
-/// A greeting's answer to the other side's greeting.
+/// The result of a handshake, which the accepting side sends in its greeting.
 enum class answer : std::uint8_t {
-    welcome = 0,          ///< Also in a first greeting, which answers nothing.
+    welcome = 0,          ///< Accepted. The dialling side's greeting has this value too.
     later = 1,            ///< The two may already have a connection; try again.
-    other_version = 2,    ///< The major version is not one of the speaker's.
-    other_cluster = 3,    ///< The speaker belongs to another cluster.
-    other_member = 4,     ///< The speaker is not the member that was spoken to.
-    unknown_member = 5,   ///< The speaker does not know the member that spoke.
-    duplicate_member = 6, ///< Another process answers as the member that spoke.
-    other_role = 7,       ///< The certificate of the member that spoke does not allow its id.
+    other_version = 2,    ///< The accepting side does not support the major version.
+    other_cluster = 3,    ///< The accepting side belongs to another cluster.
+    other_member = 4,     ///< The accepting side is not the member that was dialled.
+    unknown_member = 5,   ///< The accepting side does not know the dialling member.
+    duplicate_member = 6, ///< Another process uses the dialling member's id.
+    other_role = 7,       ///< The dialling member's certificate does not allow its id.
 };
 
 struct greeting {
@@ -75,14 +76,14 @@ struct greeting {
 };
 
 enum class kind : std::uint8_t {
-    beat = 0,    ///< Shows that the peer lives, and has its identity if it knows one.
-    message = 1, ///< A whole one.
-    first = 2,   ///< The size of a message in four bytes, and its first part.
-    more = 3,    ///< Its next part.
+    heartbeat = 0, ///< Carries the cluster's identity, if the sender knows it.
+    message = 1,   ///< A whole message.
+    first = 2,     ///< The size of a message in four bytes, and its first part.
+    more = 3,      ///< Its next part.
 };
 
 struct frame {
-    std::uint8_t kind = 0; ///< A kind of a later version is passed over.
+    std::uint8_t kind = 0; ///< A kind of a later version is skipped.
     std::uint8_t channel = 0;
     std::span<std::byte const> payload{};
 };
@@ -111,11 +112,11 @@ inline std::span<std::byte const> encode(greeting const& g, std::span<std::byte>
     return out.written();
 }
 
-/** Reads the greeting at the front of `bytes`, which `to` then views.
+/** Reads the greeting at the front of `bytes`. `to` then refers to those bytes.
  *
- *  @returns its size; 0 if more bytes are needed or it cannot be believed: bad_magic,
- *  unsupported_version, malformed, checksum_mismatch. Other data is refused after its first four
- *  bytes.
+ *  @returns its size; 0 if more bytes are needed, or with an error: bad_magic,
+ *  unsupported_version, malformed, checksum_mismatch. Four bytes suffice to refuse another
+ *  protocol.
  */
 inline std::size_t decode(std::span<std::byte const> bytes, greeting& to, error_code& ec)
 {
@@ -162,7 +163,7 @@ inline std::size_t decode(std::span<std::byte const> bytes, greeting& to, error_
 /// The identity in a heartbeat; 0: the frame has none.
 inline std::uint64_t identity_in(frame const& f) noexcept
 {
-    bool const has = static_cast<kind>(f.kind) == kind::beat && f.payload.size() >= 8;
+    bool const has = static_cast<kind>(f.kind) == kind::heartbeat && f.payload.size() >= 8;
     return has ? load_little<std::uint64_t>(f.payload.data()) : 0;
 }
 
@@ -181,7 +182,7 @@ inline std::size_t frame_size(std::byte const* header) noexcept
     return frame_header + load_little<std::uint16_t>(header + 4);
 }
 
-/** Reads the frame at the front of `bytes`, which `to` then views.
+/** Reads the frame at the front of `bytes`. `to` then refers to those bytes.
  *
  *  @returns its size; 0 if more bytes are needed or its checksum is wrong.
  */

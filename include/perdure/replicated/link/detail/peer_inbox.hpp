@@ -17,36 +17,40 @@
 
 namespace perdure::detail {
 
-/// Makes messages of the frames of one connection. Holds the begun message of each channel, and nothing else.
+/// Reassembles messages from the frames of one connection. It holds at most one partial message
+/// for each channel.
 ///
-/// Invariant: a begun message is incomplete, and within the limit. Its memory is at most four times
-/// the bytes that have arrived, whatever length the peer has announced.
+/// Invariant: a partial message is incomplete, and within the limit. Its memory is at most four
+/// times the bytes that have arrived, whatever length the peer has announced.
 class peer_inbox {
 public:
     explicit peer_inbox(std::uint32_t message_bytes_max) : message_bytes_max_(message_bytes_max) {}
 
     /** Takes the next frame.
      *
-     *  @param message  is set if one is complete now; it views the frame or *this, until the next call.
-     *  @returns        whether one is.
-     *  @par Errors     malformed: the parts do not fit together; too_large; overloaded: there is no memory. Nothing was taken; the connection is at its end.
+     *  @param message  is set if the frame completes a message, and is valid until the next call.
+     *                  It refers to the frame or to this object.
+     *  @returns        whether the frame completes a message.
+     *  @par Errors     malformed: the parts do not fit together; too_large; overloaded: there is
+     *                  no memory. The caller must then close the connection.
      */
     bool take(peer_format::frame const& f, std::span<std::byte const>& message, error_code& ec)
     {
         release();
         ec = {};
         auto const kind = static_cast<peer_format::kind>(f.kind);
-        if (kind == peer_format::kind::beat || kind > peer_format::kind::more)
+        if (kind == peer_format::kind::heartbeat || kind > peer_format::kind::more)
             return false;
-        if (f.channel >= begun_.size()) {
+        if (f.channel >= partials_.size()) {
             ec = errc::malformed;
             return false;
         }
-        auto& large = begun_[f.channel];
-        BOOST_ASSERT(large.size == 0 ? large.bytes.empty() : large.bytes.size() < large.size);
-        BOOST_ASSERT(large.size <= message_bytes_max_);
+        auto& partial = partials_[f.channel];
+        BOOST_ASSERT(partial.size == 0 ? partial.bytes.empty()
+                                       : partial.bytes.size() < partial.size);
+        BOOST_ASSERT(partial.size <= message_bytes_max_);
         auto part = f.payload;
-        if ((kind == peer_format::kind::more) != (large.size != 0)) {
+        if ((kind == peer_format::kind::more) != (partial.size != 0)) {
             ec = errc::malformed;
             return false;
         }
@@ -66,65 +70,66 @@ public:
             if (ec)
                 return false;
             part = in.bytes(in.remaining());
-            large.size = size;
+            partial.size = size;
         }
-        if (part.size() > large.size - large.bytes.size()) {
+        if (part.size() > partial.size - partial.bytes.size()) {
             ec = errc::malformed;
             return false;
         }
-        if (!make_room(large, large.bytes.size() + part.size())) {
+        if (!reserve(partial, partial.bytes.size() + part.size())) {
             ec = errc::overloaded;
             return false;
         }
-        large.bytes.insert(large.bytes.end(), part.begin(), part.end());
-        if (large.bytes.size() != large.size)
+        partial.bytes.insert(partial.bytes.end(), part.begin(), part.end());
+        if (partial.bytes.size() != partial.size)
             return false;
-        message = large.bytes;
-        read_ = &large;
+        message = partial.bytes;
+        delivered_ = &partial;
         return true;
     }
 
     /// Frees the message that take() has returned.
     void release() noexcept
     {
-        if (!read_)
+        if (!delivered_)
             return;
-        held_ -= read_->bytes.capacity();
-        *std::exchange(read_, nullptr) = {};
+        held_ -= delivered_->bytes.capacity();
+        *std::exchange(delivered_, nullptr) = {};
     }
     /// Frees all messages. The connection must not take more frames.
     void clear() noexcept { *this = peer_inbox(message_bytes_max_); }
-    /// The bytes of memory that the begun messages take.
+    /// The bytes of memory that the partial messages take.
     std::uint64_t held() const noexcept { return held_; }
 
 private:
-    struct begun {
-        std::size_t size = 0; ///< When it is complete; 0 while there is none.
+    struct partial_message {
+        std::size_t size = 0; ///< The announced size; 0: the channel has no partial message.
         std::vector<std::byte> bytes;
     };
 
-    // The steps end at the message's size, so growing copies at most a third of it.
-    bool make_room(begun& large, std::size_t needed)
+    // Capacities are the message's size divided by powers of 4, so growing copies at most a third.
+    bool reserve(partial_message& partial, std::size_t needed)
     {
-        auto const before = large.bytes.capacity();
+        auto const before = partial.bytes.capacity();
         if (needed <= before)
             return true;
-        auto room = large.size;
-        while (room / 4 >= needed)
-            room /= 4;
+        auto capacity = partial.size;
+        while (capacity / 4 >= needed)
+            capacity /= 4;
         try {
-            large.bytes.reserve(room);
+            partial.bytes.reserve(capacity);
         } catch (std::bad_alloc const&) {
             return false;
         }
-        held_ += large.bytes.capacity() - before;
+        held_ += partial.bytes.capacity() - before;
         return true;
     }
 
     std::uint32_t message_bytes_max_;
     std::uint64_t held_ = 0;
-    std::array<begun, peer_format::channels> begun_{};
-    begun* read_ = nullptr; ///< Its message was handed out.
+    std::array<partial_message, peer_format::channels> partials_{};
+    partial_message* delivered_ =
+        nullptr; ///< The message that take() has returned, until release().
 };
 
 } // namespace perdure::detail

@@ -22,7 +22,7 @@
 
 namespace perdure {
 
-/// A message as it was received.
+/// A received message.
 struct peer_message {
     member_id from = 0;             ///< The sender.
     std::vector<std::byte> bytes{}; ///< The bytes, as they were sent.
@@ -41,7 +41,7 @@ class peer_mailbox final : public peer_listener {
 public:
     peer_mailbox(any_world world, peer_link_options options)
         : engine_(make_peer_engine(std::move(world), std::move(options), *this)),
-          sent_(engine_->executor()),
+          immediate_(engine_->executor()),
           receivers_(engine_->executor()),
           closers_(engine_->executor())
     {
@@ -57,7 +57,7 @@ public:
     void abandon()
     {
         engine_->stop();
-        ended_ = asio::error::operation_aborted;
+        ended_by_ = asio::error::operation_aborted;
         senders_.clear();
         receivers_.cancel_all();
         closers_.cancel_all();
@@ -67,8 +67,8 @@ public:
     void close(Handler&& handler)
     {
         closers_.push(std::forward<Handler>(handler));
-        if (ended_)
-            return closers_.complete_all(ended_);
+        if (ended_by_)
+            return closers_.complete_all(ended_by_);
         if (std::exchange(closing_, true))
             return;
         for (auto& [to, waiting] : std::exchange(senders_, {}))
@@ -81,10 +81,11 @@ public:
     /// A new message never overtakes senders that wait.
     error_code try_send(member_id to, std::uint8_t channel, message_view message)
     {
-        auto const row = senders_.find({to, channel});
-        // Empty if all of them were cancelled.
-        return row != senders_.end() && !row->second.empty() ? error_code(errc::overloaded)
-                                                             : engine_->send(to, channel, message);
+        auto const queue = senders_.find({to, channel});
+        // The queue is empty if all its senders were cancelled.
+        return queue != senders_.end() && !queue->second.empty()
+                   ? error_code(errc::overloaded)
+                   : engine_->send(to, channel, message);
     }
 
     template <class Handler>
@@ -92,12 +93,12 @@ public:
     {
         auto const ec = try_send(to, channel, message);
         if (must_wait(ec)) {
-            auto const row = senders_.try_emplace({to, channel}, engine_->executor()).first;
-            row->second.push(std::forward<Handler>(handler),
-                             std::vector(message.begin(), message.end()));
+            auto const queue = senders_.try_emplace({to, channel}, engine_->executor()).first;
+            queue->second.push(std::forward<Handler>(handler),
+                               std::vector(message.begin(), message.end()));
         } else {
-            sent_.push(std::forward<Handler>(handler));
-            sent_.complete_front(ec);
+            immediate_.push(std::forward<Handler>(handler));
+            immediate_.complete_front(ec);
         }
     }
 
@@ -138,16 +139,16 @@ private:
 
     void send_waiting(member_id id)
     {
-        for (auto row = senders_.lower_bound({id, 0});
-             row != senders_.end() && row->first.first == id;) {
-            auto& waiting = row->second;
+        for (auto queue = senders_.lower_bound({id, 0});
+             queue != senders_.end() && queue->first.first == id;) {
+            auto& waiting = queue->second;
             while (!waiting.empty()) {
-                auto const ec = engine_->send(id, row->first.second, waiting.front());
+                auto const ec = engine_->send(id, queue->first.second, waiting.front());
                 if (must_wait(ec))
                     break;
                 waiting.complete_front(ec);
             }
-            row = waiting.empty() ? senders_.erase(row) : std::next(row);
+            queue = waiting.empty() ? senders_.erase(queue) : std::next(queue);
         }
     }
 
@@ -162,7 +163,7 @@ private:
 
     void peers_closed() override
     {
-        ended_ = errc::closed;
+        ended_by_ = errc::closed;
         deliver();
         closers_.complete_all(error_code());
     }
@@ -171,8 +172,8 @@ private:
     {
         while (!receivers_.empty() && !unread_.empty())
             receivers_.complete_front(error_code(), take());
-        if (ended_)
-            receivers_.complete_all(ended_, peer_message());
+        if (ended_by_)
+            receivers_.complete_all(ended_by_, peer_message());
     }
 
     peer_message take()
@@ -191,13 +192,13 @@ private:
     std::shared_ptr<peer_engine> engine_;
     /// Senders that wait for room.
     std::map<std::pair<member_id, std::uint8_t>, sender_queue> senders_;
-    sender_queue sent_; ///< Completes the senders that need not wait.
+    sender_queue immediate_; ///< Completes the senders that need not wait.
     std::deque<peer_message> unread_;
     std::size_t unread_bytes_ = 0;
     waiter_queue<void(error_code, peer_message)> receivers_;
     waiter_queue<void(error_code)> closers_;
     bool closing_ = false;
-    error_code ended_; ///< The error that later receives and closes get.
+    error_code ended_by_; ///< The error that later receives and closes get.
 };
 
 } // namespace detail

@@ -21,11 +21,11 @@ enum class peer_rights : std::uint8_t {
     member, ///< Everything.
 };
 
-/// Clients and perdure-ctl draw their ids from here on.
+/// The random ids of clients and perdure-ctl are at least this large.
 inline constexpr member_id first_guest_id = 0x8000'0000U;
 
-/// The role among a certificate's URIs, in lower case. Empty if it has none, and none that is
-/// understood if it has several.
+/// The role among a certificate's URIs, in lower case. Empty if it has none. Several roles give an
+/// invalid one.
 inline std::string role_in(std::vector<std::string> const& uris)
 {
     std::string role;
@@ -47,11 +47,11 @@ inline bool is_member_role(std::string const& role)
 
 /** The rights that a certificate gives to a peer; see tls().
  *
- *  A role that is not understood gives none, so that a typing error grants nothing.
+ *  An unknown role gives no rights, so that a typing error grants nothing.
  *
  *  @param uris      of the certificate; empty without TLS
  *  @param id        that the peer claims
- *  @param is_guest  it has called this side as a guest
+ *  @param is_guest  the connection is incoming, and its greeting has the guest flag
  */
 inline peer_rights rights_of(std::vector<std::string> const& uris, member_id id, bool is_guest)
 {

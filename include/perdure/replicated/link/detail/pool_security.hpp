@@ -15,7 +15,7 @@
 namespace perdure::detail {
 
 /* The security of a link between a work pool and its workers. Their ids are not those of members,
- * so the link asks this class about roles, and not rights_of().
+ * so the link checks roles with this class instead of the free function rights_of().
  */
 class pool_security final : public stream_security {
 public:
@@ -26,14 +26,14 @@ public:
     {
     }
 
-    /// Null if `inner` is.
+    /// Wraps `inner`. Returns null if `inner` is null.
     static std::shared_ptr<stream_security const>
     around(std::shared_ptr<stream_security const> const& inner)
     {
         return inner ? std::make_shared<pool_security>(inner) : nullptr;
     }
 
-    /// `is_worker`: the other side has called this one, as only workers do.
+    /// `is_worker`: the connection is incoming. Only workers dial.
     static peer_rights rights_of(std::vector<std::string> const& uris, bool is_worker)
     {
         auto const role = role_in(uris);
