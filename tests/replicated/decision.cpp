@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// The roles of a decision, one input at a time. What they do together is in decision_explored.cpp.
+// The roles of a decision, one input at a time. decision_explored.cpp tests them together.
 
 #include "support/catch.hpp"
 #include "support/thrown.hpp"
@@ -17,7 +17,7 @@ using choice = decision<std::string>;
 
 quorum_system const three({1, 2, 3});
 
-/// What a disk that works lets out.
+/// The message that is sent once the disk has stored its record.
 template <class Message>
 Message opened(after_write<Message> m)
 {

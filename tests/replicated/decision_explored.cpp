@@ -25,7 +25,7 @@ using choice = decision<char>;
 
 quorum_system const three({1, 2, 3});
 
-/// What a member has sent: an answer, or, with what they have of one, a prepare and a proposal.
+/// A message that a member has sent. A prepare and a proposal use only some fields of an answer.
 struct message {
     enum kind : std::uint8_t { prepare, proposal, answer } is;
     member_id from;
@@ -130,7 +130,7 @@ enum class mistake : std::uint8_t {
     accept_promises_nothing, ///< Accepting does not raise the promise.
 };
 
-/// What may still happen.
+/// The limits on further events.
 struct limits {
     std::array<std::uint8_t, 2> attempts; ///< of each proposer, in all its lives
     std::uint8_t crashes;                 ///< of all members together
@@ -276,7 +276,8 @@ struct group {
         emit(std::move(next), i + 1, " hears: ", m, "; and proposes ", value);
     }
 
-    /// What is wrong with a state: no two values in one attempt, and once one is decided, no other above.
+    /// Returns the violated invariant, if any: an attempt has one value, and no later attempt has
+    /// another value than a decided one.
     std::string check(state const& s) const
     {
         struct tally {
@@ -326,7 +327,8 @@ std::string to_string(message const& m)
     return from + " promises " + to_string(a.to);
 }
 
-/// What may still happen, and what has: proposers with the members whose promises let them propose.
+/// The start of an exploration: its limits, and the proposers that already have promises, each with
+/// the members that gave them.
 struct start {
     limits left;
     std::vector<std::pair<std::size_t, std::size_t>> proposed{};

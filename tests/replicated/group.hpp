@@ -40,7 +40,7 @@ struct violation : std::runtime_error {
     using std::runtime_error::runtime_error;
 };
 
-/// What a driver or a member of another make could do wrong, done to the cores from outside.
+/// Mistakes that a driver or another implementation could make. Tests inject them from outside.
 enum class planted {
     nothing,
     reply_before_disk, ///< Storage says "on disk" as soon as it is asked to write.
@@ -299,8 +299,8 @@ public:
         n.core->reachable(to, yes, clock(n));
         wake(n);
     }
-    /// What was on its way between two members is lost, and what they send until they have a new connection. With `refuse`, their
-    /// first calls fail.
+    /// Breaks the connection between two members. Messages are lost until they reconnect, including
+    /// those in flight. With `refused`, their first attempts to connect fail.
     void disconnect(member_id a, member_id b, nanoseconds time, bool refused)
     {
         log(a, "loses its connection to " + std::to_string(b));
@@ -411,7 +411,7 @@ public:
         return {};
     }
 
-    /// What the disk of this member holds, if its process ended now.
+    /// The log that this member would recover if its process ended now.
     replicated_log kept(member_id id)
     {
         replicated_log disk;
@@ -704,7 +704,7 @@ private:
     {
         auto const attempt = n.core->lead().attempt();
         if (o_.mistake == planted::stale_promise || o_.mistake == planted::old_ballot_counts) {
-            // What a member once said is not forgotten with the ballot.
+            // The mistake: an old response is reused under a new ballot.
             auto const kind = o_.mistake == planted::stale_promise ? message_kind::promise
                                                                    : message_kind::accepted;
             if (m.kind == kind)
@@ -830,7 +830,7 @@ private:
             log(n.id, "installs a snapshot at " + std::to_string(s.point.index));
             require(s.counter.value >= n.counter.value, n.id, "a snapshot sets the state back");
             n.counter = s.counter;
-            n.checked = 0; // What it keeps of its log before the snapshot, it may teach others.
+            n.checked = 0; // It may send the entries that it keeps before the snapshot to others.
         }
         wake(n);
     }

@@ -118,7 +118,7 @@ TEST_CASE(
     CHECK(log.promised() == ballot{9, 2});
     CHECK(log.accepted() == ballot{3, 1});
 
-    // What comes late says nothing about those before it.
+    // Committed entries after a gap say nothing about the entries before the gap.
     replicated_log other;
     other.adopt({3, 1}, 1, entries({1, 3, 3, 3}));
     CHECK(other.learn(3, entries({5, 5})));

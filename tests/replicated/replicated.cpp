@@ -753,7 +753,7 @@ TEST_CASE("replicated: a durable state becomes the first member of a group", "[r
     g.founded = true;
     g.machines.restart("a");
     g.machines.run_for(1s);
-    // What it did before is remembered, and nothing is lost.
+    // The group remembers the earlier commands, and nothing is lost.
     CHECK(g.once(*g.members[1].lock(), {.client = 7, .sequence = 5}, 10) ==
           std::pair(error_code(), 50L));
     CHECK(g.once(*g.members[1].lock(), {.client = 7, .sequence = 6}, 1) ==

@@ -4,7 +4,7 @@
 #ifndef PERDURE_TESTS_REPLICATED_RUNNING_HPP
 #define PERDURE_TESTS_REPLICATED_RUNNING_HPP
 
-// What the tests replica_*.cpp share. They try what is known to go wrong in replicated logs, case by
+// Helpers for the tests replica_*.cpp, which try the known failures of replicated logs, case by
 // case. The letters and numbers in their names are those of coverage.py.
 
 #include "replicated/group.hpp"
