@@ -126,10 +126,10 @@ struct group final : clients {
         system_world const world(io);
         detail::etcd_gateway one(detail::erase(world).with(detail::erase_streams(world)),
                                  {{at}, user, "secret", 5s, 5s});
-        std::optional<detail::etcd_answer> told;
+        std::optional<detail::etcd_response> told;
         asio::co_spawn(
-            io, one.ask(path, request, system_world(io).now() + 5s),
-            [&](std::exception_ptr const&, detail::etcd_answer a) { told = std::move(a); });
+            io, one.call(path, request, system_world(io).now() + 5s),
+            [&](std::exception_ptr const&, detail::etcd_response a) { told = std::move(a); });
         REQUIRE(run_until([&] { return told.has_value(); }, 10s));
         REQUIRE(!told->ec);
         return told->body;

@@ -241,9 +241,9 @@ TEST_CASE("standby: a primary whose lease has ended acknowledges nothing", "[sta
     auto const keeper = std::make_shared<clock>(m);
     boost::asio::io_context unused;
     auto const lease = std::make_shared<detail::kept_lease>(unused.get_executor());
-    lease->by = keeper;
+    lease->keeper = keeper;
     lease->id = 7;
-    lease->until = time_point::max();
+    lease->expires_at = time_point::max();
     m.leading.lease = coordination_lease(lease);
     m.leading.wait_for = standbys::none;
     m.start();
@@ -253,7 +253,7 @@ TEST_CASE("standby: a primary whose lease has ended acknowledges nothing", "[sta
     REQUIRE(!m.execute(0, 1));
 
     // It freezes with a command under way, and thaws when somebody else may be primary.
-    lease->until = keeper->now() + 100ms;
+    lease->expires_at = keeper->now() + 100ms;
     std::optional<error_code> late;
     m.execute(0, 2, [&](error_code ec) { late = ec; });
     m.cluster.freeze("a");

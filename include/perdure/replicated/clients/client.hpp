@@ -29,22 +29,22 @@
 
 namespace perdure {
 
-/** Executes commands and queries on a replicated state, from a process that is not a member. It has
- *  no disk and no copy of the state.
+/** A client of a replicated state: executes commands and queries from a process that is not a
+ *  member. It has no disk and no copy of the state.
  *
  *      perdure::replicated_client<shop, change> stock(io, {.members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}}});
  *      co_await stock.async_execute("lamp", 3);
  *      int const left = co_await stock.async_query(&shop::left, "lamp");
  *
- *  It connects to the members' own ports with its first call. If a member fails or is slow, it asks
- *  another one, and the command still takes effect once. For that, State::exactly_once must be
- *  true. See basic_commands for the functions that execute commands.
+ *  It connects to the members' own ports with its first call. If a member fails or is slow, it
+ *  retries on another one, and the command still takes effect once. For that, State::exactly_once
+ *  must be true. See basic_commands for the functions that execute commands.
  *
- *  It follows members that move, and never changes to another group that gets one of their
- *  addresses. So construct it again if the group was founded anew.
+ *  It follows members that move, and never switches to another group that gets one of their
+ *  addresses. So construct a new client if the group was founded again.
  *
- *  @par Commands       that are in flight together take effect in any order. They had no effect
- *                      with unavailable: no member with a majority answered in time; overloaded;
+ *  @par Commands       Concurrent commands take effect in any order. These errors mean no effect:
+ *                      unavailable: no member with a majority answered in time; overloaded;
  *                      too_large; unsupported_version: a member's program is older, or has no such
  *                      state; cannot_decode, wrong_type: its commands are of another type.
  *                      timed_out: it may have taken effect, or may still; async_execute_once
@@ -83,8 +83,8 @@ public:
      *  @par Completion signature        void(error_code, R): R is the query's result
      *  @par Errors                      unavailable: no member with a majority answered in time.
      *                                   unsupported_version: the member's program does not list it.
-     *                                   query_threw. too_large. cannot_decode: it has other types
-     *                                   there.
+     *                                   query_threw. too_large. cannot_decode: the
+     *                                   member's query has other types.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <class Query, class... Args>

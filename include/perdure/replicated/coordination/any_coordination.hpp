@@ -38,19 +38,21 @@ class any_coordination {
 public:
     // -- values
 
-    /// The value of a key; its revision is 0 if there is none. Completes with (error_code, coordinated_value).
+    /// Reads a key (a linearizable read). Completes with (error_code, coordinated_value). The
+    /// revision is 0 if the key does not exist.
     template <class Token = asio::deferred_t>
     [[nodiscard]] auto async_get(std::string_view key, Token&& token = {})
     {
         return detail::ask<coordinated_value>(
             service_,
-            [key = std::string(key)](service& s, auto waiting) mutable {
-                s.get(std::move(key), std::move(waiting));
+            [key = std::string(key)](service& s, auto caller) mutable {
+                s.get(std::move(key), std::move(caller));
             },
             std::forward<Token>(token));
     }
 
-    /// All values whose keys begin with `prefix`. Completes with (error_code, coordinated_values).
+    /// Reads all values whose keys begin with `prefix` (a range read). Completes with (error_code,
+    /// coordinated_values).
     template <class Token = asio::deferred_t>
     [[nodiscard]] auto async_list(std::string_view prefix, Token&& token = {})
     {
@@ -61,7 +63,7 @@ public:
      *
      *  @param with                a lease. The value is erased when the lease ends.
      *  @par Completion signature  void(error_code, std::uint64_t): the value's revision.
-     *  @par Errors                lease_expired: that lease is gone; nothing was changed.
+     *  @par Errors                lease_expired: that lease has ended; nothing was changed.
      */
     template <asio::completion_token_for<void(error_code, std::uint64_t)> Token = asio::deferred_t>
     [[nodiscard]] auto async_set(std::string_view key, std::string_view value,
@@ -106,8 +108,8 @@ public:
         return change(std::move(c), std::forward<Token>(token));
     }
 
-    /** All values whose keys begin with `prefix`, once one of them has changed after the revision
-     *  `after`; 0: as they are now.
+    /** Watches a prefix: waits until a key under it has changed after the revision `after`, and
+     *  returns all values under it. With 0, it does not wait.
      *
      *      for (perdure::coordinated_values now;;) {
      *          now = co_await shared.async_watch("settings/", now.revision);
@@ -127,15 +129,16 @@ public:
     {
         return detail::ask<coordinated_values>(
             service_,
-            [prefix = std::string(prefix), after](service& s, auto waiting) mutable {
-                s.watch(std::move(prefix), after, std::move(waiting));
+            [prefix = std::string(prefix), after](service& s, auto caller) mutable {
+                s.watch(std::move(prefix), after, std::move(caller));
             },
             std::forward<Token>(token));
     }
 
     // -- leases
 
-    /** Acquires a lease to which values can be bound. They are erased when this process ends.
+    /** Acquires a lease to which values can be bound. They are erased when the lease ends, for
+     *  example because this process has died.
      *
      *  @param time                the time to live: how long others wait for a silent holder; from
      *                             100 ms to a day.
@@ -145,10 +148,10 @@ public:
         asio::completion_token_for<void(error_code, coordination_lease)> Token = asio::deferred_t>
     [[nodiscard]] auto async_lease(std::chrono::nanoseconds time = default_time, Token&& token = {})
     {
-        return take(std::nullopt, {}, time, std::forward<Token>(token));
+        return acquire(std::nullopt, {}, time, std::forward<Token>(token));
     }
 
-    /** Waits until no other process has this lock, and holds it. Waiters get the lock in the order
+    /** Acquires a distributed lock, and waits if it is held. Waiters get the lock in the order
      *  of their requests.
      *
      *  @param time                      as async_lease
@@ -162,7 +165,7 @@ public:
     [[nodiscard]] auto async_lock(std::string_view name,
                                   std::chrono::nanoseconds time = default_time, Token&& token = {})
     {
-        return take(name, {}, time, std::forward<Token>(token));
+        return acquire(name, {}, time, std::forward<Token>(token));
     }
 
     /// Leader election: as async_lock, but others can see the holder. async_elected reports `who`
@@ -172,19 +175,19 @@ public:
     [[nodiscard]] auto async_elect(std::string_view office, std::string_view who,
                                    std::chrono::nanoseconds time = default_time, Token&& token = {})
     {
-        return take(office, who, time, std::forward<Token>(token));
+        return acquire(office, who, time, std::forward<Token>(token));
     }
 
-    /// The elected leader of `office`. The result's value is the leader's `who`, and its lease is
-    /// the epoch. Its revision is 0 if there is no leader. Completes with (error_code,
-    /// coordinated_value).
+    /// Looks up the leader of the election `office`. Completes with (error_code,
+    /// coordinated_value). The result's value is the leader's `who`, and its lease is the epoch.
+    /// Its revision is 0 if there is no leader.
     template <class Token = asio::deferred_t>
     [[nodiscard]] auto async_elected(std::string_view office, Token&& token = {})
     {
         return detail::ask<coordinated_value>(
             service_,
-            [office = std::string(office)](service& s, auto waiting) mutable {
-                s.elected(std::move(office), std::move(waiting));
+            [office = std::string(office)](service& s, auto caller) mutable {
+                s.elected(std::move(office), std::move(caller));
             },
             std::forward<Token>(token));
     }
@@ -205,27 +208,27 @@ private:
     {
         return detail::ask<std::uint64_t>(
             service_,
-            [c = std::move(c)](service& s, auto waiting) mutable {
-                s.change(std::move(c), std::move(waiting));
+            [c = std::move(c)](service& s, auto caller) mutable {
+                s.change(std::move(c), std::move(caller));
             },
             std::forward<Token>(token));
     }
 
     template <class Token>
-    auto take(std::optional<std::string_view> name, std::string_view who,
-              std::chrono::nanoseconds time, Token&& token)
+    auto acquire(std::optional<std::string_view> name, std::string_view who,
+                 std::chrono::nanoseconds time, Token&& token)
     {
         return detail::ask<coordination_lease>(
             service_,
             [is_lock = name.has_value(), queue = std::string(name.value_or(std::string_view())),
-             who = std::string(who), time](service& s, auto waiting) mutable {
+             who = std::string(who), time](service& s, auto caller) mutable {
                 if (is_lock && queue.empty()) // It would be a plain lease, which excludes nobody.
-                    return waiting->complete_all(
+                    return caller->complete_all(
                         detail::explained(
                             asio::error::invalid_argument,
                             "the name of a lock or an election, which must not be empty"),
                         coordination_lease());
-                s.lease(std::move(queue), std::move(who), time, std::move(waiting));
+                s.lease(std::move(queue), std::move(who), time, std::move(caller));
             },
             std::forward<Token>(token));
     }

@@ -22,15 +22,15 @@ namespace perdure {
  *      perdure::coordination shared(io, {.directory = "shared", .self = 1,
  *          .members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}}});
  *      co_await shared.async_open();
- *      auto const lock = co_await shared.async_lock("nightly report");   // one process of all has it
- *      co_await store.async_write(report, lock.epoch());                 // which refuses earlier holders
+ *      auto const lock = co_await shared.async_lock("nightly report");   // only one process holds it
+ *      co_await store.async_write(report, lock.epoch());                 // the store refuses earlier holders
  *
  *  It is a `replicated` state: opening, closing, members, status and failures are those of
- *  basic_replicated. Any member may be asked, and the functions of any_coordination complete as
- *  async_execute and async_query there, unless they say more.
+ *  basic_replicated. You can call any member. The functions of any_coordination complete like
+ *  async_execute and async_query, unless their comments say otherwise.
  *
- *  @par Memory         keys and values, which are texts of any bytes, of at most
- *                      replica_options::command_bytes_max together.
+ *  @par Memory         all keys and values. They may contain any bytes. One key and its value must
+ *                      fit into replica_options::command_bytes_max.
  *  @par Thread safety  as basic_replicated.
  */
 template <class World>
@@ -45,11 +45,12 @@ public:
     {
     }
 
-    /** In the group of another state: one directory, port, log and list of members for both.
+    /** Makes a named state in another state's group. Both share one directory, port, log and list
+     *  of members.
      *
      *      perdure::coordination locks(stock, "locks"); // stock: a perdure::replicated that is not open yet
      *
-     *  @param name  see the same constructor of basic_replicated, which says what opening and closing do
+     *  @param name  see the same constructor of basic_replicated, also for opening and closing
      */
     template <detail::in_group<typename detail::executor_of_world<World>::type> Other>
     basic_coordination(Other const& group, std::string const& name)

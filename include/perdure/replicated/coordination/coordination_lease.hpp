@@ -24,10 +24,10 @@ namespace perdure {
 
 namespace detail {
 
-/// Renews leases.
+/// Renews leases, and releases them when their owners drop them.
 struct lease_keeper {
     virtual ~lease_keeper() = default;
-    /// Counts the time that the machine sleeps.
+    /// A clock that keeps running while the machine is suspended.
     virtual time_point now() const = 0;
     virtual void end(std::uint64_t lease) = 0;
 };
@@ -39,23 +39,23 @@ struct kept_lease {
     kept_lease& operator=(kept_lease const&) = delete;
     ~kept_lease()
     {
-        if (auto const keeper = by.lock())
-            keeper->end(id);
+        if (auto const k = keeper.lock())
+            k->end(id);
     }
 
     asio::any_io_executor const& executor() const noexcept { return home; }
     bool held() const
     {
-        auto const keeper = by.lock();
-        return keeper && keeper->now() < until;
+        auto const k = keeper.lock();
+        return k && k->now() < expires_at;
     }
 
-    std::weak_ptr<lease_keeper> by{};
-    std::uint64_t id = 0;
-    std::string queue{};
+    std::weak_ptr<lease_keeper> keeper{};
+    std::uint64_t id = 0; ///< The epoch.
+    std::string queue{};  ///< The name of its lock or election; empty: none.
     std::chrono::nanoseconds ttl{};
-    time_point until{}; ///< From this time on, others may hold its lock or office.
-    time_point asked{}; ///< When its last renewal was requested.
+    time_point expires_at{};   ///< From this time on, others may hold its lock.
+    time_point requested_at{}; ///< When its last renewal was requested.
     asio::any_io_executor home;
     waiter_queue<void(error_code)> lost;
 };
@@ -63,11 +63,11 @@ struct kept_lease {
 } // namespace detail
 
 /** A lease from a coordination: a lock, a won election, or a lease for values. It lasts while this
- *  process lives and reaches the others.
+ *  process runs and can reach a majority.
  *
- *  It is renewed in the background. It ends when the last copy of this object is gone or the
- *  coordination is closed, which others see at once. If its process dies, freezes or is cut off,
- *  others can take over after its time to live.
+ *  It is renewed in the background. It is released when the last copy of this object is destroyed
+ *  or the coordination is closed, and others see that at once. If its process dies, freezes or is
+ *  partitioned, others can take over after its time to live.
  *
  *  @par Thread safety  That of the coordination that granted it. It may outlive that coordination.
  */
@@ -93,10 +93,10 @@ public:
 
     /** Completes when the lease is no longer held; at once if it is already lost.
      *
-     *  Precondition: a coordination gave it.
+     *  Precondition: the lease is not empty.
      *
      *  @par Completion signature        void(error_code)
-     *  @par Errors                      operation_aborted: the last copy is gone.
+     *  @par Errors                      operation_aborted: the last copy was destroyed.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>

@@ -18,10 +18,10 @@
 
 namespace perdure {
 
-/// A text that a group agrees on, under its key.
+/// A key-value pair of a coordination.
 struct coordinated_value {
-    std::string key{};   ///< Its name: any bytes.
-    std::string value{}; ///< The text.
+    std::string key{};   ///< It may contain any bytes.
+    std::string value{}; ///< It may contain any bytes.
     /// The revision of its last change. Revisions grow with every change in the whole group. 0:
     /// there is no such value.
     std::uint64_t revision = 0;
@@ -34,7 +34,7 @@ struct coordinated_value {
 
 /// All values under a prefix, as of one revision.
 struct coordinated_values {
-    std::uint64_t revision = 0; ///< The revision of the last change in the whole group by then.
+    std::uint64_t revision = 0; ///< The whole group's revision at the time of the read.
     std::vector<coordinated_value> values{}; ///< In the order of their keys.
 };
 
@@ -45,19 +45,20 @@ struct coordination_command {
     enum class kind : std::uint8_t {
         write = 1, ///< Sets `key` to `value`, bound to `lease`, if it has the revision `seen`.
         erase = 2, ///< Erases `key` if it has the revision `seen`.
-        grant =
-            3, ///< A new lease of `ttl` nanoseconds. With a `key`, puts it into that queue with `value`.
+        /// Grants a lease of `ttl` nanoseconds. With a `key`, also appends it to that lock's queue,
+        /// with `value`.
+        grant = 3,
         renew = 4, ///< Counts one more renewal of each of `leases`.
         end = 5,   ///< Ends `leases`, and erases the values that are bound to them.
         /// As `end`, but only for leases that have no more renewals than `leases` lists.
         expire = 6,
     };
-    /// Stands for every revision.
+    /// A value of `seen` that matches every revision.
     static constexpr std::uint64_t any = ~std::uint64_t(0);
 
     kind what = kind::write;  ///< Decides which of the fields below are used.
     std::string key{};        ///< The value's key, or the queue's name.
-    std::string value{};      ///< The new text.
+    std::string value{};      ///< The new value.
     std::uint64_t seen = any; ///< The revision that the value must have; 0: it must not exist.
     std::uint64_t lease = 0;  ///< The lease that the value is bound to; 0: none.
     std::uint64_t ttl = 0;    ///< The time to live, in nanoseconds.
@@ -73,18 +74,18 @@ struct coordination_result {
     /// The new revision, which is also the id of a new lease. 0: nothing was changed, because the
     /// value's revision was not `seen`.
     std::uint64_t revision = 0;
-    /// Leases that the command named and that do not exist (any more).
+    /// Leases that the command named and that have ended or never existed.
     std::set<std::uint64_t> ended{};
 };
 
-/** The state of a `coordination`: values under keys, and leases that some of them are bound to.
+/** The state of a `coordination`: a key-value store with leases, to which values can be bound.
  *
  *  A plain state machine for `replicated` and `durable`. It has no clock, so its driver renews
  *  leases and reports which have expired.
  *
  *  @par Complexity     logarithmic in values and leases.
- *  @par Thread safety  Distinct objects: safe. One object: reading together is safe, changing is
- *                      not.
+ *  @par Thread safety  Distinct objects: safe. One object: concurrent reads are safe, changes
+ *                      are not.
  */
 class coordination_state {
 public:
@@ -127,12 +128,13 @@ public:
 
     /** Calls f(key) for each change after a revision, oldest first.
      *
-     *  @returns false, and calls nothing, if that is too long ago to be known.
+     *  @returns false, and calls nothing, if those changes were compacted. The state keeps the
+     *  last 4096 changes, and none across a snapshot.
      */
     template <class F>
     bool changes_after(std::uint64_t revision, F f) const
     {
-        if (revision < forgotten_)
+        if (revision < compacted_)
             return false;
         auto at = std::upper_bound(changes_.begin(), changes_.end(), revision,
                                    [](std::uint64_t r, auto const& c) { return r < c.first; });
@@ -170,11 +172,11 @@ public:
         case kind::write:
             if (c.lease != 0 && !leases_.contains(c.lease))
                 result.ended.insert(c.lease);
-            else if (is_seen(c))
+            else if (revision_matches(c))
                 result.revision = write(c.key, c.value, c.lease);
             break;
         case kind::erase:
-            if (is_seen(c))
+            if (revision_matches(c))
                 result.revision = erase(c.key);
             break;
         case kind::grant:
@@ -205,10 +207,10 @@ public:
         archive& revision_& values_& leases_;
         if constexpr (std::remove_reference_t<decltype(archive)>::is_loading::value) {
             changes_.clear();
-            forgotten_ = revision_;
+            compacted_ = revision_;
             queues_.clear();
             for (auto const& [key, v] : values_)
-                line_up(v);
+                enqueue(v);
         }
     }
 
@@ -216,13 +218,13 @@ private:
     // After a restore, later revisions must exceed those that the lost group gave out.
     friend void raise_fencing_tokens(coordination_state& s, std::uint64_t floor)
     {
-        s.forgotten_ = s.revision_ = (std::max)(s.revision_, floor);
+        s.compacted_ = s.revision_ = (std::max)(s.revision_, floor);
         s.changes_.clear();
     }
 
     static constexpr std::size_t changes_kept = 4096;
 
-    bool is_seen(coordination_command const& c) const
+    bool revision_matches(coordination_command const& c) const
     {
         if (c.seen == coordination_command::any)
             return true;
@@ -234,8 +236,8 @@ private:
     {
         auto& v = values_[key];
         unbind(v);
-        v = {key, value, changed(key), lease};
-        line_up(v);
+        v = {key, value, record_change(key), lease};
+        enqueue(v);
         if (lease != 0)
             leases_[lease].keys.insert(key);
         return v.revision;
@@ -248,14 +250,14 @@ private:
             return 0;
         unbind(at->second);
         values_.erase(at);
-        return changed(key);
+        return record_change(key);
     }
 
     void unbind(coordinated_value const& v)
     {
         if (auto const at = leases_.find(v.lease); at != leases_.end())
             at->second.keys.erase(v.key);
-        if (auto const at = queues_.find(waits_in(v)); at != queues_.end()) {
+        if (auto const at = queues_.find(queue_with(v)); at != queues_.end()) {
             at->second.erase(v.lease);
             if (at->second.empty())
                 queues_.erase(at);
@@ -264,14 +266,14 @@ private:
 
     // The queue in which this value holds a place; else empty. Ordinary values may have similar
     // keys.
-    static std::string waits_in(coordinated_value const& v)
+    static std::string queue_with(coordinated_value const& v)
     {
         std::string queue(v.lease == 0 ? std::string_view() : queue_of(v.key));
         return !queue.empty() && v.key == queue_key(queue, v.lease) ? queue : std::string();
     }
-    void line_up(coordinated_value const& v)
+    void enqueue(coordinated_value const& v)
     {
-        if (auto const queue = waits_in(v); !queue.empty())
+        if (auto const queue = queue_with(v); !queue.empty())
             queues_[queue].insert(v.lease);
     }
 
@@ -283,11 +285,11 @@ private:
             erase(key);
     }
 
-    std::uint64_t changed(std::string const& key)
+    std::uint64_t record_change(std::string const& key)
     {
         changes_.emplace_back(++revision_, key);
         if (changes_.size() > changes_kept) {
-            forgotten_ = changes_.front().first;
+            compacted_ = changes_.front().first;
             changes_.pop_front();
         }
         return revision_;
@@ -298,8 +300,8 @@ private:
     std::map<std::uint64_t, lease> leases_;
     /// Derived from values_, so not stored.
     std::map<std::string, std::set<std::uint64_t>> queues_;
-    std::deque<std::pair<std::uint64_t, std::string>> changes_; ///< The last ones; not stored.
-    std::uint64_t forgotten_ = 0; ///< Changes up to this revision are not among them.
+    std::deque<std::pair<std::uint64_t, std::string>> changes_; ///< The newest; not stored.
+    std::uint64_t compacted_ = 0; ///< changes_ begins after this revision.
 };
 
 } // namespace perdure

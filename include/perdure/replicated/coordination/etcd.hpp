@@ -19,7 +19,7 @@
 
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/deferred.hpp>
-#include <boost/asio/write.hpp> // Released programs may count on it.
+#include <boost/asio/write.hpp> // Released programs may rely on this include.
 
 #include <algorithm>
 #include <chrono>
@@ -40,22 +40,23 @@ struct etcd_options {
     std::string user{}; ///< The user's name. Empty: etcd needs no authentication.
     /// The user's password. Without `security` it is sent as plain text, like everything else.
     std::string password{};
-    /// For members that take https: `perdure::tls({.authorities = "etcd-ca.pem"})`, with a certificate and its key if they want one; see tls.hpp.
+    /// TLS for members that use https: `perdure::tls({.authorities = "etcd-ca.pem"})`. Add a
+    /// certificate and its key if they require one; see tls.hpp.
     std::shared_ptr<stream_security const> security{};
-    /// If a member is silent for this long, the client tries the next one. After a round of all
-    /// members, the time doubles. With the longest duration, only `patience` limits the wait.
+    /// The timeout of one attempt, after which the client tries the next member. It doubles after a
+    /// round of all members. With the longest duration, only `patience` limits the wait.
     std::chrono::nanoseconds silence_max = std::chrono::milliseconds(500);
     /// The timeout of a call, across all members. At most a day, or the longest duration for no
     /// limit.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 };
 
-/** Settings, locks and elections that an etcd keeps, from version 3.4 on.
+/** An etcd client for settings, locks and leader election. It needs etcd 3.4 or newer.
  *
  *      perdure::etcd group(io, {.members = {"10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"}});
  *      auto const lease = co_await group.async_lock("counter/primary");
  *
- *  Locks and offices are those of etcd's own clients: `etcdctl lock counter/primary` waits in the
+ *  Locks and elections work with etcd's own clients: `etcdctl lock counter/primary` waits in the
  *  same queue. For a value that is bound to a lease, coordinated_value::lease is etcd's id of that
  *  lease. It equals the epoch only for a lease without a lock.
  *
@@ -70,14 +71,14 @@ struct etcd_options {
  *  If you use both etcd_options::user and a client certificate, the certificate must have no common
  *  name. Otherwise the gateway refuses it.
  *
- *  @par Errors         unavailable: no member answered, or none that has a majority; nothing was
- *                      changed. timed_out: it may have been changed. closed. Of the system:
- *                      permission_denied, invalid_argument. too_large, no_space: etcd's own limits.
- *                      acknowledged_data_lost: the etcd got an older copy of its files back, so its
- *                      revisions are behind those that this process has seen; a change may have
- *                      been made. It ends when they have come to that again. OpenSSL's: no member
- *                      trusts this side, or is trusted. wrong_cluster: all addresses lead to
- *                      another etcd than the one that answered this object first.
+ *  @par Errors         unavailable: no member with a majority answered; nothing was changed.
+ *                      timed_out: the change may have been made. closed. The system's
+ *                      permission_denied and invalid_argument. too_large, no_space: etcd's own
+ *                      limits. acknowledged_data_lost: etcd was restored from older files, so its
+ *                      revision is below one that this process has seen; the change may have been
+ *                      made. This error ends when etcd reaches that revision again. OpenSSL's
+ *                      errors: the TLS handshake fails with every member. wrong_cluster: all
+ *                      addresses lead to a different etcd than the one that answered first.
  *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
  *                      several threads give it a strand.
  *

@@ -19,8 +19,8 @@
 
 namespace perdure {
 
-/** Makes an open durable state the first member of a group, with all its commands and the results
- *  that it remembers.
+/** Bootstraps a group from an open durable state. The first member gets the state, with its
+ *  sessions and idempotency keys.
  *
  *      perdure::replicated_options first{.directory = "group", .self = 1, .members = {{1, "10.0.0.1:7001"}}};
  *      co_await perdure::async_found_group(io, counter, first);
@@ -29,18 +29,20 @@ namespace perdure {
  *      co_await shared.async_add_member({2, "10.0.0.2:7001"});
  *
  *  It writes a new directory, and leaves that of the durable state as it is. From then on the
- *  durable state refuses commands with errc::read_only, until it is reopened, because commands that
- *  it took then would be missing in the group. If a founding is interrupted, the group refuses to
+ *  durable state refuses commands with errc::read_only, until it is reopened, because later
+ *  commands would be missing in the group. If a founding is interrupted, the group refuses to
  *  open with asio::error::in_progress, until another call has finished it.
  *
- *  @param source   as that of the state.
- *  @param options  those of the basic_replicated that continues from here. `members` has this
- *                  member alone.
+ *  @param source   the state's execution context, executor or World.
+ *  @param options  those of the basic_replicated that continues from here. `members` must list
+ *                  only this member.
  *  @throws std::invalid_argument naming field, value and rule.
  *  @par Completion signature        void(error_code)
- *  @par Errors                      file_exists: the directory has the log of a group already. The
- *                                   errors of opening a log and saving a snapshot report. The
- *                                   durable state then continues, and another attempt may follow.
+ *  @par Errors                      file_exists: the directory already has a group's log. Also the
+ *                                   errors of opening a log and of saving a snapshot. The durable
+ *                                   state then accepts commands again, and you may retry. If
+ *                                   writing the log's first record fails, it stays read-only,
+ *                                   because the group may exist.
  *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and the founding
  *                                   continues.
  *  @par Executor                    the handler's associated executor, else that of the state;

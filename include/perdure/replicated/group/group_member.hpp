@@ -31,7 +31,7 @@ namespace perdure {
  */
 class group_member {
     template <class Token>
-    auto change(detail::change_request w, Token&& token)
+    auto request_change(detail::change_request w, Token&& token)
     {
         return asio::async_initiate<Token, void(error_code)>(
             detail::initiation(
@@ -45,27 +45,29 @@ class group_member {
     }
 
 public:
-    /** Adds a member, or gives it another address or role. Completes when the group has it (a
-     *  voter: when it has caught up), and a quorum of the new voters has stored that. Within
-     *  `patience`, it also waits for the other voters that answer.
+    /** Changes the configuration: adds a member, or changes its address or role. Completes when a
+     *  quorum of the new voters has stored the change. A new voter must catch up first. Within
+     *  `patience`, the operation also waits for the other voters that answer.
      *
      *  Start the new member with itself and the others in its options. To replace a machine that is
-     *  gone, start a new one with the old id and an empty directory: the group adds it by itself.
+     *  gone, start a new one with the old id and an empty directory: the group adds it
+     *  automatically.
      *
      *  @par Completion signature        void(error_code)
-     *  @par Errors                      timed_out: the change is not complete yet; asking again is
-     *                                   safe. asio::error::invalid_argument: it cannot be, and
-     *                                   nothing was changed; what() gives the reason. closed.
+     *  @par Errors                      timed_out: the change is not complete yet; a retry is safe.
+     *                                   asio::error::invalid_argument: the change is impossible,
+     *                                   and had no effect; what() gives the reason. closed.
      *  @par Per-operation cancellation  none. `patience` limits the wait.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_add_member(member_id who, std::string address,
                                         member_role role = member_role::voter, Token&& token = {})
     {
-        return change({detail::change_request::kind::add, who, role, std::move(address)},
-                      std::forward<Token>(token));
+        return request_change({detail::change_request::kind::add, who, role, std::move(address)},
+                              std::forward<Token>(token));
     }
-    /// The same. In a coroutine, pass a variable: GCC 12 corrupts memory in `co_await async_add_member({4, "..."})`.
+    /// The same with a member_address. In a coroutine, pass a variable, because GCC 12 corrupts
+    /// memory in `co_await async_add_member({4, "..."})`.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_add_member(member_address const& member,
                                         member_role role = member_role::voter, Token&& token = {})
@@ -79,25 +81,25 @@ public:
                                                              Token&& token = {})
     {
         detail::warn_of_co_await_bug<
-            detail::may_be_awaited<decltype(change({}, std::forward<Token>(token)))>>();
+            detail::may_be_awaited<decltype(request_change({}, std::forward<Token>(token)))>>();
         return async_add_member(member.id, member.address, role, std::forward<Token>(token));
     }
     /// @endcond
 
-    /// Removes a member. As async_add_member.
+    /// Removes a member. It completes and fails like async_add_member.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_remove_member(member_id who, Token&& token = {})
     {
-        return change({detail::change_request::kind::remove, who, member_role::voter, {}},
-                      std::forward<Token>(token));
+        return request_change({detail::change_request::kind::remove, who, member_role::voter, {}},
+                              std::forward<Token>(token));
     }
-    /// Transfers leadership to a voter, for example before the leader's machine is taken down. As
-    /// async_add_member.
+    /// Transfers leadership to a voter, for example before the leader's machine is taken down. It
+    /// completes and fails like async_add_member.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_hand_over(member_id to, Token&& token = {})
     {
-        return change({detail::change_request::kind::hand_over, to, member_role::voter, {}},
-                      std::forward<Token>(token));
+        return request_change({detail::change_request::kind::hand_over, to, member_role::voter, {}},
+                              std::forward<Token>(token));
     }
 
     /** Takes a snapshot of all states of this member now, and trims its log. Other members take
@@ -106,7 +108,7 @@ public:
      *  @par Completion signature        void(error_code, snapshot_info)
      *  @par Errors                      as snapshot_store::async_save. overloaded: one is being
      *                                   taken or fetched, or the state is catching up. unavailable:
-     *                                   this member takes no part in a group yet. closed.
+     *                                   this member has not joined a group yet. closed.
      *  @par Per-operation cancellation  none.
      */
     template <asio::completion_token_for<void(error_code, snapshot_info)> Token = asio::deferred_t>
@@ -122,8 +124,8 @@ public:
             token);
     }
 
-    /** Waits until `status().leader` differs from `known`, and gives it; 0: there is none. Pass the
-     *  last result, or 0 at first. Changes between two calls are not queued.
+    /** Waits until `status().leader` differs from `known`, and completes with it; 0: there is no
+     *  leader. Pass the last result, or 0 at first. Changes between two calls are not queued.
      *
      *  This is one member's view, and another one may lead already. For work that only one member
      *  may do, take a lock of a `coordination`.
@@ -147,8 +149,8 @@ public:
     /// leader.
     replicated_status status() const { return group_->status(); }
 
-    /// The address at which other members connect, as their options name it. It is useful if the
-    /// system chose the port.
+    /// This member's listening address, as "host:port". Use it to find a port that the system
+    /// chose.
     std::string address() const { return group_->address(); }
 
 protected:

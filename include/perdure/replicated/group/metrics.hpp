@@ -16,7 +16,8 @@ namespace perdure {
 
 namespace detail {
 
-/// Adds a group, with its log and its commands, unless another of its states has done so. @param e  replicated_engine
+/// Adds the metrics of a group, its log and its commands, unless another of its states has added
+/// them. `e` is a replicated_engine.
 void collect_group(metric_set& m, auto const& e, std::string const& given)
 {
     if (!m.first_time(e.group.get()))
@@ -58,7 +59,8 @@ void collect_group(metric_set& m, auto const& e, std::string const& given)
 
 } // namespace detail
 
-/// Adds the metrics of a replicated state or a coordination: its group, commands and log. Of several states in one group, only the first adds them.
+/// Adds the metrics of a replicated state or a coordination: its group, commands and log. If
+/// several states share a group, only the first call adds them.
 template <class... Parameters>
 void collect_metrics(metric_set& m, basic_replicated<Parameters...> const& state,
                      std::string const& name)

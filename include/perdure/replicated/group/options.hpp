@@ -26,20 +26,21 @@ namespace perdure {
 
 /// Options of a replicated state: its group, its own member, and its storage.
 struct replicated_options {
-    /// Holds two directories, `log` and `snapshots`: each member has its own. One object at a time has it open.
+    /// This member's data directory, which holds `log` and `snapshots`. Only one object at a time
+    /// can open it.
     std::string directory{};
     member_id self = 0; ///< This member's id, which must be in `members`.
-    /** The founding members, including this one. The list is the same on all of them.
+    /** The initial members (the bootstrap list), including this one. The list is the same on all of
+     *  them.
      *
-     *  Once the group exists, its log names the members, and this list only says where to ask for
-     *  the log. A member that does not answer at its address in the log is looked for at the one
-     *  here.
+     *  Once the group exists, its log names the members, and this list only says where to fetch the
+     *  log. If a member does not answer at its address in the log, perdure also tries the one here.
      */
     std::vector<member_address> members{};
-    /// Names the group, so that members of two groups that are given each other's addresses do not mix.
+    /// The cluster name. Members refuse connections from a group with another name.
     std::string group{};
-    /// Where other members connect, as "0.0.0.0:7001". Empty: at this member's own address, if that is a number; else at its port
-    /// on all addresses of the machine.
+    /// The listening address, such as "0.0.0.0:7001". Empty: this member's address in `members` if
+    /// that is an IP address; else its port on all addresses of the machine.
     std::string listen{};
 
     /// The timeout: a command or a query tries at least this long to reach a majority.
@@ -57,8 +58,8 @@ struct replicated_options {
     /// Options of this member's log and snapshots. Not used: directory, lost_ranges, skip_commands,
     /// on_progress.
     durable_options storage{};
-    /// If true, a member whose results differ from those of a majority stops, and takes no part
-    /// until it is reopened. If false, it only reports the difference: see member_status::differs.
+    /// If true, a member whose results differ from those of a majority stops until it is reopened.
+    /// If false, it only reports the difference: see member_status::differs.
     /// Results are compared if they are numbers, enumerations or texts.
     bool stops_when_different = false;
     /// Groups that share this object use one port, and one connection to each other process. Empty:
@@ -69,10 +70,11 @@ struct replicated_options {
     /// to open with errc::wrong_cluster. 0: `members` may found a group.
     std::uint64_t joins = 0;
     /// If true, `perdure-ctl` may read the status, change the members and the leader, and take
-    /// snapshots, over this member's port. Anybody who can connect may do so then, except with a
-    /// client's certificate: see tls().
+    /// snapshots, over this member's port. Every process that can connect may then do so, unless
+    /// its certificate has the client role: see tls().
     bool remote_admin = false;
-    /// If true, callers that `remote_admin` admits may also read all data, with `perdure-ctl backup`.
+    /// If true, callers that `remote_admin` admits may also read all data, with `perdure-ctl
+    /// backup`.
     bool remote_backup = false;
 };
 
@@ -124,8 +126,8 @@ inline void adjust_limits(replicated_options& o)
         peer_format::message_bytes_limit);
     o.network.message_bytes_max =
         static_cast<std::uint32_t>((std::max)({message, proposers * of_each, catching_up}));
-    // The longest message must fit after others. Otherwise it would be dropped as long as anything
-    // waits.
+    // The longest message must fit behind others. Otherwise it would be dropped whenever the send
+    // queue is not empty.
     o.network.waiting_bytes_max +=
         (std::min)(o.network.message_bytes_max,
                    (std::numeric_limits<std::uint32_t>::max)() - o.network.waiting_bytes_max);
@@ -145,8 +147,8 @@ inline replicated_options checked(replicated_options o)
     require(own != nullptr, "self", o.self, "one of members, which name this member too");
     o.storage.directory = o.directory;
     o.storage = checked(std::move(o.storage));
-    // A repeat that is given in time must still find its key. A client may take one `patience` to
-    // deliver it, and a member two: see replica::expire.
+    // A retry that is submitted in time must still find its key. A client may take one `patience`
+    // to deliver it, and a member two: see replica::expire.
     if (auto& kept = o.storage.sessions.keys_for; kept < std::chrono::hours(24 * 365))
         kept += std::chrono::ceil<std::chrono::milliseconds>(3 * o.patience);
 

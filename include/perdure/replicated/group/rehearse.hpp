@@ -66,7 +66,7 @@ namespace detail {
 /* Applies commands to a state, and writes a line about each: its position, and a checksum of its
  *  result.
  *
- *  The states are encoded now and then, and a line with the word "state" has a sum over the bytes.
+ *  The states are encoded at intervals, and a line with the word "state" has their checksum.
  *  A state may add lines: see any_state::rehearsed.
  */
 class rehearsal {
@@ -99,7 +99,7 @@ public:
         bool const known = state_.whole();
         auto& command = commands_(types_, record);
         if (known)
-            look_before(at, command, record);
+            add_lines_before(at, command, record);
         error_code refused;
         auto const ec = recovery_.replay(command, at, record, refused);
         if (refused)
@@ -109,7 +109,8 @@ public:
         report_.last = at;
         if (!known)
             return; // The snapshot may hold effects of later commands.
-        digests_ << at << ' ' << (ec ? static_cast<std::uint64_t>(ec.value()) : result_sum(command))
+        digests_ << at << ' '
+                 << (ec ? static_cast<std::uint64_t>(ec.value()) : result_checksum(command))
                  << '\n';
         if (state_every_ != 0 && report_.commands % state_every_ == 0)
             add_state();
@@ -135,7 +136,7 @@ public:
     }
 
 private:
-    void look_before(position at, any_command& command, std::span<std::byte const> record)
+    void add_lines_before(position at, any_command& command, std::span<std::byte const> record)
     {
         durable_record header;
         char const* reason = "";
@@ -156,7 +157,7 @@ private:
         }
     }
 
-    std::uint64_t result_sum(any_command const& command) const
+    std::uint64_t result_checksum(any_command const& command) const
     {
         if (!types_for(types_, command).exactly_once)
             return command.plain().digest();
@@ -190,7 +191,7 @@ private:
     };
 
     durable_types const& types_;
-    std::uint64_t state_every_; ///< commands
+    std::uint64_t state_every_; ///< The interval, in commands.
     archive_limits limits_;
     applied_state<durable_types> state_;
     state_recovery<durable_types> recovery_;
@@ -310,7 +311,7 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
             },
             [] {}, ec);
     auto const& entries = member.log();
-    // The last ones may not be chosen yet. Most likely they will be.
+    // The last entries may not be committed yet, but most likely they will be.
     for (auto i = next; is_member && i <= entries.length() && !ec && !all.refused(); ++i) {
         auto const& e = entries[i];
         if (e.kind == entry_kind::lost && i > entries.chosen())
@@ -327,8 +328,8 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
 
 } // namespace detail
 
-/** Replays a service's commands on a copy of its data, to see whether a new program would do the
- *  same.
+/** A dry run for upgrades: replays a service's commands on a copy of its data, to see whether a new
+ *  program gives the same results.
  *
  *      std::ofstream digests("new.txt");
  *      std::cout << perdure::rehearse<shop, command>({.directory = "copy"}, digests, ec);
@@ -337,16 +338,16 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
  *  `perdure-inspect compare old.txt new.txt` names the first command whose result differs. The
  *  replay begins with the oldest snapshot.
  *
- *  If several states share a group, this is about the one without a name. The function below takes
- *  all, and workflows.
+ *  If several states share a group, this function replays only the first, unnamed one. The overload
+ *  below replays all states, and workflows.
  *
  *  The comparison covers results that are numbers, enumerations or texts, all results of an
  *  exactly_once_state, and the encoded state at intervals. If the state's type has changed, its
  *  bytes differ in any case.
  *
- *  @param how      as the program opens it; `directory` holds a copy of a durable or replicated
- *                  state, which `perdure-inspect backup` makes. Its log and snapshots stay as they
- *                  are.
+ *  @param how      the options with which the program opens the state. `directory` holds a copy of
+ *                  a durable or replicated state, which `perdure-inspect backup` makes. Its log and
+ *                  snapshots are not changed.
  *  @param digests  gets a line for each command
  *  @param state_every  the state is also encoded after this many commands, and at the end; with 0,
  *                      only at the end. 1 takes long, and finds the first command that makes a
@@ -363,7 +364,7 @@ rehearsal_report rehearse(durable_options const& how, std::ostream& digests, err
                             state_every, digests, ec);
 }
 
-/** The same for all that a program keeps in one directory: the states of a group, and workflows.
+/** The same dry run for everything in one directory: all states of a group, and workflows.
  *
  *      perdure::replicated<shelves, delivery> shop(io, {.directory = "copy", .self = 1, .members = members});
  *      perdure::replicated_workflows orders(shop, "orders");

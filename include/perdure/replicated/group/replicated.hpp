@@ -28,8 +28,8 @@
 
 namespace perdure {
 
-/** A state that survives the loss of machines: each member of a group has a copy, and a command
- *  counts once a majority has it on disk.
+/** A replicated state machine, which survives the loss of machines. Each member of a group has a
+ *  copy, and a command commits once a majority has it on disk.
  *
  *  State and Command are those of a `durable` state; see state_machine.hpp. `apply` must have the
  *  same outcome on every machine: it depends on state and command alone, not on time, random
@@ -42,21 +42,22 @@ namespace perdure {
  *      long const now = co_await total.async_query([](counter const& c) { return c.value; });
  *
  *  Members elect a leader automatically, and send it their commands. Without a majority nothing is
- *  lost, but there is no progress: commands and queries wait as long as `patience` says. See
+ *  lost, but there is no progress: commands and queries time out after `patience`. See
  *  basic_commands, basic_kept_state and group_member for its functions.
  *
- *  @par Commands       take effect once, whatever happens to messages and leaders, as long as this
- *                      member lives. Their handlers run in the order in which they were given. They
- *                      had no effect with unavailable: no majority could be reached in time, or
+ *  @par Commands       A command takes effect once, whatever happens to messages and leaders, as
+ *                      long as this member runs. Handlers run in the order of the calls. These
+ *                      errors mean no effect: unavailable: no majority could be reached in time, or
  *                      this member was removed; too_large; overloaded; unsupported_version: a
  *                      member has an older program. timed_out: it left this member and may have
  *                      taken effect, or may still; async_execute_once settles it, on any member.
  *                      result_forgotten: it took effect, and its result is not known here.
- *  @par Failures       as docs/replicated.md says: machines stop and come back, disks lose what
- *                      they had, networks lose, delay, repeat and reorder messages, and fall apart
- *                      in any way. Members that lie are not tolerated, nor are strangers who can
- *                      reach the ports, unless peer_link_options::security keeps them out.
- *  @par Memory         the state, and the log's end, as replica_options says.
+ *  @par Failures       Machines may crash and restart, and disks may lose their data. Networks may
+ *                      lose, delay, repeat and reorder messages, and partition in any way: see
+ *                      docs/replicated.md. Byzantine members are not tolerated. Neither are
+ *                      attackers who can reach the ports, unless peer_link_options::security keeps
+ *                      them out.
+ *  @par Memory         the state, and the tail of the log, which replica_options limits.
  *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
  *                      several threads give it a strand.
  *
@@ -76,19 +77,21 @@ public:
     {
     }
 
-    /** In the group of another state: one directory, port, log and list of members for both.
+    /** Makes a named state in another state's group. Both share one directory, port, log and list
+     *  of members.
      *
      *      perdure::replicated<shop, change> stock(io, {.directory = "shop", .self = 1, .members = {...}});
      *      perdure::replicated<accounts, transfer> bank(stock, "accounts");
      *      perdure::coordination locks(stock, "locks");
      *      co_await stock.async_open();
      *
-     *  All members construct the same states, before the group is opened. Opening one of them opens the group; async_open of the others waits
-     *  until it is open. Closing or destroying `group` ends it for all; closing or destroying this one ends its own operations.
-     *  Snapshots hold all states.
+     *  All members must construct the same states, before the group is opened. Opening one state
+     *  opens the group, and async_open of the others waits until it is open. Closing or destroying
+     *  the group's first state ends all of them. Closing or destroying a named state ends only its
+     *  own operations. Snapshots hold all states.
      *
      *  @param group  a `replicated`, `coordination` or `replicated_workflows`
-     *  @param name   by which the log and snapshots know this state, of at most 255 bytes
+     *  @param name   identifies this state in the log and in snapshots; 1 to 255 bytes
      *  @throws std::invalid_argument: the name is taken or empty, or the group was opened
      */
     template <detail::in_group<typename detail::executor_of_world<World>::type> Other>
@@ -111,7 +114,7 @@ public:
         return r.engine().get();
     }
 
-    /** Recovers this member's part from its disk, and joins the others. Call it once, before
+    /** Recovers this member from its disk, and connects to the others. Call it once, before
      *  anything else.
      *
      *  It does not wait for other members. Entries that the disk lost are fetched from the other
@@ -122,9 +125,9 @@ public:
      *                                   cannot_decode, unsupported_version: the stored data is of
      *                                   another type or a newer program; wrong_member: it is
      *                                   another member's directory; the system's error if it cannot
-     *                                   listen. already_open, closed: this is not the first time,
-     *                                   and changed nothing. The error's what() names the directory
-     *                                   or the port, and the remedy.
+     *                                   listen. already_open, closed: it was opened or closed
+     *                                   before, and nothing changes. The error's what() names the
+     *                                   directory or the port, and the remedy.
      *  @par Per-operation cancellation  none.
      *  @par Executor                    the handler's associated executor, else get_executor();
      *                                   never inline.
@@ -144,7 +147,7 @@ public:
     }
 
 protected:
-    /// On an engine that a derived class has made.
+    /// Takes an engine that a derived class has made.
     explicit basic_replicated(detail::replicated_engine e)
         : basic_replicated::basic_kept_state(std::move(e.state)), group_member(std::move(e.group))
     {

@@ -15,7 +15,7 @@ namespace perdure {
 
 /// The result of recovering a replicated state from this member's own disk.
 struct replicated_report {
-    recovery_report log{};       ///< The recovery of its part of the log.
+    recovery_report log{};       ///< The recovery of this member's log.
     snapshot_report snapshots{}; ///< The findings of the search for a good snapshot.
     log_index loaded = 0;        ///< The last entry in the loaded snapshot; 0: there was none.
     log_index length = 0;        ///< The last entry in the log.

@@ -37,13 +37,13 @@ struct result_digest {
 /** Detects members whose results diverge, and finds the command at which they do.
  *
  *  Members whose programs have different `apply` functions drift apart, and no log shows that. So
- *  each member periodically sends the others a digest of its results. If digests differ, the range
- *  is halved until one command is left. It is the first one, unless a message about an earlier one
- *  was lost.
+ *  each member periodically sends the others a digest of its results. If digests differ, a binary
+ *  search finds the command. That is the first one that differs, unless a message about an earlier
+ *  one was lost.
  *
  *  A digest is a sum over its commands, so members may begin at different places. Digests of the
- *  state count where two members had the same one before: programs may have different ones, or
- *  none.
+ *  state are compared only if they were equal before, because programs may compute them
+ *  differently, or not at all.
  *
  *  @par Memory         24 bytes for each of the last 65 536 commands.
  *  @par Determinism    Pure: no clock, no randomness, no input or output.
@@ -56,26 +56,30 @@ public:
     void begin(log_index at, std::uint64_t state = 0)
     {
         sums_.assign(1, {at, 0, state});
-        told_ = at;
+        reported_ = at;
     }
 
-    /// A command was applied. `result`: equal for equal results, on all machines. `state`: the digest of the state from then on, or 0
+    /// Records an applied command. `result` is its result's digest, which must be the same on all
+    /// machines. `state` is the digest of the state after it, or 0.
     void applied(log_index at, std::uint64_t result, std::uint64_t state = 0)
     {
         sums_.push_back({at, sums_.back().results + mixed(mixed(at) ^ result), state});
-        if (sums_.size() > kept)
+        if (sums_.size() > history_max)
             sums_.pop_front();
     }
 
     /// Whether there are commands that were not reported to the others yet.
-    bool has_news() const { return sums_.back().at > told_; }
+    bool has_news() const { return sums_.back().at > reported_; }
     /// Whether so many commands are unreported that some may soon be forgotten.
-    bool has_much() const { return sums_.size() > kept / 2 && count_behind(told_) > kept / 4; }
+    bool has_much() const
+    {
+        return sums_.size() > history_max / 2 && count_after(reported_) > history_max / 4;
+    }
     /// The digest of the commands since the last call, to send to all other members.
     result_digest news()
     {
-        auto const after = (std::max)(std::exchange(told_, sums_.back().at), sums_.front().at);
-        return *digest(after, told_);
+        auto const after = (std::max)(std::exchange(reported_, sums_.back().at), sums_.front().at);
+        return *digest(after, reported_);
     }
 
     /// The digest of a range. Empty if this member has not seen all of it, or has forgotten some.
@@ -107,14 +111,14 @@ public:
         bool const differs =
             own->sum != theirs.sum || (same_before && own->state_up_to != theirs.state_up_to);
         if (search == searches_.end() || search->first != from)
-            return differs ? halve(from, theirs.after, theirs.up_to) : verdict{};
+            return differs ? bisect(from, theirs.after, theirs.up_to) : verdict{};
         auto const [after, up_to] = search->second;
         if (theirs.after != after || theirs.up_to > up_to)
-            return halve(from, after, up_to); // The answer was lost, or is still on its way.
-        return differs ? halve(from, after, theirs.up_to) : halve(from, theirs.up_to, up_to);
+            return bisect(from, after, up_to); // The answer was lost, or is still in flight.
+        return differs ? bisect(from, after, theirs.up_to) : bisect(from, theirs.up_to, up_to);
     }
 
-    /// Forgets a member's difference, because it has begun anew with an empty disk.
+    /// Forgets a member's difference, because it has restarted with an empty disk.
     void forget(member_id who)
     {
         differing_.erase(who);
@@ -125,7 +129,7 @@ public:
     std::map<member_id, log_index> const& differing() const { return differing_; }
 
 private:
-    static constexpr std::size_t kept = 65536;
+    static constexpr std::size_t history_max = 65536;
     struct sum {
         log_index at;
         std::uint64_t results, state;
@@ -139,22 +143,21 @@ private:
         return x ^ x >> 31;
     }
 
-    /// The first sum after this entry.
-    std::deque<sum>::const_iterator behind(log_index at) const
+    std::deque<sum>::const_iterator first_after(log_index at) const
     {
         return std::upper_bound(sums_.begin(), sums_.end(), at,
                                 [](log_index i, sum const& s) { return i < s.at; });
     }
-    sum const& sum_at(log_index at) const { return *std::prev(behind(at)); }
-    std::size_t count_behind(log_index at) const
+    sum const& sum_at(log_index at) const { return *std::prev(first_after(at)); }
+    std::size_t count_after(log_index at) const
     {
-        return static_cast<std::size_t>(sums_.end() - behind(at));
+        return static_cast<std::size_t>(sums_.end() - first_after(at));
     }
 
     /// Halves the range that contains the difference.
-    verdict halve(member_id from, log_index after, log_index up_to)
+    verdict bisect(member_id from, log_index after, log_index up_to)
     {
-        auto const first = behind(after), last = behind(up_to);
+        auto const first = first_after(after), last = first_after(up_to);
         if (last - first <= 1) {
             searches_.erase(from);
             auto const at = first == last ? up_to : first->at;
@@ -165,11 +168,11 @@ private:
         return {.ask = result_digest{after, (first + (last - first) / 2 - 1)->at, 0}};
     }
 
-    std::deque<sum> sums_{
-        {0, 0, 0}}; ///< Running sums of all results up to an entry. The first marks the beginning.
-    log_index told_ = 0;
-    std::map<member_id, std::pair<log_index, log_index>>
-        searches_; ///< Ranges in which a member differs.
+    /// Running sums of all results up to an entry. The first marks the beginning.
+    std::deque<sum> sums_{{0, 0, 0}};
+    log_index reported_ = 0;
+    /// The ranges in which members differ.
+    std::map<member_id, std::pair<log_index, log_index>> searches_;
     std::map<member_id, log_index> differing_;
 };
 

@@ -32,7 +32,7 @@ constexpr std::string_view to_string(member_role r) noexcept
     return "unknown role";
 }
 
-/// A member as another one sees it.
+/// One member's view of another member.
 struct member_status {
     member_id id = 0;      ///< The member's id.
     std::string address{}; ///< Its address.
@@ -42,7 +42,7 @@ struct member_status {
     bool reachable = false;
     /// The last entry in its log when it last answered.
     log_index length = 0;
-    /// The number of entries that are known here to be chosen, and that it lacked then.
+    /// The number of committed entries that it lacked then, as far as the reporting member knows.
     std::uint64_t lag = 0;
     /// The first command whose result there differs from the one here; 0: none is known. If it is
     /// set, check that both run the same program, and that no disk was restored from a copy.
@@ -50,7 +50,7 @@ struct member_status {
     /// Its program cannot read all schema versions of the commands that this member's program
     /// writes. Until it can, commands are written in older versions.
     bool older = false;
-    /// It answers, and has the entries that were chosen one to two election timeouts ago. Unlike
+    /// It answers, and has the entries that were committed one to two election timeouts ago. Unlike
     /// a `lag` of 0, this also holds under load.
     bool caught_up = false;
     /// It is safe to stop this member now: the group has a leader, and a quorum of the other voters

@@ -26,11 +26,12 @@
 
 namespace perdure::detail {
 
-/* The core of a client: decides which member to ask and when, and how a call ends.
+/* The core of a client: decides where and when to send, retry and hedge a call, and how it ends.
  *
  *  A command may go to several members, so each has an identity that makes it take effect once. If
  *  the caller gave none, it gets a session: a client id and the next number. A session has one
- *  command at a time, so commands may overtake one another. It ends with its first error.
+ *  command in flight, so concurrent commands use different sessions and may be reordered. A session
+ *  ends with its first error.
  *
  *  Invariants:
  *  1. At most under_way_max calls are in flight.
@@ -48,92 +49,90 @@ public:
 
     /// @param random  the first id of a session, and the first number of a call
     client_calls(replicated_client_options const& o, std::uint64_t random)
-        : patience_(o.patience),
-          ask_another_after_(o.ask_another_after),
-          under_way_max_(o.under_way_max),
+        : timeout_(o.patience),
+          hedge_delay_(o.ask_another_after),
+          in_flight_max_(o.under_way_max),
           last_client_(random),
           last_number_(random >> 1)
     {
     }
 
-    /// @returns its number
+    /// Queues a call, and returns its number.
     std::uint64_t add(kind what, time_point now)
     {
-        waiting_.emplace_back(++last_number_,
-                              call{.what = what, .deadline = after(now, patience_)});
+        queued_.emplace_back(++last_number_, call{.what = what, .deadline = after(now, timeout_)});
         return last_number_;
     }
 
     /// Reports that this member accepts requests, and which leader it knows.
-    void welcomed(member_id who, member_id leader)
+    void welcomed(member_id member, member_id leader)
     {
-        ready_.insert(who);
+        ready_.insert(member);
         if (preferred_ == 0)
             preferred_ = leader;
-        for (auto& [number, c] : under_way_)
-            if (c.next_try == (time_point::max)())
-                c.next_try = {};
+        for (auto& [number, c] : in_flight_)
+            if (c.next_attempt == (time_point::max)())
+                c.next_attempt = {};
     }
-    void disconnected(member_id who)
+    void disconnected(member_id member)
     {
-        ready_.erase(who);
-        for (auto& [number, c] : under_way_)
-            if (std::erase(c.asked, who) != 0) {
-                c.unknown = true;
-                c.next_try = {};
+        ready_.erase(member);
+        for (auto& [number, c] : in_flight_)
+            if (std::erase(c.pending, member) != 0) {
+                c.may_have_applied = true;
+                c.next_attempt = {};
             }
     }
 
-    /// @returns how the call has ended, if it has.
-    std::optional<error_code> answered(member_id by, std::uint64_t number, error_code ec,
+    /// Handles a member's response. @returns the call's outcome; nothing if it continues.
+    std::optional<error_code> answered(member_id from, std::uint64_t number, error_code ec,
                                        member_id leader, time_point now)
     {
-        auto const at = under_way_.find(number);
-        if (at == under_way_.end() || std::erase(at->second.asked, by) == 0)
+        auto const at = in_flight_.find(number);
+        if (at == in_flight_.end() || std::erase(at->second.pending, from) == 0)
             return std::nullopt;
         call& c = at->second;
-        BOOST_ASSERT(c.tries != 0);
+        BOOST_ASSERT(c.attempts != 0);
         BOOST_ASSERT(c.session.has_value() == (c.what == kind::command));
         if (!ec) {
-            preferred_ = ready_.contains(leader) ? leader : by;
+            preferred_ = ready_.contains(leader) ? leader : from;
             if (c.session)
-                idle_.push_back(*c.session);
-        } else if (!settle(c, ec)) {
-            c.next_try = (std::min)(c.next_try, after(now, pause(c)));
+                idle_sessions_.push_back(*c.session);
+        } else if (!is_final(c, ec)) {
+            c.next_attempt = (std::min)(c.next_attempt, after(now, backoff(c)));
             return std::nullopt;
         }
-        under_way_.erase(at);
+        in_flight_.erase(at);
         return ec;
     }
 
-    /** Does what is due, and returns when to call again.
+    /** Sends the requests and ends the calls that are due. Returns when to call it again.
      *
-     *  @param send  `(number, member, optional<client_command>)`, which returns why the request was not sent
+     *  @param send  `(number, member, optional<client_command>)`, which returns an error_code
      *  @param end   `(number, error_code)`
      */
     template <class Send, class End>
     time_point step(time_point now, Send send, End end)
     {
         auto until = (time_point::max)();
-        auto at = under_way_.begin();
-        while (at != under_way_.end() ||
-               (!waiting_.empty() && under_way_.size() < under_way_max_)) {
-            if (at == under_way_.end()) {
-                at = under_way_.insert(std::move(waiting_.front())).first;
-                waiting_.pop_front();
-                BOOST_ASSERT(under_way_.size() <= under_way_max_);
+        auto at = in_flight_.begin();
+        while (at != in_flight_.end() || (!queued_.empty() && in_flight_.size() < in_flight_max_)) {
+            if (at == in_flight_.end()) {
+                at = in_flight_.insert(std::move(queued_.front())).first;
+                queued_.pop_front();
+                BOOST_ASSERT(in_flight_.size() <= in_flight_max_);
             }
             auto& [number, c] = *at;
             error_code ec;
             if (now >= c.deadline)
                 ec = c.refused ? c.refused : errc::unavailable;
-            else if (now >= c.next_try)
-                ec = ask(number, c, now, send);
+            else if (now >= c.next_attempt)
+                ec = attempt(number, c, now, send);
             if (ec) {
                 end(number, in_doubt(c) ? errc::timed_out : ec);
-                at = under_way_.erase(at);
+                at = in_flight_.erase(at);
             } else { // Queued calls came later, so their deadlines are later too.
-                until = (std::min)({until, c.deadline, c.next_try});
+                until = (std::min)({until, c.deadline, c.next_attempt});
                 ++at;
             }
         }
@@ -144,36 +143,36 @@ private:
     struct call {
         kind what = kind::query;
         time_point deadline{};
-        time_point next_try{}; ///< The maximum means: when a member welcomes this client.
+        time_point next_attempt{}; ///< The maximum: when a member becomes available.
         std::optional<client_command> session{};
-        std::vector<member_id> asked{}; ///< Members that have not answered yet.
-        member_id last = 0;             ///< The member that was asked last.
-        unsigned tries = 0;
-        bool unknown = false;   ///< An attempt may have taken effect.
-        bool forgotten = false; ///< A member did not know the result.
-        error_code refused{};   ///< Why the last attempt had no effect.
+        std::vector<member_id> pending{}; ///< Members that have not answered yet.
+        member_id last = 0;               ///< The member of the last attempt.
+        unsigned attempts = 0;
+        bool may_have_applied = false; ///< An attempt may have taken effect.
+        bool forgotten = false;        ///< A member did not know the result.
+        error_code refused{};          ///< Why the last attempt had no effect.
     };
 
     static bool in_doubt(call const& c)
     {
-        return c.what != kind::query && (c.unknown || !c.asked.empty());
+        return c.what != kind::query && (c.may_have_applied || !c.pending.empty());
     }
 
-    /// None after the first attempt, because most often just that member has a problem.
-    std::chrono::nanoseconds pause(call const& c) const
+    /// The first retry has no delay, because most often only one member has a problem.
+    std::chrono::nanoseconds backoff(call const& c) const
     {
-        return (std::min<std::chrono::nanoseconds>)(ask_another_after_,
+        return (std::min<std::chrono::nanoseconds>)(hedge_delay_,
                                                     std::chrono::milliseconds(
-                                                        (1U << (std::min)(c.tries, 16U)) & ~3U));
+                                                        (1U << (std::min)(c.attempts, 16U)) & ~3U));
     }
 
     /// Whether the call ends with this error. It may replace the error.
-    static bool settle(call& c, error_code& ec)
+    static bool is_final(call& c, error_code& ec)
     {
         // A member that has loaded a snapshot meanwhile knows the result when it is asked again.
         if (ec == errc::timed_out ||
             (ec == errc::result_forgotten && !std::exchange(c.forgotten, true))) {
-            c.unknown = true;
+            c.may_have_applied = true;
             return false;
         }
         if (ec == errc::closed || ec == errc::unavailable || ec == errc::overloaded) {
@@ -200,7 +199,7 @@ private:
         for (auto left = ready_.size(); left != 0; --left, ++at) {
             if (at == ready_.end())
                 at = ready_.begin();
-            if (std::ranges::find(c.asked, *at) == c.asked.end())
+            if (std::ranges::find(c.pending, *at) == c.pending.end())
                 return *at;
         }
         return 0;
@@ -208,46 +207,46 @@ private:
 
     client_command next_session()
     {
-        if (idle_.empty())
+        if (idle_sessions_.empty())
             return {++last_client_, 1};
-        auto const last = idle_.back();
-        idle_.pop_back();
+        auto const last = idle_sessions_.back();
+        idle_sessions_.pop_back();
         return {last.client, last.sequence + 1};
     }
 
-    /// @returns why the call ends.
+    /// Sends one attempt. @returns an error if that ends the call.
     template <class Send>
-    error_code ask(std::uint64_t number, call& c, time_point now, Send& send)
+    error_code attempt(std::uint64_t number, call& c, time_point now, Send& send)
     {
         auto const to = choose(c);
-        c.next_try = (time_point::max)();
+        c.next_attempt = (time_point::max)();
         if (to == 0)
             return {};
         BOOST_ASSERT(c.what != kind::command || c.session || !in_doubt(c));
         if (c.what == kind::command && !c.session)
             c.session = next_session();
-        BOOST_ASSERT(ready_.contains(to) && std::ranges::find(c.asked, to) == c.asked.end());
+        BOOST_ASSERT(ready_.contains(to) && std::ranges::find(c.pending, to) == c.pending.end());
         c.last = to;
-        ++c.tries;
+        ++c.attempts;
         error_code const ec = send(number, to, c.session);
         if (ec == errc::overloaded || ec == asio::error::not_connected) {
-            c.next_try = after(now, pause(c));
+            c.next_attempt = after(now, backoff(c));
             return {};
         }
         if (!ec) {
-            c.asked.push_back(to);
-            c.next_try = after(now, ask_another_after_);
+            c.pending.push_back(to);
+            c.next_attempt = after(now, hedge_delay_);
         }
         return ec;
     }
 
-    std::chrono::nanoseconds patience_, ask_another_after_;
-    std::size_t under_way_max_;
+    std::chrono::nanoseconds timeout_, hedge_delay_;
+    std::size_t in_flight_max_;
     std::uint64_t last_client_, last_number_;
-    std::map<std::uint64_t, call> under_way_;
-    std::deque<std::pair<std::uint64_t, call>> waiting_;
-    std::vector<client_command> idle_; ///< Sessions, with their last numbers.
-    std::set<member_id> ready_;
+    std::map<std::uint64_t, call> in_flight_;
+    std::deque<std::pair<std::uint64_t, call>> queued_;
+    std::vector<client_command> idle_sessions_; ///< Each with its last sequence number.
+    std::set<member_id> ready_;                 ///< The members that accept requests.
     member_id preferred_ = 0;
 };
 

@@ -30,14 +30,15 @@ public:
 
     virtual ~client_engine() = default;
     virtual asio::any_io_executor const& executor() const noexcept = 0;
-    /// As that of state_engine.
+    /// See state_engine::execute.
     virtual void execute(waiting_operation&, any_command&, client_command const* from) = 0;
     virtual void query(std::uint32_t number, std::vector<std::byte> arguments, answer_function) = 0;
     virtual std::vector<peer_link_status> status() const = 0;
     virtual void abandon() = 0;
 };
 
-/// Of the types, only those about commands are used. @throws std::invalid_argument naming field, value and rule.
+/// Uses only the command-related parts of the types.
+/// @throws std::invalid_argument naming field, value and rule.
 template <class World>
 std::shared_ptr<client_engine> make_client_engine(World const&, replicated_client_options&,
                                                   durable_types const&);

@@ -43,7 +43,7 @@ namespace perdure::detail {
  *  effect if another one has arrived.
  *
  *  Invariants:
- *  1. A holder trusts a lease for at most one time to live after it last asked.
+ *  1. A holder trusts a lease for at most one time to live after it requested the last renewal.
  *  2. Only leases of this process are renewed.
  *  3. One chain of handlers sends the queued replies.
  */
@@ -59,7 +59,7 @@ public:
     coordination_driver(World const& world, replicated_engine group)
         : base(world),
           self_(group.group->options().self),
-          patience_for_clocks_(1 + group.group->options().consensus.clock_drift),
+          drift_factor_(1 + group.group->options().consensus.clock_drift),
           group_(std::move(group)),
           timer_(world_)
     {
@@ -67,7 +67,7 @@ public:
 
     void begin()
     {
-        group_.state->on_change(on_loop([this](error_code ec) { ec ? stop(ec) : changed(); }));
+        group_.state->on_change(on_loop([this](error_code ec) { ec ? stop(ec) : on_change(); }));
     }
 
     replicated_engine const& group() const noexcept override { return group_; }
@@ -75,92 +75,93 @@ public:
     asio::any_io_executor executor() const override { return executor_; }
     time_point now() const override { return world_.now_with_suspend(); }
 
-    void get(std::string key, waiting<coordinated_value> who) override
+    void get(std::string key, waiting<coordinated_value> caller) override
     {
-        look_up([this, key = std::move(key)] { return state().get(key); }, std::move(who));
+        read([this, key = std::move(key)] { return state().get(key); }, std::move(caller));
     }
-    void elected(std::string office, waiting<coordinated_value> who) override
+    void elected(std::string office, waiting<coordinated_value> caller) override
     {
-        look_up([this, office = std::move(office)] { return state().first_in(office); },
-                std::move(who));
+        read([this, office = std::move(office)] { return state().first_in(office); },
+             std::move(caller));
     }
 
-    void change(coordination_command c, waiting<std::uint64_t> who) override
+    void change(coordination_command c, waiting<std::uint64_t> caller) override
     {
-        execute(std::move(c), [who](error_code ec, coordination_result const& r) {
-            who->complete_all(!ec && !r.ended.empty() ? errc::lease_expired : ec, r.revision);
+        execute(std::move(c), [caller](error_code ec, coordination_result const& r) {
+            caller->complete_all(!ec && !r.ended.empty() ? errc::lease_expired : ec, r.revision);
         });
     }
 
-    void watch(std::string prefix, std::uint64_t after, waiting<coordinated_values> who) override
+    void watch(std::string prefix, std::uint64_t after, waiting<coordinated_values> caller) override
     {
         if (after == 0)
             return group_.state->when_current(
-                [this, prefix = std::move(prefix), who = std::move(who)](error_code ec) {
+                [this, prefix = std::move(prefix), caller = std::move(caller)](error_code ec) {
                     if (ec)
-                        who->complete_all(ec, {});
+                        caller->complete_all(ec, {});
                     else
-                        tell(prefix, who);
+                        queue_reply(prefix, caller);
                 });
         if (stopped_by_)
-            return who->complete_all(stopped_by_, {});
+            return caller->complete_all(stopped_by_, {});
         bool missed = false;
         if (!state().changes_after(
                 after, [&](std::string const& key) { missed = missed || key.starts_with(prefix); }))
             missed = true;
         if (missed)
-            return tell(prefix, who);
-        if (watches_.size() >=
-            watches_max_) { // Now and then, so that those whose wait was cancelled do not pile up.
-            std::erase_if(watches_, [](auto const& w) { return w.second.who->empty(); });
-            watches_max_ = 2 * watches_.size() + 64;
+            return queue_reply(prefix, caller);
+        // Cancelled watches are removed in bulk, which keeps the amortised cost constant.
+        if (watches_.size() >= cleanup_size_) {
+            std::erase_if(watches_, [](auto const& w) { return w.second.caller->empty(); });
+            cleanup_size_ = 2 * watches_.size() + 64;
         }
-        watches_.emplace(std::move(prefix), watch_entry{after, std::move(who)});
+        watches_.emplace(std::move(prefix), watch_entry{after, std::move(caller)});
     }
 
     void lease(std::string queue, std::string value, std::chrono::nanoseconds ttl,
-               waiting<coordination_lease> who) override
+               waiting<coordination_lease> caller) override
     {
         if (auto const ec = check_lease_time(ttl))
-            return who->complete_all(ec, {});
+            return caller->complete_all(ec, {});
         coordination_command c;
         c.what = kind::grant;
         c.key = queue;
         c.value = value;
         c.ttl = static_cast<std::uint64_t>(ttl.count());
-        auto const asked = now();
+        auto const requested_at = now();
         execute(std::move(c), [self = this->shared_from_this(), queue = std::move(queue),
-                               value = std::move(value), ttl, asked,
-                               who](error_code ec, coordination_result const& r) mutable {
+                               value = std::move(value), ttl, requested_at,
+                               caller](error_code ec, coordination_result const& r) mutable {
             if (!ec)
                 ec = self->stopped_by_;
             if (ec)
-                return who->complete_all(ec, {}); // If there is one, it expires.
+                return caller->complete_all(ec, {}); // If a lease was granted, it expires.
             auto const l = std::make_shared<kept_lease>(self->executor_);
-            l->by = self;
+            l->keeper = self;
             l->id = r.revision;
             l->queue = queue;
             l->ttl = ttl;
-            l->until = asked + ttl;
-            l->asked = asked;
-            self->kept_[l->id] = l;
-            self->renewals_.set(l->id, asked + ttl / 3);
-            self->sleep();
+            l->expires_at = requested_at + ttl;
+            l->requested_at = requested_at;
+            self->own_leases_[l->id] = l;
+            self->renewals_.set(l->id, requested_at + ttl / 3);
+            self->set_timer();
             if (queue.empty())
-                return who->complete_all({}, coordination_lease(l));
-            self->queued_[l->id] = {l, std::move(value), who};
-            self->call_up(queue);
+                return caller->complete_all({}, coordination_lease(l));
+            self->lock_waiters_[l->id] = {l, std::move(value), caller};
+            self->grant_lock(queue);
         });
     }
 
     void end(std::uint64_t id) override
     {
-        kept_.erase(id);
+        own_leases_.erase(id);
         renewals_.erase(id);
         coordination_command c;
         c.what = kind::end;
         c.leases[id] = 0;
-        execute(std::move(c), [](error_code, coordination_result const&) {}); // Else it expires.
+        // If this fails, the lease expires.
+        execute(std::move(c), [](error_code, coordination_result const&) {});
     }
 
     void abandon() override
@@ -173,19 +174,20 @@ public:
 private:
     struct watch_entry {
         std::uint64_t after;
-        waiting<coordinated_values> who;
+        waiting<coordinated_values> caller;
     };
 
     /// A caller that waits for a lock.
-    struct queued_lease {
+    struct lock_waiter {
         std::shared_ptr<kept_lease> lease;
         std::string value;
-        waiting<coordination_lease> who;
+        waiting<coordination_lease> caller;
     };
 
     using watch_map = std::multimap<std::string, watch_entry, std::less<>>;
 
-    struct sighting {
+    /// The leader has seen this number of a lease's renewals since this time.
+    struct observed_renewals {
         std::uint64_t renewals;
         time_point since;
     };
@@ -197,10 +199,10 @@ private:
 
     /// Completes with the result of `f` once the state is current (a linearizable read).
     template <class F, class Result>
-    void look_up(F f, waiting<Result> who)
+    void read(F f, waiting<Result> caller)
     {
-        group_.state->when_current([f = std::move(f), who = std::move(who)](error_code ec) {
-            who->complete_all(ec, ec ? Result() : f());
+        group_.state->when_current([f = std::move(f), caller = std::move(caller)](error_code ec) {
+            caller->complete_all(ec, ec ? Result() : f());
         });
     }
 
@@ -213,32 +215,33 @@ private:
         group_.state->execute(waiting, waiting, nullptr);
     }
 
-    /// Renews or expires leases. If the command is too large for the group, each half of them gets its own.
-    void execute_in_parts(coordination_command c, time_point asked)
+    /// Renews or expires leases. A command that is too large for the group is split in halves.
+    void execute_in_parts(coordination_command c, time_point requested_at)
     {
         auto done = [self = this->shared_from_this(), c,
-                     asked](error_code ec, coordination_result const& r) mutable {
+                     requested_at](error_code ec, coordination_result const& r) mutable {
             if (!ec && c.what == kind::renew)
-                self->note_renewal(c, asked, r);
+                self->on_renewed(c, requested_at, r);
             if (ec != errc::too_large || c.leases.size() < 2 || self->stopped_by_)
                 return; // After other errors, the timer repeats it.
             coordination_command half;
             half.what = c.what;
             while (half.leases.size() < c.leases.size())
                 half.leases.insert(c.leases.extract(c.leases.begin()));
-            self->execute_in_parts(std::move(half), asked);
-            self->execute_in_parts(std::move(c), asked);
+            self->execute_in_parts(std::move(half), requested_at);
+            self->execute_in_parts(std::move(c), requested_at);
         };
         execute(std::move(c), std::move(done));
     }
 
-    void changed()
+    void on_change()
     {
-        if (!state().changes_after(seen_, [this](std::string const& key) { touch(key); }))
-            touch_all();
-        seen_ = state().revision();
-        look_at_new_leases();
-        sleep();
+        if (!state().changes_after(notified_revision_,
+                                   [this](std::string const& key) { key_changed(key); }))
+            all_changed();
+        notified_revision_ = state().revision();
+        track_new_leases();
+        set_timer();
     }
 
     void stop(error_code ec)
@@ -248,74 +251,74 @@ private:
         timer_.cancel();
         coordination_command c;
         c.what = kind::end;
-        for (auto const& [id, weak] : std::exchange(kept_, {}))
+        for (auto const& [id, weak] : std::exchange(own_leases_, {}))
             if (auto const l = weak.lock()) {
                 c.leases[id] = 0;
-                l->by.reset();
-                lose(*l);
+                l->keeper.reset();
+                mark_lost(*l);
             }
         // Others then need not wait for them to expire.
         if (ec == errc::closed && !c.leases.empty())
             execute(std::move(c), [](error_code, coordination_result const&) {});
         for (auto const& [prefix, w] : std::exchange(watches_, {}))
-            w.who->complete_all(ec, {});
-        for (auto const& [id, q] : std::exchange(queued_, {}))
-            q.who->complete_all(ec, {});
+            w.caller->complete_all(ec, {});
+        for (auto const& [id, q] : std::exchange(lock_waiters_, {}))
+            q.caller->complete_all(ec, {});
         if (ec == asio::error::operation_aborted)
-            told_next_.clear();
+            replies_.clear();
     }
 
     // -- watches
 
     /// Queues a reply with all values under a prefix. Each reply is a copy, so they go out one per
     /// turn of the loop.
-    void tell(std::string prefix, waiting<coordinated_values> who)
+    void queue_reply(std::string prefix, waiting<coordinated_values> caller)
     {
-        told_next_.emplace_back(std::move(prefix), std::move(who));
-        if (!std::exchange(telling_, true))
-            tell_next();
+        replies_.emplace_back(std::move(prefix), std::move(caller));
+        if (!std::exchange(is_replying_, true))
+            send_next_reply();
     }
-    void tell_next()
+    void send_next_reply()
     {
-        BOOST_ASSERT(telling_);
-        while (!told_next_.empty() && told_next_.front().second->empty())
-            told_next_.pop_front(); // Its wait was cancelled.
-        telling_ = !told_next_.empty();
-        if (!telling_)
+        BOOST_ASSERT(is_replying_);
+        while (!replies_.empty() && replies_.front().second->empty())
+            replies_.pop_front(); // Its wait was cancelled.
+        is_replying_ = !replies_.empty();
+        if (!is_replying_)
             return;
-        auto const [prefix, who] = std::move(told_next_.front());
-        told_next_.pop_front();
-        who->complete_front({}, state().list(prefix));
-        run_on(executor_, [self = this->shared_from_this()] { self->tell_next(); });
+        auto const [prefix, caller] = std::move(replies_.front());
+        replies_.pop_front();
+        caller->complete_front({}, state().list(prefix));
+        run_on(executor_, [self = this->shared_from_this()] { self->send_next_reply(); });
     }
 
     /// Handles a changed key. Notifies the watchers of its prefixes, and the next holder if the key
     /// is in a lock's queue.
-    void touch(std::string_view key)
+    void key_changed(std::string_view key)
     {
         for (std::size_t length = 0; length <= key.size(); ++length) {
             auto const [begin, end] = watches_.equal_range(key.substr(0, length));
-            touch(begin, end);
+            fire_watches(begin, end);
         }
-        call_up(std::string(coordination_state::queue_of(key)));
+        grant_lock(std::string(coordination_state::queue_of(key)));
     }
-    void touch_all()
+    void all_changed()
     {
-        touch(watches_.begin(), watches_.end());
+        fire_watches(watches_.begin(), watches_.end());
         std::set<std::string> queues;
-        for (auto const& [id, q] : queued_)
+        for (auto const& [id, q] : lock_waiters_)
             queues.insert(q.lease->queue);
         for (auto const& queue : queues)
-            call_up(queue);
+            grant_lock(queue);
     }
-    void touch(watch_map::iterator at, watch_map::iterator end)
+    void fire_watches(watch_map::iterator at, watch_map::iterator end)
     {
         while (at != end) {
-            if (state().revision() <= at->second.after) { // Its caller saw a member that was ahead.
+            if (state().revision() <= at->second.after) { // This member lags behind the caller.
                 ++at;
                 continue;
             }
-            tell(at->first, std::move(at->second.who));
+            queue_reply(at->first, std::move(at->second.caller));
             at = watches_.erase(at);
         }
     }
@@ -323,45 +326,45 @@ private:
     // -- locks
 
     /// Grants a lock to the first lease in its queue, if that lease's caller waits in this process.
-    void call_up(std::string const& queue)
+    void grant_lock(std::string const& queue)
     {
-        if (queued_.empty())
+        if (lock_waiters_.empty())
             return;
-        if (auto const at = queued_.find(state().first_in(queue).lease);
-            at != queued_.end() && at->second.lease->held()) {
+        if (auto const at = lock_waiters_.find(state().first_in(queue).lease);
+            at != lock_waiters_.end() && at->second.lease->held()) {
             auto const q = std::move(at->second);
-            queued_.erase(at);
+            lock_waiters_.erase(at);
             // If the wait was cancelled, this releases the lock.
-            q.who->complete_all({}, coordination_lease(q.lease));
+            q.caller->complete_all({}, coordination_lease(q.lease));
         }
     }
 
-    static void lose(kept_lease& l)
+    static void mark_lost(kept_lease& l)
     {
-        l.until = (time_point::min)();
+        l.expires_at = (time_point::min)();
         l.lost.complete_all({});
     }
 
-    // -- time
+    // -- renewal and expiry
 
-    void beat()
+    void on_timer()
     {
         auto const at = now();
-        BOOST_ASSERT(stopped_by_ || renewals_.size() <= kept_.size());
+        BOOST_ASSERT(stopped_by_ || renewals_.size() <= own_leases_.size());
         renew(at);
         expire(at);
-        sleep();
+        set_timer();
     }
 
-    void sleep()
+    void set_timer()
     {
-        auto const next = timer_time(world_, (std::min)(renewals_.next(), looks_.next()));
+        auto const next = timer_time(world_, (std::min)(renewals_.next(), expiry_checks_.next()));
         if (stopped_by_ || next >= timer_at_)
             return;
         timer_at_ = next;
         this->set(timer_, next - world_.now(), [this] {
             timer_at_ = (time_point::max)();
-            beat();
+            on_timer();
         });
     }
 
@@ -373,132 +376,132 @@ private:
         // Leases that are due soon join the first that is due, so that one command renews them all.
         auto by = at;
         for (auto id = renewals_.take(by); id != 0; id = renewals_.take(by)) {
-            auto const l = kept_.at(id).lock();
-            auto const q = queued_.find(id);
-            if (q != queued_.end() && q->second.who->empty()) {
-                queued_.erase(q); // Its wait was cancelled.
-            } else if (!l || at >= l->until) {
-                kept_.erase(id);
+            auto const l = own_leases_.at(id).lock();
+            auto const q = lock_waiters_.find(id);
+            if (q != lock_waiters_.end() && q->second.caller->empty()) {
+                lock_waiters_.erase(q); // Its wait was cancelled.
+            } else if (!l || at >= l->expires_at) {
+                own_leases_.erase(id);
                 if (l)
-                    lapse(*l);
+                    on_own_lease_expired(*l);
             } else {
                 by = (std::max)(by, at + l->ttl / 12);
-                BOOST_ASSERT(l->id == id && l->until <= l->asked + l->ttl);
-                l->asked = at;
+                BOOST_ASSERT(l->id == id && l->expires_at <= l->requested_at + l->ttl);
+                l->requested_at = at;
                 c.leases[id] = 0;
                 renewed.push_back(l);
             }
         }
         for (auto const& l : renewed)
-            renewals_.set(l->id, (std::min)(l->until, at + l->ttl / 3));
+            renewals_.set(l->id, (std::min)(l->expires_at, at + l->ttl / 3));
         if (!c.leases.empty())
             execute_in_parts(std::move(c), at);
     }
 
-    void note_renewal(coordination_command const& c, time_point asked, coordination_result const& r)
+    void on_renewed(coordination_command const& c, time_point requested_at,
+                    coordination_result const& r)
     {
         for (auto const& [id, unused] : c.leases) {
-            auto const kept = kept_.find(id);
-            auto const l = kept == kept_.end() ? nullptr : kept->second.lock();
+            auto const kept = own_leases_.find(id);
+            auto const l = kept == own_leases_.end() ? nullptr : kept->second.lock();
             if (!l)
                 continue;
-            l->until =
-                r.ended.contains(id) ? (time_point::min)() : (std::max)(l->until, asked + l->ttl);
+            l->expires_at = r.ended.contains(id) ? (time_point::min)()
+                                                 : (std::max)(l->expires_at, requested_at + l->ttl);
             if (r.ended.contains(id))
-                renewals_.set(id, asked);
-            else if (queued_.contains(id))
-                call_up(l->queue); // Its turn may have come while its lease was overdue.
+                renewals_.set(id, requested_at);
+            else if (lock_waiters_.contains(id))
+                grant_lock(l->queue); // It may have become first while its lease was overdue.
         }
-        sleep();
+        set_timer();
     }
 
-    /// Handles a lease of this process that has run out. If its caller still waits for a lock, it
-    /// queues up again.
-    void lapse(kept_lease& l)
+    /// Handles a lease of this process that has expired. If its caller still waits for a lock, it
+    /// joins the queue again with a new lease.
+    void on_own_lease_expired(kept_lease& l)
     {
-        lose(l);
-        if (auto const q = queued_.extract(l.id))
-            lease(l.queue, q.mapped().value, l.ttl, q.mapped().who);
+        mark_lost(l);
+        if (auto const q = lock_waiters_.extract(l.id))
+            lease(l.queue, q.mapped().value, l.ttl, q.mapped().caller);
     }
 
     void expire(time_point at)
     {
         coordination_command c;
         c.what = kind::expire;
-        bool const leads = group_.group->status().leader == self_;
-        while (auto const id = looks_.take(at))
+        bool const is_leader = group_.group->status().leader == self_;
+        while (auto const id = expiry_checks_.take(at))
             if (auto const l = state().leases().find(id); l != state().leases().end())
-                look(id, l->second, at, leads, c);
+                check_expiry(id, l->second, at, is_leader, c);
             else
-                sightings_.erase(id);
+                observed_.erase(id);
         if (!c.leases.empty())
             execute_in_parts(std::move(c), at);
     }
 
-    void look_at_new_leases()
+    void track_new_leases()
     {
         auto const& all = state().leases();
         auto l = all.upper_bound(newest_lease_); // Ids grow.
         if (l == all.end())
             return;
         coordination_command none;
-        bool const leads = group_.group->status().leader == self_;
+        bool const is_leader = group_.group->status().leader == self_;
         for (auto const at = now(); l != all.end(); ++l) {
-            look(l->first, l->second, at, leads, none);
+            check_expiry(l->first, l->second, at, is_leader, none);
             newest_lease_ = l->first;
         }
-        if (looks_.size() > 2 * all.size() + 64) { // Drops leases that ended early.
+        if (expiry_checks_.size() > 2 * all.size() + 64) { // Drops leases that ended early.
             auto const gone = [&](std::uint64_t id) { return !all.contains(id); };
-            looks_.erase_if(gone);
-            std::erase_if(sightings_, [&](auto const& s) { return gone(s.first); });
+            expiry_checks_.erase_if(gone);
+            std::erase_if(observed_, [&](auto const& s) { return gone(s.first); });
         }
     }
 
     /// On the leader, measures the time since a lease was last renewed, and adds the lease to `c`
     /// once it has expired.
-    void look(std::uint64_t id, coordination_state::lease const& l, time_point at, bool leads,
-              coordination_command& c)
+    void check_expiry(std::uint64_t id, coordination_state::lease const& l, time_point at,
+                      bool is_leader, coordination_command& c)
     {
         std::chrono::nanoseconds const ttl(l.ttl);
         auto next = at + ttl / 4;
-        if (leads) {
-            auto& seen = sightings_.try_emplace(id, sighting{l.renewals, at}).first->second;
+        if (is_leader) {
+            auto& seen = observed_.try_emplace(id, observed_renewals{l.renewals, at}).first->second;
             if (seen.renewals != l.renewals)
                 seen = {l.renewals, at};
-            auto const silence =
-                std::chrono::ceil<std::chrono::nanoseconds>(ttl * patience_for_clocks_);
-            if (at >= seen.since + silence) {
+            auto const timeout = std::chrono::ceil<std::chrono::nanoseconds>(ttl * drift_factor_);
+            if (at >= seen.since + timeout) {
                 c.leases[id] = l.renewals;
                 seen.since = at; // Repeats the command later if it has no effect.
             }
-            next = (std::min)(next, seen.since + silence);
+            next = (std::min)(next, seen.since + timeout);
         } else {
-            sightings_.erase(id);
+            observed_.erase(id);
         }
-        looks_.set(id, (std::max)(next, at + std::chrono::milliseconds(1)));
+        expiry_checks_.set(id, (std::max)(next, at + std::chrono::milliseconds(1)));
     }
 
     member_id self_;
-    double patience_for_clocks_;
+    double drift_factor_; ///< Stretches a time to live on the leader, whose clock may be fast.
     replicated_engine group_;
     alarm<World> timer_;
     time_point timer_at_ = (time_point::max)();
     error_code stopped_by_;
 
-    std::uint64_t seen_ = 0;       ///< Watches were told of changes up to this revision.
-    watch_map watches_;            ///< By prefix.
-    std::size_t watches_max_ = 64; ///< At this size, cancelled watches are dropped.
-    /// Replies that wait for their turn.
-    std::deque<std::pair<std::string, waiting<coordinated_values>>> told_next_;
-    bool telling_ = false;
+    std::uint64_t notified_revision_ = 0; ///< The revision of the last change that was handled.
+    watch_map watches_;                   ///< By prefix.
+    std::size_t cleanup_size_ = 64;       ///< At this size, cancelled watches are dropped.
+    /// The watches that are due, with their prefixes.
+    std::deque<std::pair<std::string, waiting<coordinated_values>>> replies_;
+    bool is_replying_ = false;
 
-    std::map<std::uint64_t, std::weak_ptr<kept_lease>> kept_; ///< Of this process.
-    due_times renewals_;                                      ///< Of these.
-    std::map<std::uint64_t, queued_lease> queued_;
+    std::map<std::uint64_t, std::weak_ptr<kept_lease>> own_leases_; ///< This process's, by id.
+    due_times renewals_;                                            ///< When to renew them.
+    std::map<std::uint64_t, lock_waiter> lock_waiters_;             ///< By the id of the lease.
 
-    std::uint64_t newest_lease_ = 0;              ///< The highest id that expiry has seen.
-    due_times looks_;                             ///< When to check each lease next.
-    std::map<std::uint64_t, sighting> sightings_; ///< While this member leads.
+    std::uint64_t newest_lease_ = 0;                      ///< The highest id that expiry has seen.
+    due_times expiry_checks_;                             ///< When to check each lease next.
+    std::map<std::uint64_t, observed_renewals> observed_; ///< Only on the leader.
 };
 
 template <class World>
@@ -519,7 +522,7 @@ template <class World>
 std::shared_ptr<coordination_engine> make_coordination_engine(World const& world,
                                                               replicated_options& options)
 {
-    if (options.storage.type.empty()) // Log and snapshots say whose they are.
+    if (options.storage.type.empty()) // Programs of another type then refuse the files.
         options.storage.type = "perdure coordination/1";
     return begin_coordination(world,
                               make_replicated_engine(world, options, types_of_coordination()));

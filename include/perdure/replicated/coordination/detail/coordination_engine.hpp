@@ -13,17 +13,17 @@
 
 namespace perdure::detail {
 
-/// A coordination_service that a group keeps.
+/// A coordination_service whose state is replicated by a group.
 class coordination_engine : public coordination_service {
 public:
     virtual replicated_engine const& group() const noexcept = 0;
 };
 
-/// As make_replicated_engine, with the group inside.
+/// Makes a coordination with its own group; see make_replicated_engine.
 template <class World>
 std::shared_ptr<coordination_engine> make_coordination_engine(World const& world,
                                                               replicated_options&);
-/// As make_named_state.
+/// Makes a coordination in another state's group; see make_named_state.
 template <class World>
 std::shared_ptr<coordination_engine> make_coordination_engine(World const& world,
                                                               replicated_engine const& group,

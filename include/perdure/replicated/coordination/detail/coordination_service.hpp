@@ -20,7 +20,7 @@
 
 namespace perdure::detail {
 
-/// The error for a time to live that no lease can have; none if it is allowed.
+/// Returns invalid_argument if a time to live is out of range.
 inline error_code check_lease_time(std::chrono::nanoseconds ttl)
 {
     if (ttl >= std::chrono::milliseconds(100) && ttl <= std::chrono::hours(24))
@@ -38,10 +38,10 @@ public:
     /// Writes or erases.
     virtual void change(coordination_command, waiting<std::uint64_t>) = 0;
     virtual void watch(std::string prefix, std::uint64_t after, waiting<coordinated_values>) = 0;
-    /// With a queue, completes when the lease heads it.
+    /// Grants a lease. With a lock's `queue`, completes when the lease is first in it.
     virtual void lease(std::string queue, std::string value, std::chrono::nanoseconds ttl,
                        waiting<coordination_lease>) = 0;
-    /// The public object is gone. Ends all waiting operations.
+    /// The public object was destroyed. Aborts all pending operations.
     virtual void abandon() = 0;
 };
 

@@ -15,9 +15,9 @@
 
 namespace perdure::detail {
 
-/* A schedule of due times for ids from 1 on. Operations on one id take logarithmic time.
+/* A timer queue for ids from 1 on. Operations on one id take logarithmic time.
  *
- * Invariant: each id has one place in the order.
+ * Invariant: times_ and order_ hold the same ids, each once.
  */
 class due_times {
 public:
@@ -38,7 +38,7 @@ public:
         if (auto const known = times_.extract(id))
             order_.erase({known.mapped(), id});
     }
-    /// Takes out the first that is due by then. @returns its id; 0: none is.
+    /// Removes and returns the earliest id that is due at `by`; 0: there is none.
     std::uint64_t take(time_point by)
     {
         if (order_.empty() || order_.begin()->first > by)
@@ -49,7 +49,7 @@ public:
         return id;
     }
 
-    /// Forgets those of which gone(id) is true.
+    /// Removes each id for which gone(id) is true.
     template <class F>
     void erase_if(F gone)
     {

@@ -37,7 +37,7 @@ inline std::string to_base64(std::string_view bytes)
     return result.append((3 - bytes.size() % 3) % 3, '=');
 }
 
-/// Empty if it is none.
+/// Empty if the text is not valid base64.
 inline std::string from_base64(std::string_view text)
 {
     namespace i = boost::archive::iterators;
@@ -74,7 +74,7 @@ inline std::string_view text_in(json::object const& from, std::string_view name)
     auto const* const found = from.if_contains(name);
     return found && found->is_string() ? std::string_view(found->get_string()) : std::string_view();
 }
-/// 64 bits come as a text, fewer as a number.
+/// The gateway sends 64-bit integers as strings, and smaller ones as numbers.
 inline std::uint64_t number_in(json::object const& from, std::string_view name)
 {
     auto const* const found = from.if_contains(name);
@@ -91,14 +91,14 @@ inline json::object const& first_in(json::array const& all)
     return !all.empty() && all[0].is_object() ? all[0].get_object() : none;
 }
 
-/// A "KeyValue".
+/// Converts etcd's "KeyValue".
 inline coordinated_value value_of(json::object const& kv)
 {
     return {from_base64(text_in(kv, "key")), from_base64(text_in(kv, "value")),
             number_in(kv, "mod_revision"), number_in(kv, "lease")};
 }
 
-/// All keys that begin with a prefix, as fields of a request.
+/// The fields of a range request for all keys that begin with a prefix.
 inline json::object keys_under(std::string_view prefix)
 {
     std::string end(prefix);
@@ -106,7 +106,7 @@ inline json::object keys_under(std::string_view prefix)
         end.pop_back();
     if (!end.empty())
         ++end.back();
-    std::string const zero(1, '\0'); // As an end it stands for all that follow.
+    std::string const zero(1, '\0'); // As range_end, it means "no upper bound".
     return {{"key", to_base64(prefix.empty() ? zero : prefix)},
             {"range_end", to_base64(end.empty() ? zero : end)}};
 }
@@ -125,34 +125,35 @@ inline error_code error_of_etcd(unsigned status, json::object const& body)
 {
     namespace errors = boost::system::errc;
     auto const& inner = object_in(body, "error"); // Streaming endpoints nest their errors.
-    auto const& told = inner.empty() ? body : inner;
-    auto const code = (std::max)(number_in(told, "code"), number_in(told, "grpc_code"));
-    auto const text = text_in(told, "message");
-    auto const says = [&](std::string_view what) { return text.find(what) != text.npos; };
-    if (says("lease not found"))
+    auto const& error = inner.empty() ? body : inner;
+    auto const code = (std::max)(number_in(error, "code"), number_in(error, "grpc_code"));
+    auto const text = text_in(error, "message");
+    auto const mentions = [&](std::string_view what) { return text.find(what) != text.npos; };
+    if (mentions("lease not found"))
         return errc::lease_expired;
-    if (says("too large") || status == 413)
+    if (mentions("too large") || status == 413)
         return errc::too_large;
-    if (says("space exceeded"))
+    if (mentions("space exceeded"))
         return errc::no_space;
-    // The last case is a client certificate with a name, which the gateway would have to take for a
-    // user's.
-    if (says("auth") || says("user name") || says("permission") || says("CommonName"))
+    // The gateway refuses a client certificate with a common name, because etcd takes that for the
+    // user's name.
+    if (mentions("auth") || mentions("user name") || mentions("permission") ||
+        mentions("CommonName"))
         return make_error_code(errors::permission_denied);
-    switch (code) { // Of gRPC.
+    switch (code) { // A gRPC status code.
     case 3:
         return make_error_code(errors::invalid_argument);
     case 7:
     case 16:
         return make_error_code(errors::permission_denied);
     case 8: // Other exhausted resources mean the message size limit, in several wordings.
-        return says("too many requests") ? errc::unavailable : errc::too_large;
+        return mentions("too many requests") ? errc::unavailable : errc::too_large;
     case 9: // This member cannot do it now, for example as a learner.
         return errc::unavailable;
-    case 11: // Of a revision that was compacted.
+    case 11: // The revision was compacted.
         return errc::position_out_of_range;
     default:
-        if (status == 401 || status == 403) // A proxy may say so.
+        if (status == 401 || status == 403) // From a proxy.
             return make_error_code(errors::permission_denied);
         return status >= 500 || status == 429 || status == 408
                    ? make_error_code(errc::unavailable)

@@ -56,23 +56,23 @@ public:
         state->when_current([self = shared_from_this(), caller, done](error_code ec) {
             if (ec)
                 return done(ec, {});
-            // A read may run amid a batch of commands, and a snapshot may not.
+            // A read may run in the middle of a batch of commands, and a snapshot must not.
             run_on(self->world_.get_executor(), [self, caller, done] { self->save(caller, done); });
         });
     }
 
     void read(member_id caller, admin_message::request const& r, reply const& done)
     {
-        auto const of = held_.find(caller);
-        auto const all = of == held_.end() ? nullptr : of->second;
-        if (!all || !all->files.contains({r.file, r.is_pack}))
+        auto const found = held_.find(caller);
+        auto const held = found == held_.end() ? nullptr : found->second;
+        if (!held || !held->files.contains({r.file, r.is_pack}))
             return done(explained(asio::error::invalid_argument,
                                   "it no longer holds the files of this backup; begin again"),
                         {});
-        all->used = world_.now_with_suspend();
+        held->used = world_.now_with_suspend();
         world_.file_job(
-            [all, r](any_files&, error_code& ec) {
-                auto& file = all->files.at({r.file, r.is_pack});
+            [held, r](any_files&, error_code& ec) {
+                auto& file = held->files.at({r.file, r.is_pack});
                 std::vector<std::byte> bytes(r.offset < file.size(ec) ? snapshot_part_bytes : 0);
                 if (!ec && !bytes.empty())
                     bytes.resize(file.read_at(r.offset, bytes, ec));
@@ -115,14 +115,14 @@ private:
     }
 
     void hold(member_id caller, std::string const& directory, std::uint64_t snapshot,
-              admin_message::backup_list const& front, reply const& done)
+              admin_message::backup_list const& header, reply const& done)
     {
-        auto const all = std::make_shared<held_files>();
+        auto const held = std::make_shared<held_files>();
         world_.file_job(
-            [all, directory, snapshot, front](any_files& files, error_code& ec) {
-                auto list = front;
+            [held, directory, snapshot, header](any_files& files, error_code& ec) {
+                auto list = header;
                 auto const open = [&](std::uint64_t id, bool is_pack) -> any_files::file& {
-                    auto& file = all->files[{id, is_pack}];
+                    auto& file = held->files[{id, is_pack}];
                     file = files.open(directory + snapshot_files::name_of({id, is_pack}),
                                       open_mode::read, ec);
                     list.files.insert(list.files.begin(), {id, is_pack, ec ? 0 : file.size(ec)});
@@ -131,16 +131,16 @@ private:
                 auto& file = open(snapshot, false);
                 auto const frame = ec ? snapshot_frame() : read_frame(file, list.files[0].size, ec);
                 for (auto const& c : frame.chunks)
-                    if (!ec && c.pack != 0 && !all->files.contains({c.pack, true}))
+                    if (!ec && c.pack != 0 && !held->files.contains({c.pack, true}))
                         open(c.pack, true);
                 return encode(list);
             },
-            [self = shared_from_this(), caller, all, done](error_code ec,
-                                                           std::vector<std::byte> list) {
+            [self = shared_from_this(), caller, held, done](error_code ec,
+                                                            std::vector<std::byte> list) {
                 if (ec)
                     return done(ec, {});
-                all->used = self->world_.now_with_suspend();
-                self->held_[caller] = all;
+                held->used = self->world_.now_with_suspend();
+                self->held_[caller] = held;
                 if (self->held_.size() > callers_max)
                     self->held_.erase(std::ranges::min_element(
                         self->held_, {}, [](auto const& h) { return h.second->used; }));

@@ -25,8 +25,9 @@ namespace perdure::detail {
 /* Decides which requests of remote operators a member carries out.
  *
  * A request that relies on the other voters waits until a quorum of them has answered a heartbeat
- * that was sent after it came. So a member that was stopped just before does not count. The proof
- * holds for one configuration, so a change that rests on it fails if another change comes first.
+ * that was sent after the request arrived. So a member that was stopped just before does not count.
+ * The proof holds for one configuration, so a change that relies on it fails if another change
+ * comes first.
  *
  * Invariants:
  * 1. Each request gets one verdict.
@@ -50,8 +51,8 @@ public:
         : replica_(r),
           voters_(voters),
           is_enabled_(o.remote_admin),
-          gives_backups_(o.remote_backup),
-          patience_(o.consensus.election_timeout)
+          allows_backups_(o.remote_backup),
+          heartbeat_timeout_(o.consensus.election_timeout)
     {
     }
 
@@ -62,7 +63,7 @@ public:
     {
         using enum admin_message::command;
         verdict v{caller, std::move(r)};
-        auto const& asked = v.request;
+        auto const& request = v.request;
         auto const decline = [&v](outcome result, char const* reason) {
             v.result = result;
             v.reason = reason;
@@ -75,23 +76,23 @@ public:
             return decline(
                 outcome::forbidden,
                 "this certificate is a client's; use one with the role perdure:operator");
-        if (asked.version != admin_message::version || asked.what < status ||
-            asked.what > backup_part)
+        if (request.version != admin_message::version || request.what < status ||
+            request.what > backup_part)
             return decline(outcome::unsupported,
                            "its perdure is too old for this request; upgrade it");
-        if (asked.what >= backup && !gives_backups_)
+        if (request.what >= backup && !allows_backups_)
             return decline(outcome::forbidden, "its program does not allow remote backups; set "
                                                "replicated_options::remote_backup there");
-        if (asked.what >= can_stop && asked.what <= hand_over && asked.who == 0)
+        if (request.what >= can_stop && request.what <= hand_over && request.who == 0)
             return decline(outcome::refused, "a member's id must not be 0");
-        if (asked.what == add && asked.role != member_role::voter &&
-            asked.role != member_role::observer)
+        if (request.what == add && request.role != member_role::voter &&
+            request.role != member_role::observer)
             return decline(outcome::refused, "a member's role must be voter or observer");
-        // A status is answered at once, so it needs no room.
-        if (asked.what != status && waiting_.size() + running_ >= requests_max)
+        // A status is answered at once, so it does not count towards the limit.
+        if (request.what != status && waiting_.size() + running_ >= requests_max)
             return decline(outcome::unfinished,
                            "it has too many requests in progress; try again later");
-        if (asked.what == can_stop || asked.what == add || asked.what == remove) {
+        if (request.what == can_stop || request.what == add || request.what == remove) {
             waiting_.push_back({std::move(v), now});
             return std::nullopt;
         }
@@ -111,7 +112,7 @@ public:
         return due;
     }
 
-    /// A request whose verdict was `done` has its answer.
+    /// Reports that a request with the verdict `done` was answered.
     void finished()
     {
         BOOST_ASSERT(running_ != 0);
@@ -149,7 +150,7 @@ private:
             ++running_;
             return true;
         }
-        if (now < w.began + patience_)
+        if (now < w.began + heartbeat_timeout_)
             return false;
         v.result = outcome::refused;
         v.reason = "too few voters would work without member " + std::to_string(r.who) + ": " +
@@ -159,8 +160,8 @@ private:
 
     replica const& replica_;
     working_voters const& voters_;
-    bool is_enabled_, gives_backups_;
-    std::chrono::nanoseconds patience_; ///< The time that voters get to answer.
+    bool is_enabled_, allows_backups_;
+    std::chrono::nanoseconds heartbeat_timeout_; ///< The time that voters get to answer.
     std::vector<waiting_request> waiting_;
     std::size_t running_ = 0;
 };

@@ -44,7 +44,7 @@ enum class outcome : std::uint8_t {
     refused,     ///< It cannot be done, or would cost the quorum. It had no effect.
     forbidden,   ///< The caller lacks the right. It had no effect.
     unsupported, ///< The member does not know the version or the command. It had no effect.
-    unfinished,  ///< It may have begun. Asking again is safe.
+    unfinished,  ///< It may have begun. A retry is safe.
     failed,      ///< The member reported an error.
 };
 
@@ -52,7 +52,7 @@ struct request {
     std::uint8_t version = admin_message::version;
     std::uint64_t number = 0; ///< The caller chooses it, and the answer repeats it.
     command what = command::status;
-    member_id who = 0;                     ///< From can_stop to hand_over.
+    member_id who = 0;                     ///< can_stop, add, remove, hand_over
     member_role role = member_role::voter; ///< add
     std::string address{};                 ///< add
     std::uint64_t file = 0;                ///< backup_part: the id of a snapshot or pack.
@@ -141,7 +141,7 @@ inline std::vector<std::byte> encode(request const& r)
 {
     return encode_fields(group_message::kind::admin_request, r);
 }
-/// Of a request of another version, only version and number are read.
+/// If the request has another version, only its version and number are read.
 inline std::optional<request> decode_request(std::span<std::byte const> bytes)
 {
     byte_reader in(bytes);
@@ -151,7 +151,7 @@ inline std::optional<request> decode_request(std::span<std::byte const> bytes)
     return decode_fields<request>(bytes);
 }
 
-/// Texts and the list of members are cut at their limits.
+/// Texts and the list of members are truncated at their limits.
 inline std::vector<std::byte> encode(answer const& a)
 {
     auto bytes = encode_fields(group_message::kind::admin_answer, version, a.number, a.result);
@@ -176,7 +176,7 @@ inline std::vector<std::byte> encode(answer const& a)
     }
     return bytes;
 }
-/// Of an answer of another version, only the number is read, and the outcome is `unsupported`.
+/// If the answer has another version, only its number is read, and the outcome is `unsupported`.
 inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
 {
     byte_reader in(bytes);

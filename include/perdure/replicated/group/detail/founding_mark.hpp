@@ -18,10 +18,11 @@ namespace perdure::detail {
 
 /** The file `founding`, which async_found_group writes before any other, and removes last.
  *
- *  The first record of the log commits a founding. Beside an empty log, the mark shows that the
- *  founding was interrupted. Such a directory would open as a new group that lacks the state.
+ *  The first record of the log commits a founding. If the log is empty, the mark shows that the
+ *  founding was interrupted. Without it, the directory would open as a new group that lacks the
+ *  state.
  *
- *  The functions that take files are for file jobs.
+ *  The functions that take `files` block, so call them in file jobs.
  */
 class founding_mark {
 public:

@@ -13,8 +13,9 @@
 
 namespace perdure::detail {
 
-/// The point at which a member founds a group with a state that it already has. The group is named
-/// after its disk. The other listed members get their votes when they have caught up.
+/// The log point at which a member bootstraps a group from a state that it already has. The group's
+/// identity is the id of that member's disk. The other listed members become voters when they have
+/// caught up.
 inline log_point founding_point(replica_options const& o, std::uint64_t disk, log_index index)
 {
     log_point p;

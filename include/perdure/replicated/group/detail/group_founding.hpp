@@ -24,7 +24,7 @@ public:
     virtual void begin(waiting<>) = 0;
 };
 
-/// Takes the options. @throws std::invalid_argument naming field, value and rule.
+/// Moves from the options. @throws std::invalid_argument naming field, value and rule.
 template <class World>
 std::shared_ptr<group_founding> make_group_founding(World const& world, replicated_options&,
                                                     std::shared_ptr<state_engine> const&,

@@ -29,7 +29,7 @@ public:
     }
     std::uint64_t elections() const noexcept { return elections_; }
 
-    /// @param accepted  the ballot of this member's log. Each election that is won has its own.
+    /// @param accepted  the ballot of this member's log. Each successful election has a new one.
     void update(member_id leader, ballot accepted)
     {
         if (leader != 0 && leader == accepted.member && std::exchange(won_, accepted) != accepted)
@@ -48,7 +48,7 @@ public:
     }
 
 private:
-    waiter_queue<void(error_code, member_id)> waiting_; ///< They all know leader_.
+    waiter_queue<void(error_code, member_id)> waiting_; ///< Callers that passed leader_ as `known`.
     waiter_queue<void(error_code, member_id)> due_;     ///< Empty between calls.
     member_id leader_ = 0;
     ballot won_{};

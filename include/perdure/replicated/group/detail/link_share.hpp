@@ -30,13 +30,13 @@ namespace perdure::detail {
 /// The greetings of shared connections have this name in place of a group.
 inline constexpr char shared_cluster_name[] = "perdure groups";
 
-/* One group's share of a shared_link. The first group that opens creates the link, and the last
- *  one that leaves ends it.
+/* One group's view of a shared_link. The first group that opens creates the link, and the last one
+ * that leaves closes it.
  */
 template <class World>
 class link_share final : public peer_engine {
 public:
-    /// @throws std::invalid_argument if the group does not fit to those that came before.
+    /// @throws std::invalid_argument if the options conflict with those of the first group.
     link_share(World world, replicated_options const& o, peer_listener& listener)
         : world_(std::move(world)),
           executor_(world_.get_executor()),
@@ -91,7 +91,7 @@ public:
     void open(error_code& ec) override
     {
         auto l = std::static_pointer_cast<link>(shared_->link_.lock());
-        if (!l || l->is_over()) {
+        if (!l || l->is_closed()) {
             l = std::make_shared<link>(world_, *shared_->options_);
             l->engine().open(ec);
             ec = explained(ec, "shared connections that listen at " + options_.listen +
@@ -130,10 +130,10 @@ public:
         return link_ ? link_->engine().progress(to, link::channel_of(*group_, channel))
                      : channel_progress();
     }
-    void set_reading(bool yes) override
+    void set_reading(bool reads) override
     {
         if (link_)
-            link_->listen(group_, yes);
+            link_->listen(group_, reads);
     }
 
     void set_identity(std::uint64_t identity) override
@@ -142,18 +142,18 @@ public:
             link_->list_changed();
     }
 
-    void put_peer(member_address const& m, std::string const& or_at) override
+    void put_peer(member_address const& m, std::string const& alternative) override
     {
         if (m.id == options_.self)
             return;
-        std::pair const where(m.address, or_at);
-        if (std::exchange(group_->peers[m.id], where) != where && link_)
-            link_->find_address(m.id, *group_);
+        std::pair const addresses(m.address, alternative);
+        if (std::exchange(group_->peers[m.id], addresses) != addresses && link_)
+            link_->update_address(m.id, *group_);
     }
     void remove_peer(member_id id) override
     {
         if (group_->peers.erase(id) != 0 && link_)
-            link_->find_address(id, *group_);
+            link_->update_address(id, *group_);
     }
     std::vector<peer_link_status> status() const override
     {

@@ -31,9 +31,9 @@
 
 namespace perdure::detail {
 
-/* Writes the disk of a group's first member from a durable state: a snapshot, and then a log that
- * begins after it. The snapshot alone founds no group, so a founding that crashes between the two
- * can be repeated.
+/* Bootstraps a group from a durable state. It writes the first member's directory: a snapshot, and
+ * then a log that begins after it. The snapshot alone founds no group, so a founding that crashes
+ * between the two can be repeated.
  */
 template <class World>
 class group_founding_of final : public group_founding,
@@ -58,12 +58,12 @@ public:
 
     void begin(waiting<> who) override
     {
-        who_ = std::move(who);
+        caller_ = std::move(who);
         world_.async_file_job(
             [mark = mark_](auto& files, error_code& ec) { mark.set_if_new(files, ec); },
             on_loop([self = this->shared_from_this()](error_code ec) {
                 if (ec)
-                    self->end(ec);
+                    self->finish(ec);
                 else
                     self->open_log();
             }));
@@ -78,20 +78,21 @@ private:
         log_->async_open(
             on_loop([self = this->shared_from_this()](error_code ec, recovery_report const&) {
                 if (!ec && self->log_->next_position() != 1)
-                    self->unmark(make_error_code(boost::system::errc::file_exists));
+                    self->remove_mark(make_error_code(boost::system::errc::file_exists));
                 else if (ec)
-                    self->end(ec);
+                    self->finish(ec);
                 else
-                    self->end_commands();
+                    self->make_read_only();
             }));
     }
 
     /// Ends a founding whose log has its first record.
-    void unmark(error_code result)
+    void remove_mark(error_code result)
     {
-        world_.async_file_job(
-            [mark = mark_](auto& files, error_code&) { mark.remove(files); },
-            on_loop([self = this->shared_from_this(), result](error_code) { self->end(result); }));
+        world_.async_file_job([mark = mark_](auto& files, error_code&) { mark.remove(files); },
+                              on_loop([self = this->shared_from_this(), result](error_code) {
+                                  self->finish(result);
+                              }));
     }
 
     template <class F>
@@ -100,29 +101,29 @@ private:
         return asio::bind_executor(executor_, std::move(f));
     }
 
-    void end(error_code ec)
+    void finish(error_code ec)
     {
         log_.reset();
         snapshots_ = nullptr;
-        if (ec && may_go_on_)
+        if (ec && resumes_on_failure_)
             state_->follow(false);
-        who_->complete_all(ec);
+        caller_->complete_all(ec);
     }
 
     /// Refuses further commands, because they would be missing in the group.
-    void end_commands()
+    void make_read_only()
     {
         state_->follow(true);
-        may_go_on_ = true;
+        resumes_on_failure_ = true;
         state_->when_current([self = this->shared_from_this()](error_code ec) {
             if (ec)
-                self->end(ec);
+                self->finish(ec);
             else
-                self->save();
+                self->save_snapshot();
         });
     }
 
-    void save()
+    void save_snapshot()
     {
         disk_ = world_.entropy() | 1;
         point_ =
@@ -134,13 +135,13 @@ private:
         state_->save_to(*snapshots_, encode(point_),
                         [me = this->shared_from_this()](error_code ec, snapshot_info const&) {
                             if (ec)
-                                me->end(ec);
+                                me->finish(ec);
                             else
-                                me->name_disk();
+                                me->write_first_records();
                         });
     }
 
-    void name_disk()
+    void write_first_records()
     {
         replica first(options_.consensus, disk_);
         first.restore(point_);
@@ -151,11 +152,12 @@ private:
         log_->async_append_group(
             std::span(group),
             on_loop([self = this->shared_from_this()](error_code ec, position at) {
-                if (at != 0)
-                    self->may_go_on_ = false; // The record may be on disk, so the group may exist.
+                if (at != 0) // The record may be on disk, so the group may exist.
+                    self->resumes_on_failure_ = false;
                 if (ec)
-                    return self->end(ec);
-                self->log_->async_close(self->on_loop([self](error_code) { self->unmark({}); }));
+                    return self->finish(ec);
+                self->log_->async_close(
+                    self->on_loop([self](error_code) { self->remove_mark({}); }));
             }));
     }
 
@@ -165,11 +167,11 @@ private:
     std::shared_ptr<state_engine> state_;
     durable_types types_;
     founding_mark mark_{options_.directory};
-    waiting<> who_;
+    waiting<> caller_;
     std::optional<basic_wal<World>> log_;
     std::unique_ptr<durable_snapshots> snapshots_;
-    bool may_go_on_ = false; ///< If the founding fails, the state accepts commands again.
-    std::uint64_t disk_ = 0; ///< The new disk's id.
+    bool resumes_on_failure_ = false; ///< If the founding fails, the state accepts commands again.
+    std::uint64_t disk_ = 0;          ///< The new disk's id.
     log_point point_{};
     std::vector<std::vector<std::byte>> records_;
 };

@@ -38,7 +38,8 @@ public:
     }
     std::shared_ptr<state_engine> host() const override { return group_; }
 
-    /// Before the group is opened. @throws std::invalid_argument naming the state and the rule.
+    /// Adds this state to a group that is not open yet.
+    /// @throws std::invalid_argument naming the state and the rule.
     void begin(std::string const& name, durable_types const& types)
     {
         auto const refuse = [&name](char const* why) {
@@ -79,12 +80,12 @@ public:
     {
         if (has_ended())
             return f(errc::closed);
-        auto const number = ++last_question_;
-        questions_.emplace(number, std::move(f));
+        auto const number = ++last_read_;
+        reads_.emplace(number, std::move(f));
         group_->when_current([weak = weak_from_this(), number](error_code ec) {
             auto const self = weak.lock();
-            if (auto const asked = self ? self->questions_.extract(number) : nothing())
-                asked.mapped()(ec);
+            if (auto const read = self ? self->reads_.extract(number) : read_map::node_type())
+                read.mapped()(ec);
         });
     }
 
@@ -104,31 +105,31 @@ public:
             all.end = errc::closed;
         return all;
     }
-    void watch(shared_function<void()> look) override
+    void watch(shared_function<void()> f) override
     {
-        group_->watch(look);
-        state_engine::watch(std::move(look));
+        group_->watch(f);
+        state_engine::watch(std::move(f));
     }
 
     /// Closes only this state. The group continues.
     void close(arriving<>& who) override
     {
-        auto const waits = as_waiting(who, executor());
+        auto const caller = as_waiting(who, executor());
         if (has_ended())
-            return waits->complete_all(errc::closed);
-        tell_change(errc::closed);                  // A listener may submit a last command.
-        auto const both = std::make_shared<int>(2); // One for the commands, one for the reads.
-        auto const done = [weak = weak_from_this(), waits, both](error_code) {
-            if (--*both != 0)
+            return caller->complete_all(errc::closed);
+        tell_change(errc::closed);                       // A listener may submit a last command.
+        auto const remaining = std::make_shared<int>(2); // One for the commands, one for the reads.
+        auto const done = [weak = weak_from_this(), caller, remaining](error_code) {
+            if (--*remaining != 0)
                 return;
             if (auto const self = weak.lock()) {
                 self->last_change_ = self->state().changed_at;
                 self->tell_watchers();
             }
-            waits->complete_all({});
+            caller->complete_all({});
         };
         when_answered(done);
-        questions_.empty() ? done({}) : when_current(done);
+        reads_.empty() ? done({}) : when_current(done);
         closed_ = true;
     }
 
@@ -138,7 +139,7 @@ public:
         closed_ = is_abandoned_ = true;
         tell_watchers();
         group_->leave(*type_);
-        for (auto const& [number, f] : std::exchange(questions_, {}))
+        for (auto const& [number, f] : std::exchange(reads_, {}))
             f(asio::error::operation_aborted);
     }
 
@@ -169,8 +170,7 @@ public:
     void leave(named_types const& type) override { group_->leave(type); }
 
 private:
-    using question_map = std::map<std::uint64_t, shared_function<void(error_code)>>;
-    static question_map::node_type nothing() { return {}; }
+    using read_map = std::map<std::uint64_t, shared_function<void(error_code)>>;
 
     /// Whether this state or the first one has closed.
     bool has_ended() const noexcept { return closed_ || !group_->log(); }
@@ -179,10 +179,10 @@ private:
     named_types const* type_ = nullptr;
     bool closed_ = false;
     bool is_abandoned_ = false;
-    std::optional<position>
-        last_change_; ///< Before its close ended. The group continues to change it.
-    std::uint64_t last_question_ = 0;
-    question_map questions_; ///< They may refer to the owner, so they end with it.
+    /// Its last change before it closed. The group continues to apply its commands afterwards.
+    std::optional<position> last_change_;
+    std::uint64_t last_read_ = 0;
+    read_map reads_; ///< They may refer to the owner, so abandon() ends them.
 };
 
 template <class World>

@@ -12,20 +12,21 @@
 
 namespace perdure::detail {
 
-/* The group and the disk that each peer has named last. A link knows only ids, and another group's
- * member may have the same id at a reused address. Most messages of the driver name no group, so
- * they count as those of the group that their connection has named.
+/* The group id and the disk id that each peer has sent last. A link knows only member ids, and
+ * another group's member may have the same id at a reused address. Most messages of the driver
+ * carry no group id, so they count as messages of the group that was last named on their
+ * connection.
  */
 class peer_identities {
 public:
-    /// 0: it has no group, or has not named it.
+    /// 0: the peer has no group, or has not sent its id.
     std::uint64_t group_of(member_id peer) const
     {
         auto const known = all_.find(peer);
         return known == all_.end() ? 0 : known->second.group;
     }
     void set_group(member_id peer, std::uint64_t group) { all_[peer].group = group; }
-    /// @returns whether it had another disk before.
+    /// @returns whether the peer had another disk before.
     bool set_disk(member_id peer, std::uint64_t disk)
     {
         auto const before = std::exchange(all_[peer].disk, disk);

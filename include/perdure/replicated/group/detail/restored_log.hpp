@@ -28,10 +28,10 @@ namespace perdure::detail {
 /* Replays the log that a restore has written: the lost group's committed entries at their indexes,
  * and a record that marks the end.
  *
- * The member then founds a new group as async_found_group does: a snapshot, and then the first
- * record of its own, which commits the founding. After a crash before that, it founds it again.
+ * The member then founds a new group as async_found_group does: a snapshot, and then its own first
+ * record, which commits the founding. If it crashes before that, it starts over.
  *
- * Nobody knows how far the lost group went after its backup. So the new group's indexes and fencing
+ * The lost group may have committed more after its backup. So the new group's indexes and fencing
  * tokens begin at the number of microseconds since 1970. That is above those of all earlier groups,
  * even of others that came from this backup, unless they averaged a million entries a second.
  */
@@ -45,7 +45,7 @@ public:
         return !record.empty() && (record[0] == backup_entry_tag || record[0] == backup_end_tag);
     }
 
-    /// Returns why the state cannot be opened.
+    /// Replays one record. Returns an error if the state cannot be opened.
     error_code take(position at, std::span<std::byte const> record, log_owner& owner)
     {
         is_complete_ = record[0] == backup_end_tag && at <= point_.index + 1;
@@ -70,7 +70,7 @@ public:
         return ec;
     }
 
-    /// After the last record. Returns why this member must not found the group.
+    /// Call it after the last record. Returns an error if this member must not found the group.
     error_code end(replicated_options const& o, log_owner const& owner, std::string& detail)
     {
         using namespace std::chrono;

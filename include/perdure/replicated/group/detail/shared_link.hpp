@@ -34,26 +34,28 @@ struct linked_group {
     std::string name;
     peer_listener* listener = nullptr; ///< Null after the group has stopped.
     std::function<void(peer_link_event const&)> on_event{};
-    /// Address, and where it may be instead; see peer_engine::put_peer.
+    /// Each peer's address and alternative address; see peer_engine::put_peer.
     std::map<member_id, std::pair<std::string, std::string>> peers{};
-    /// The number under which others send to it; 0 while it does not listen.
+    /// Its stream number, which others put into messages for it; 0 while it does not listen.
     std::uint32_t number = 0;
     std::uint64_t identity = 0; ///< See peer_engine::set_identity.
 
     struct numbers {
-        std::uint32_t here, there;
+        std::uint32_t local, remote;
     };
     std::map<member_id, numbers> connected{}; ///< As reported to the listener.
 };
 
-/* One peer_engine for several groups.
+/* Multiplexes several groups over one peer_engine.
  *
- * A message begins with 4 bytes: the number that its receiver has given the group. Number 0 is the list of the sender's groups: for each
- * 4 number, 4 size and the name. A process sends it when it connects and when it changes. Members are connected while both lists name their
- * group, and a new number is a new connection. The list goes over channel 0, so a group's first message there comes after it.
+ * A message begins with 4 bytes: the number that its receiver has given the group. Number 0 carries
+ * the list of the sender's groups, with 4 bytes of number, 4 bytes of size and the name for each. A
+ * process sends its list when it connects, and when the list changes. Two members are connected
+ * while both lists name their group, and a new number counts as a new connection. The list uses
+ * channel 0, so it arrives before a group's first message on that channel.
  *
- * The identities of the groups go ahead of each list, under a number that older releases skip. A
- * group with another identity counts as missing from the list.
+ * The groups' identities precede each list, under a number that older releases skip. A group with
+ * another identity counts as missing from the list.
  *
  * Invariants:
  * 1. A group listens only while it is open, under its own number.
@@ -67,10 +69,10 @@ public:
     static constexpr std::uint32_t header_bytes = 4;
     static constexpr std::uint32_t identities_number = 0xffff'ffff;
 
-    shared_link(World const& world, peer_link_options options) : soon_(world)
+    shared_link(World const& world, peer_link_options options) : sync_timer_(world)
     {
         options.on_event = [this](peer_link_event const& e) {
-            tell_all([&e](linked_group& g) {
+            for_each_group([&e](linked_group& g) {
                 if (g.on_event)
                     g.on_event(e);
             });
@@ -82,16 +84,16 @@ public:
     ~shared_link() { engine_->stop(); }
 
     peer_engine& engine() const noexcept { return *engine_; }
-    /// The last group has left, and it takes no others.
-    bool is_over() const noexcept { return groups_.empty(); }
+    /// Whether the last group has left. No group may join afterwards.
+    bool is_closed() const noexcept { return groups_.empty(); }
 
     /// @returns false, without effect, if a group of this name is open.
     bool join(group_ptr const& g)
     {
         if (!groups_.emplace(g->name, g).second)
             return false;
-        for (auto const& [id, where] : g->peers)
-            find_address(id, *g);
+        for (auto const& [id, addresses] : g->peers)
+            update_address(id, *g);
         listen(g, true);
         return true;
     }
@@ -111,47 +113,48 @@ public:
             return closes ? engine_->close() : engine_->stop();
         }
         left_.push_back(g);
-        look_soon();
+        schedule_sync();
     }
 
-    /// A group that does not listen is not connected: it must not hold up the others.
-    void listen(group_ptr const& g, bool yes)
+    /// A group that does not listen counts as disconnected, so it cannot block the others.
+    void listen(group_ptr const& g, bool listens)
     {
-        if (yes == (g->number != 0) || !has(*g))
+        if (listens == (g->number != 0) || !has(*g))
             return;
-        BOOST_ASSERT(yes || listening_.contains(g->number));
+        BOOST_ASSERT(listens || listening_.contains(g->number));
         listening_.erase(g->number);
-        g->number = yes ? ++last_number_ : 0;
-        if (yes)
+        g->number = listens ? ++last_number_ : 0;
+        if (listens)
             listening_[g->number] = g;
         list_changed();
     }
     void list_changed()
     {
         for (auto& [id, p] : peers_)
-            p.knows_list = false;
-        look_soon();
+            p.has_our_list = false;
+        schedule_sync();
     }
 
     /// A process is dialled while any group names it. The addresses of `newest` are tried first.
-    void find_address(member_id id, linked_group const& newest)
+    void update_address(member_id id, linked_group const& newest)
     {
-        std::vector<std::string> places;
+        std::vector<std::string> addresses;
         auto const add = [&](linked_group const& g) {
             if (auto const p = g.peers.find(id); p != g.peers.end())
-                for (auto const& place : {p->second.first, p->second.second})
-                    if (!place.empty() && std::ranges::find(places, place) == places.end())
-                        places.push_back(place);
+                for (auto const& address : {p->second.first, p->second.second})
+                    if (!address.empty() &&
+                        std::ranges::find(addresses, address) == addresses.end())
+                        addresses.push_back(address);
         };
         if (has(newest))
             add(newest);
         for (auto const& [name, g] : groups_)
             add(*g);
-        places.resize(2);
-        engine_->put_peer({id, places[0]}, places[1]);
+        addresses.resize(2);
+        engine_->put_peer({id, addresses[0]}, addresses[1]);
     }
 
-    /// The groups' logs are spread over channels, so that a long entry holds up only some groups.
+    /// The groups' logs are spread over channels, so that a long entry delays only some groups.
     static std::uint8_t channel_of(linked_group const& g, std::uint8_t channel)
     {
         if (channel != group_message::log_channel)
@@ -162,17 +165,17 @@ public:
     error_code send(linked_group const& g, member_id to, std::uint8_t channel,
                     std::span<std::byte const> message)
     {
-        auto const there = g.connected.find(to);
-        if (there == g.connected.end())
+        auto const found = g.connected.find(to);
+        if (found == g.connected.end())
             return asio::error::not_connected;
         buffer_.clear();
         byte_writer out(buffer_);
-        out.u32(there->second.there);
+        out.u32(found->second.remote);
         out.bytes(message);
         auto const ec = engine_->send(to, channel_of(g, channel), buffer_);
         if (auto const p = ec == errc::overloaded ? peers_.find(to) : peers_.end();
             p != peers_.end())
-            p->second.without_room.insert(g.number);
+            p->second.blocked.insert(g.number);
         return ec;
     }
 
@@ -180,12 +183,12 @@ private:
     /// A process that is connected.
     struct peer {
         std::uint64_t boot = 0;
-        bool knows_list = false;                           ///< It has our present list of groups.
-        std::uint32_t told_up_to = 0;                      ///< The newest number that it was sent.
+        bool has_our_list = false;                         ///< It has our current list of groups.
+        std::uint32_t announced_up_to = 0;                 ///< The newest number that it was sent.
         std::optional<group_message::group_list> groups{}; ///< Its groups, once it has sent them.
-        std::map<std::uint32_t, std::uint64_t> identities{}; ///< Of its groups, by their numbers.
-        /// The numbers of our groups that found its connection full. Only they hear peer_written().
-        std::set<std::uint32_t> without_room{};
+        std::map<std::uint32_t, std::uint64_t> identities{}; ///< By the number of its group.
+        /// The numbers of our groups that found its send queue full. Only they get peer_written().
+        std::set<std::uint32_t> blocked{};
     };
 
     // The number of the first invariant that does not hold; 0 if all do.
@@ -206,54 +209,54 @@ private:
         return at != groups_.end() && at->second.get() == &g;
     }
 
-    /// Defers look(), so that no group is notified inside its own call, and groups that open
+    /// Defers sync(), so that no group is notified inside its own call, and groups that open
     /// together send one list. It uses a timer, which may outlive its loop.
-    void look_soon()
+    void schedule_sync()
     {
-        if (std::exchange(looks_soon_, true))
+        if (std::exchange(is_sync_scheduled_, true))
             return;
-        soon_.expires_after({});
-        soon_.async_wait([weak = this->weak_from_this()](error_code) {
+        sync_timer_.expires_after({});
+        sync_timer_.async_wait([weak = this->weak_from_this()](error_code) {
             if (auto const self = weak.lock())
-                self->look();
+                self->sync();
         });
     }
-    void look()
+    void sync()
     {
-        BOOST_ASSERT(looks_soon_);
+        BOOST_ASSERT(is_sync_scheduled_);
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
-        looks_soon_ = false;
-        for (auto const& [id, p] : peers_) // Only the engine's calls change which there are.
-            compare_lists(id);
+        is_sync_scheduled_ = false;
+        for (auto const& [id, p] : peers_) // Only the engine's callbacks change peers_.
+            sync_peer(id);
         for (auto const& g : std::exchange(left_, {})) {
-            for (auto const& [id, where] : g->peers)
-                if (!is_over())
-                    find_address(id, *g);
+            for (auto const& [id, addresses] : g->peers)
+                if (!is_closed())
+                    update_address(id, *g);
             if (g->listener) // It has closed, and not stopped.
                 g->listener->peers_closed();
         }
     }
 
     /// Sends our list if that is due, and notifies each group of its changes.
-    void compare_lists(member_id id)
+    void sync_peer(member_id id)
     {
         auto& p = peers_.at(id);
-        if (!p.knows_list && send_identities(id)) {
+        if (!p.has_our_list && send_identities(id)) {
             group_message::group_list own;
             for (auto const& [number, g] : listening_)
                 own[g->name] = number;
             buffer_.assign(header_bytes, {});
             byte_writer(buffer_).bytes(group_message::encode(own));
-            p.knows_list = !engine_->send(id, 0, buffer_); // Else again when there is room.
-            if (p.knows_list)
-                p.told_up_to = last_number_;
+            p.has_our_list = !engine_->send(id, 0, buffer_); // peer_written() retries.
+            if (p.has_our_list)
+                p.announced_up_to = last_number_;
         }
         if (!p.groups)
             return;
         engine_->set_unused(id, may_be_wrong_process(id, p));
-        tell_all([&](linked_group& g) { compare(g, id, p); });
+        for_each_group([&](linked_group& g) { sync_group(g, id, p); });
     }
-    /// @returns false if they must wait for room.
+    /// @returns false if the send queue is full.
     bool send_identities(member_id to)
     {
         buffer_.clear();
@@ -267,41 +270,41 @@ private:
         return buffer_.size() == header_bytes || !engine_->send(to, 0, buffer_);
     }
     /// The number that a process has given this group; 0: it does not have the group.
-    static std::uint32_t number_there(linked_group const& g, peer const& p)
+    static std::uint32_t remote_number(linked_group const& g, peer const& p)
     {
-        auto const there = p.groups->find(g.name);
-        if (there == p.groups->end())
+        auto const remote = p.groups->find(g.name);
+        if (remote == p.groups->end())
             return 0;
-        auto const its = p.identities.find(there->second);
+        auto const identity = p.identities.find(remote->second);
         bool const differs =
-            g.identity != 0 && its != p.identities.end() && its->second != g.identity;
-        return differs ? 0 : there->second;
+            g.identity != 0 && identity != p.identities.end() && identity->second != g.identity;
+        return differs ? 0 : remote->second;
     }
     /// Our groups expect a member there, but the process has only other groups.
     bool may_be_wrong_process(member_id id, peer const& p) const
     {
         bool is_expected = false;
         for (auto const& [name, g] : groups_) {
-            if (number_there(*g, p) != 0)
+            if (remote_number(*g, p) != 0)
                 return false;
             is_expected = is_expected || g->peers.contains(id);
         }
         return is_expected && !p.groups->empty();
     }
-    static void compare(linked_group& g, member_id id, peer const& p)
+    static void sync_group(linked_group& g, member_id id, peer const& p)
     {
-        auto const there = number_there(g, p);
+        auto const remote = remote_number(g, p);
         auto const known = g.connected.find(id);
-        if (known != g.connected.end() && known->second.here == g.number &&
-            known->second.there == there)
+        if (known != g.connected.end() && known->second.local == g.number &&
+            known->second.remote == remote)
             return;
         if (g.connected.erase(id) != 0)
             g.listener->peer_disconnected(id);
-        if (!g.listener || g.number == 0 || g.number > p.told_up_to)
+        if (!g.listener || g.number == 0 || g.number > p.announced_up_to)
             return;
-        if (there != 0) {
-            g.connected[id] = {g.number, there};
-            g.listener->peer_connected(id, p.boot + there);
+        if (remote != 0) {
+            g.connected[id] = {g.number, remote};
+            g.listener->peer_connected(id, p.boot + remote);
         } else if (g.peers.contains(id)) {
             g.listener->peer_unreachable(id);
         }
@@ -310,7 +313,7 @@ private:
     /// Calls `f` for each group. It works on a copy, because a listener may open, close and destroy
     /// groups.
     template <class F>
-    void tell_all(F f)
+    void for_each_group(F f)
     {
         auto const self = this->shared_from_this();
         std::vector<group_ptr> all;
@@ -325,19 +328,19 @@ private:
     void peer_connected(member_id id, std::uint64_t boot) override
     {
         peers_[id] = {.boot = boot};
-        compare_lists(id);
+        sync_peer(id);
     }
     void peer_disconnected(member_id id) override
     {
         peers_.erase(id);
-        tell_all([id](linked_group& g) {
+        for_each_group([id](linked_group& g) {
             if (g.connected.erase(id) != 0)
                 g.listener->peer_disconnected(id);
         });
     }
     void peer_unreachable(member_id id) override
     {
-        tell_all([id](linked_group& g) {
+        for_each_group([id](linked_group& g) {
             if (g.peers.contains(id))
                 g.listener->peer_unreachable(id);
         });
@@ -347,10 +350,10 @@ private:
         auto const p = peers_.find(id);
         if (p == peers_.end())
             return;
-        if (!p->second.knows_list)
-            look_soon();
+        if (!p->second.has_our_list)
+            schedule_sync();
         auto const self = this->shared_from_this();
-        for (auto const number : std::exchange(p->second.without_room, {}))
+        for (auto const number : std::exchange(p->second.blocked, {}))
             if (auto const g = listening_.find(number); g != listening_.end())
                 g->second->listener->peer_written(id);
     }
@@ -373,8 +376,8 @@ private:
         if (to == listening_.end())
             return; // It was sent before the group closed.
         auto const g = to->second;
-        if (std::ranges::find(heard_, g) == heard_.end())
-            heard_.push_back(g);
+        if (std::ranges::find(receivers_, g) == receivers_.end())
+            receivers_.push_back(g);
         if (rights == peer_rights::member)
             g->listener->message_received(from, message.subspan(header_bytes));
         else
@@ -392,12 +395,12 @@ private:
     void read_list(member_id from, std::span<std::byte const> bytes)
     {
         peers_.at(from).groups = group_message::decode_groups(bytes);
-        compare_lists(from);
+        sync_peer(from);
     }
     void messages_end() override
     {
         auto const self = this->shared_from_this();
-        for (auto const& g : std::exchange(heard_, {}))
+        for (auto const& g : std::exchange(receivers_, {}))
             if (g->listener)
                 g->listener->messages_end();
     }
@@ -410,14 +413,14 @@ private:
     }
 
     std::shared_ptr<peer_engine> engine_;
-    typename World::timer soon_;
-    bool looks_soon_ = false;
+    typename World::timer sync_timer_;
+    bool is_sync_scheduled_ = false;
     std::map<std::string, group_ptr> groups_;      ///< The open groups.
-    std::map<std::uint32_t, group_ptr> listening_; ///< Of them, by their numbers.
+    std::map<std::uint32_t, group_ptr> listening_; ///< The listening groups, by number.
     std::uint32_t last_number_ = 0;
-    std::vector<group_ptr> heard_; ///< The groups that received messages in this batch.
-    std::vector<group_ptr> left_;  ///< Since the last look.
-    group_ptr last_;               ///< Waits for the connections to end.
+    std::vector<group_ptr> receivers_; ///< The groups that received messages in this batch.
+    std::vector<group_ptr> left_;      ///< The groups that left since the last sync().
+    group_ptr last_; ///< The last group, which waits for the connections to close.
     std::map<member_id, peer> peers_;
     std::vector<std::byte> buffer_;
 };
