@@ -44,7 +44,7 @@ def fields(body: str) -> list[str]:
 
 def structs() -> dict[str, list[str]]:
     found = {}
-    for path in sorted(path for part in PARTS for path in (HEADERS / part).glob("*.hpp")):
+    for path in sorted(path for part in PARTS for path in (HEADERS / part).rglob("*.hpp") if "detail" not in path.parts):
         code = re.sub(r'"(?:\\.|[^"\\\n])*"|//[^\n]*|/\*.*?\*/', "", path.read_text(), flags=re.S)
         for struct in re.finditer(r"^struct (\w+_(?:options|limits|packing))\b[^;{]*\{", code, re.M):
             found[struct[1]] = fields(block(code, struct.end() - 1))
