@@ -6,12 +6,15 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
+#include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <memory>
 #include <span>
 #include <utility>
@@ -34,14 +37,19 @@ public:
         data_ = {owner, owner->data()};
         size_ = owner->size();
     }
-    /// A copy, in one allocation.
+    /// A copy. It takes one allocation if the standard library has make_shared_for_overwrite.
     static shared_bytes copy(std::span<std::byte const> bytes)
     {
         shared_bytes made;
         if (!bytes.empty()) {
-            std::shared_ptr<std::byte[]> const owner(new std::byte[bytes.size()]);
-            std::copy(bytes.begin(), bytes.end(), owner.get());
-            made.data_ = {owner, owner.get()};
+#if defined(__cpp_lib_smart_ptr_for_overwrite)
+            auto owner = std::make_shared_for_overwrite<std::byte[]>(bytes.size());
+#else
+            std::shared_ptr<std::byte[]> owner(new std::byte[bytes.size()]);
+#endif
+            auto* const data = owner.get();
+            std::copy(bytes.begin(), bytes.end(), data);
+            made.data_ = {std::move(owner), data};
             made.size_ = bytes.size();
         }
         return made;
@@ -107,27 +115,48 @@ namespace detail {
 // The size of an entry in messages and records, without its bytes.
 inline constexpr std::size_t entry_overhead = 2 + 33 + 4;
 
+// Writes fields of a fixed size into a buffer that is known to have room for them. Without checks
+// of the size, the compiler merges the writes.
+struct unchecked_writer {
+    std::byte* next;
+
+    void bytes(std::span<std::byte const> v)
+    {
+        std::memcpy(next, v.data(), v.size());
+        next += v.size();
+    }
+};
+
+inline void encode_entry(log_entry const& e, byte_writer& out)
+{
+    std::array<std::byte, entry_overhead> head;
+    unchecked_writer writer{head.data()};
+    field_writer<unchecked_writer>{writer}(std::uint16_t{entry_overhead - 2 - 4}, e,
+                                           static_cast<std::uint32_t>(e.bytes.size()));
+    BOOST_ASSERT(writer.next == head.data() + head.size());
+    out.bytes(head);
+    out.bytes(e.bytes.view());
+}
+
 /* Messages and records are a struct and its entries:
  *
  *     1 major version (1), 1 minor version (0), the struct's fields (detail/fields.hpp),
  *     4 number of entries, and of each: its fields, 4 size of its bytes, and the bytes
  */
-template <class T>
-void encode_with_entries(T const& value, std::vector<std::byte>& to)
+template <class T, class Entries>
+void encode_with_entries(T const& value, Entries const& entries, std::vector<std::byte>& to)
 {
     auto size = to.size() + 200;
-    for (auto const& e : value.entries)
+    for (auto const& e : entries)
         size += entry_overhead + e.bytes.size();
     to.reserve(size);
     byte_writer out(to);
     out.u8(1);
     out.u8(0);
     put_fields(out, value);
-    out.u32(static_cast<std::uint32_t>(value.entries.size()));
-    for (auto const& e : value.entries) {
-        put_fields(out, e);
-        out.sized_bytes(e.bytes.view());
-    }
+    out.u32(static_cast<std::uint32_t>(entries.size()));
+    for (auto const& e : entries)
+        encode_entry(e, out);
 }
 
 /// The entries' bytes are parts of `whole`. @param ec  success, unsupported_version or malformed.

@@ -220,8 +220,11 @@ public:
     /// Queues commands from any member for the log.
     void take(std::vector<log_entry> commands)
     {
-        to_append_.insert(to_append_.end(), std::make_move_iterator(commands.begin()),
-                          std::make_move_iterator(commands.end()));
+        if (to_append_.empty())
+            to_append_ = std::move(commands);
+        else
+            to_append_.insert(to_append_.end(), std::make_move_iterator(commands.begin()),
+                              std::make_move_iterator(commands.end()));
     }
 
     /// Drops the queued commands that would have no effect after those in the log: above all the

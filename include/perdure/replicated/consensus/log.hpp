@@ -76,13 +76,8 @@ public:
     std::vector<log_entry> entries(log_index first, log_index last,
                                    std::size_t size = ~std::size_t(0)) const
     {
-        std::vector<log_entry> some;
-        for (std::size_t taken = 0;
-             first <= last && taken < size && (*this)[first].kind != entry_kind::lost; ++first) {
-            some.push_back((*this)[first]);
-            taken += detail::entry_overhead + some.back().bytes.size();
-        }
-        return some;
+        auto const some = batch(first, last, size);
+        return {some.begin(), some.end()};
     }
     /// Whether a change of members is in flight: the last entry is an uncommitted configuration.
     /// No entry may follow it yet.
@@ -201,7 +196,7 @@ public:
             base_ = i;
             base_ballot_ = b;
         } else { // Lost entries up to `i` are no longer needed.
-            auto covered = i;
+            auto covered = (std::min)(i, last_lost_);
             while (covered > base_ && (*this)[covered].kind != entry_kind::lost)
                 --covered;
             while (base_ < covered)
@@ -308,7 +303,7 @@ public:
         for (auto const& e : r.entries) {
             auto const i = r.first + static_cast<log_index>(&e - r.entries.data());
             if (i > length()) {
-                push(e);
+                push(log_entry(e));
             } else if (i > base_) {
                 bytes_ = bytes_ - entry(i).bytes.size() + e.bytes.size();
                 entry(i) = e;
@@ -393,6 +388,31 @@ private:
         return 0;
     }
 
+    // A run of entries_.
+    struct entry_range {
+        using iterator = std::deque<log_entry>::const_iterator;
+        iterator first, last;
+
+        iterator begin() const { return first; }
+        iterator end() const { return last; }
+        std::size_t size() const { return static_cast<std::size_t>(last - first); }
+    };
+
+    // As entries(), without copying them.
+    entry_range batch(log_index first, log_index last, std::size_t size) const
+    {
+        last = (std::min)(last, length());
+        if (first > last)
+            return {entries_.end(), entries_.end()};
+        BOOST_ASSERT(first > base_);
+        auto const begin = entries_.begin() + static_cast<std::ptrdiff_t>(first - base_ - 1);
+        auto end = begin;
+        for (std::size_t taken = 0; first <= last && taken < size && end->kind != entry_kind::lost;
+             ++first, ++end)
+            taken += detail::entry_overhead + end->bytes.size();
+        return {begin, end};
+    }
+
     // Adds one record that begins at r.first. Then advances r.first to the next entry that is not
     // lost.
     void add_record(log_record& r, log_index last, std::size_t size,
@@ -400,10 +420,9 @@ private:
     {
         BOOST_ASSERT(r.accepted <= r.promised && r.chosen <= r.length); // Else replay() refuses it.
         BOOST_ASSERT(r.snapshot <= r.length);
-        r.entries = entries(r.first, last, size);
-        to.push_back(encode_log_record(r));
-        for (r.first += r.entries.size();
-             r.first <= last && (*this)[r.first].kind == entry_kind::lost;)
+        auto const some = batch(r.first, last, size);
+        detail::encode_with_entries(r, some, to.emplace_back());
+        for (r.first += some.size(); r.first <= last && (*this)[r.first].kind == entry_kind::lost;)
             ++r.first;
         r.anew = false;
     }
@@ -434,7 +453,7 @@ private:
         begins_anew_ = rewrites_at_once_ = false;
     }
 
-    void push(log_entry e)
+    void push(log_entry&& e)
     {
         bytes_ += e.bytes.size();
         entries_.push_back(std::move(e));
@@ -518,7 +537,7 @@ private:
                 agreed = false;
             }
             BOOST_ASSERT(i == length() + 1);
-            push(e);
+            push(log_entry(e));
             changed_ = true;
         }
         return agreed;

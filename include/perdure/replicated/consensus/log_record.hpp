@@ -52,7 +52,7 @@ struct log_record {
 inline std::vector<std::byte> encode_log_record(log_record const& r)
 {
     std::vector<std::byte> bytes;
-    detail::encode_with_entries(r, bytes);
+    detail::encode_with_entries(r, r.entries, bytes);
     return bytes;
 }
 
@@ -67,7 +67,9 @@ inline log_record decode_log_record(std::span<std::byte const> bytes, error_code
                 r.first > r.length + 1 || r.entries.size() > r.length + 1 - r.first ||
                 r.snapshot > r.length))
         ec = errc::malformed;
-    return ec ? log_record{} : r;
+    if (ec)
+        r = {};
+    return r;
 }
 
 } // namespace perdure

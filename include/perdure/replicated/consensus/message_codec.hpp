@@ -16,7 +16,7 @@ namespace perdure {
 /// Appends the message's bytes to `to`.
 inline void encode_message(message const& m, std::vector<std::byte>& to)
 {
-    detail::encode_with_entries(m, to);
+    detail::encode_with_entries(m, m.entries, to);
 }
 
 /** Reads a message; its entries share the buffer.
@@ -31,7 +31,9 @@ inline message decode_message(shared_bytes const& bytes, error_code& ec)
     if (!ec && (m.kind < message_kind::ask || m.kind > message_kind::hand_over || m.from == 0 ||
                 m.disk == 0))
         ec = errc::malformed;
-    return ec ? message{} : m;
+    if (ec)
+        m = {};
+    return m;
 }
 
 } // namespace perdure
