@@ -4,6 +4,7 @@
 #include "replicated/running.hpp"
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <vector>
 
@@ -218,6 +219,87 @@ TEST_CASE("replica: after a restart commands are given out in parts (B35)", "[re
         core.stored(on_disk(1000));
         REQUIRE(change < 100);
     }
+}
+
+namespace {
+
+/// The only member of a group, which the test drives by itself. Its log has `count` more commands of
+/// one byte, which are not on disk yet.
+struct backlog {
+    backlog(std::size_t count, std::size_t bytes_kept)
+        : core({.self = 1,
+                .members = {{.id = 1}},
+                .commands_under_way = count,
+                .bytes_kept = bytes_kept},
+               7)
+    {
+        core.start(now);
+        while (!core.lead().settled(core.log()))
+            store_and_step();
+        error_code ec;
+        for (std::size_t i = 0; i != count; ++i)
+            core.execute(as_bytes("x"), ec);
+        store_and_step();
+        REQUIRE(core.log().length() == count + 1);
+    }
+    replica_effects const& store_and_step()
+    {
+        core.stored(on_disk(change));
+        auto const& todo = core.step(now);
+        change = std::max(change, todo.change);
+        return todo;
+    }
+
+    replica core;
+    time_point now{1s};
+    std::uint64_t change = 0;
+};
+
+} // namespace
+
+// -- compaction
+
+TEST_CASE("replica: bytes_kept counts the memory of entries, and each step frees only some",
+          "[replicated][core]")
+{
+    constexpr std::size_t count = 40'000, limit = 1 << 20;
+    backlog b(count, limit);
+    b.store_and_step();
+    REQUIRE(b.core.point().index == count + 1);
+    auto const& log = b.core.log();
+    b.core.snapshot_taken(b.core.point());
+    CHECK(log.base() > 0);
+    CHECK(log.base() < count / 2);
+    for (int steps = 1; b.store_and_step().deadline == b.now; ++steps)
+        REQUIRE(steps < 10);
+    auto const memory = (log.length() - log.base()) * sizeof(log_entry);
+    CHECK(memory <= limit);
+    CHECK(memory >= limit / 4);
+}
+
+TEST_CASE(
+    "replica: entries stay for a member that catches up, while it responds and within a limit",
+    "[replicated][core]")
+{
+    bool const has_room = GENERATE(true, false);
+    auto o = of(3);
+    o.snapshot_every = 20;
+    o.core.bytes_kept = 0;
+    o.core.bytes_waiting_max = has_room ? 100'000 : 100;
+    running g(o);
+    auto const leader = g.leader(), late = g.follower();
+    g.on_message = [&](member_id to, message const& m) {
+        return to != late || m.kind == message_kind::ask || m.kind == message_kind::answer;
+    };
+    for (int i = 0; i != 100; ++i)
+        REQUIRE(g.works(leader));
+    g.run_for(timeout);
+    auto const& log = g.core(leader).log();
+    REQUIRE(log.snapshot() > 80);
+    CHECK((log.base() < 40) == has_room);
+    g.crash(late);
+    g.run_for(2 * timeout);
+    CHECK(log.base() == log.snapshot());
 }
 
 // -- catching up

@@ -270,6 +270,27 @@ TEST_CASE("replicated: a machine with an empty disk takes the place of the one b
     CHECK(g.events.empty());
 }
 
+TEST_CASE("replicated: snapshot_every_bytes counts the memory of small commands",
+          "[replicated][sim]")
+{
+    group g(4, 1);
+    g.snapshot_every_bytes = 200'000; // 2500 commands have fewer bytes, and take more memory.
+    auto const execute_and_restart = [&] {
+        for (int i = 0; i != 1249; ++i)
+            g.execute(1, 1);
+        g.add_at(1, 1);
+        g.machines.run_for(1s);
+        g.machines.restart("a");
+        return g.ask(1);
+    };
+    g.machines.restart("a");
+    REQUIRE(g.ask(1) == 0);
+    CHECK(execute_and_restart() == 1250);
+    CHECK(g.opened[1].second.loaded == 0);
+    CHECK(execute_and_restart() == 2500); // The replayed commands count too.
+    CHECK(g.opened[1].second.loaded != 0);
+}
+
 TEST_CASE("replicated: members come and go, and one lets another lead", "[replicated][sim]")
 {
     group g(5);

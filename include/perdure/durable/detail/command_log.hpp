@@ -107,6 +107,8 @@ public:
 
     /// The forms that all copies read; null: those of this program.
     virtual command_forms const* readers() const { return nullptr; }
+    /// Whether commands stay in memory until a snapshot covers them.
+    virtual bool holds_commands_in_memory() const { return false; }
     /// `ec` says why the command is refused. It then has no effect.
     virtual void propose(std::span<std::byte const> record, error_code& ec) = 0;
     /// Whether a commit needs other machines now.

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_SNAPSHOT_SCHEDULE_HPP
 #define PERDURE_DURABLE_DETAIL_SNAPSHOT_SCHEDULE_HPP
 
+#include <perdure/detail/entry_memory.hpp>
 #include <perdure/durable/detail/failure_history.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/time.hpp>
@@ -48,6 +49,8 @@ public:
     }
 
     void logged(std::uint64_t bytes) noexcept { logged_ += bytes; }
+    /// The log holds this many more commands in memory, until the next snapshot.
+    void held(std::uint64_t count) noexcept { held_ += count; }
     /// Since the last snapshot began.
     std::uint64_t logged() const noexcept { return logged_; }
 
@@ -61,7 +64,7 @@ public:
         if (since > 0)
             log_rate_ = static_cast<double>(logged_) / since;
         begun_ = now;
-        logged_ = 0;
+        logged_ = held_ = 0;
         log_is_long_ = false;
     }
 
@@ -105,7 +108,7 @@ public:
             if (auto const every = interval(now); every && now - begun_ >= *every)
                 return true;
         }
-        return every_bytes_ != 0 && logged_ >= every_bytes_;
+        return every_bytes_ != 0 && memory_of_entries(held_, logged_) >= every_bytes_;
     }
 
 private:
@@ -116,6 +119,7 @@ private:
     failure_history history_;
     time_point opened_{}, begun_{};
     std::uint64_t logged_ = 0; // since the last snapshot began
+    std::uint64_t held_ = 0;   // the number of those commands that are in memory
     double log_rate_ = 0, replay_rate_ = 0; // bytes a second
     std::optional<seconds> cost_;
 };

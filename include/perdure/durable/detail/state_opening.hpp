@@ -56,6 +56,7 @@ public:
     durable_report const& report() const noexcept { return report_; }
     failure_history const& history() const noexcept { return history_; }
     std::uint64_t replayed_bytes() const noexcept { return replayed_bytes_; }
+    std::uint64_t replayed_count() const noexcept { return replayed_count_; }
     std::chrono::nanoseconds replay_time() const noexcept { return replay_time_; }
     /// Whether the disk had no space for the manifest.
     bool manifest_is_unsaved() const noexcept { return manifest_is_unsaved_; }
@@ -220,6 +221,7 @@ private:
             return;
         recovery_.replay(parts_.command_for(c.record), c.at, c.record, ec);
         replayed_bytes_ += c.record.size();
+        ++replayed_count_;
         if (!ec && report_.commands_replayed % 4096 == 0)
             progress(durable_progress::stage::replaying, c.at + 1, until_);
     }
@@ -284,6 +286,7 @@ private:
     std::chrono::nanoseconds replay_time_{};
     position until_ = 0;
     std::uint64_t replayed_bytes_ = 0;
+    std::uint64_t replayed_count_ = 0;
 };
 
 } // namespace perdure::detail

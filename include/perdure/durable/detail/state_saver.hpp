@@ -62,8 +62,14 @@ public:
                          outcome != recovery_outcome::created && outcome != recovery_outcome::clean,
                          report.log.segments * parts_.options.log.segment_bytes);
         schedule_.replayed(opening.replayed_bytes(), opening.replay_time());
+        holds_commands_ = parts_.log->holds_commands_in_memory();
+        schedule_.held(holds_commands_ ? opening.replayed_count() : 0);
     }
-    void logged(std::uint64_t bytes) noexcept { schedule_.logged(bytes); }
+    void logged(std::uint64_t bytes) noexcept
+    {
+        schedule_.logged(bytes);
+        schedule_.held(holds_commands_ ? 1 : 0);
+    }
 
     void take_if_due(bool moved)
     {
@@ -215,6 +221,7 @@ private:
     state_core& core_;
     std::weak_ptr<Runner> runner_;
     snapshot_schedule schedule_;
+    bool holds_commands_ = false;  ///< See command_log::holds_commands_in_memory.
     std::uint64_t last_bytes_ = 0; ///< The encoded size of the last snapshot.
     error_code error_;
     waiter_queue<void(error_code, snapshot_info)> callers_;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_CONSENSUS_LOG_HPP
 #define PERDURE_REPLICATED_CONSENSUS_LOG_HPP
 
+#include <perdure/detail/entry_memory.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
@@ -216,10 +217,13 @@ public:
     }
 
     /// Compacts the log in memory: drops entries that the snapshot covers, the oldest first, until
-    /// at most `bytes` of commands are left. Entries after `last` stay.
+    /// the log takes at most `bytes` of memory; see replica_options::bytes_kept. Entries after
+    /// `last` stay.
     void release(std::size_t bytes, log_index last = ~log_index(0))
     {
-        while (bytes_ > bytes && base_ < (std::min)(snapshot_, last))
+        static_assert(sizeof(log_entry) + detail::entry_overhead <= detail::memory_per_entry);
+        while (base_ < (std::min)(snapshot_, last) &&
+               detail::memory_of_entries(entries_.size(), bytes_) > bytes)
             drop_oldest();
     }
 

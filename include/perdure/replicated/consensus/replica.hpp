@@ -306,6 +306,8 @@ public:
     /// valid until the next step.
     replica_effects const& step(time_point now)
     {
+        if (retention_.is_unfinished())
+            retention_.compact(me(), log_, last_heartbeat_);
         if (!outbox_.silent()) {
             if (now >= next_tick_)
                 tick(now);
@@ -688,7 +690,7 @@ private:
     {
         if (outbox_.silent()) // Nothing happens before the disk has answered.
             return now + options_.election_timeout;
-        if (outbox_.next().commands.size() == applied_per_step)
+        if (outbox_.next().commands.size() == applied_per_step || retention_.is_unfinished())
             return now;
         if (role_.leading())
             return next_tick_;

@@ -75,7 +75,7 @@ public:
                      outbox& out)
     {
         auto const& o = me.options;
-        for (;;) {
+        while (!commands.empty()) {
             auto m = out.make(message_kind::submit, me.log);
             commands.take(o.message_bytes, o.commands_under_way, o.bytes_under_way, me.log.disk(),
                           me.log.boot(), m.entries);

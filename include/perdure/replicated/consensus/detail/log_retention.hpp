@@ -18,6 +18,8 @@ namespace perdure::detail {
  * The newest `bytes_kept` stay for members that lag. A member that lags by more than a snapshot
  * needs the entries after the one that it fetches. Without them it would fetch snapshots as long as
  * the load lasts, so they stay too, up to `bytes_waiting_max`.
+ *
+ * One call frees a limited number of entries, so that it does not stall the event loop.
  */
 class log_retention {
 public:
@@ -25,6 +27,9 @@ public:
     void before_snapshot(replicated_log const& log) { previous_snapshot_ = log.snapshot(); }
     /// Whether the last compact() kept entries for a member that catches up.
     bool waits_for_member() const { return waits_for_member_; }
+
+    /// Whether the last compact() stopped at its limit, so that the next step must continue.
+    bool is_unfinished() const { return is_unfinished_; }
 
     /// @param last_heartbeat  Members that were active at this time count.
     void compact(member_view const& me, replicated_log& log, time_point last_heartbeat)
@@ -34,13 +39,18 @@ public:
             if (r.chosen < previous_snapshot_ && r.round != 0 && me.is_active(r, last_heartbeat))
                 last = (std::min)(last, r.chosen);
         waits_for_member_ = last != log.snapshot();
-        log.release(me.options.bytes_kept, last);
-        log.release((std::max)(me.options.bytes_kept, me.options.bytes_waiting_max));
+        auto const limit = log.base() + entries_per_call;
+        log.release(me.options.bytes_kept, (std::min)(last, limit));
+        log.release((std::max)(me.options.bytes_kept, me.options.bytes_waiting_max), limit);
+        is_unfinished_ = log.base() == limit;
     }
 
 private:
+    static constexpr log_index entries_per_call = 16384;
+
     log_index previous_snapshot_ = 0;
     bool waits_for_member_ = false;
+    bool is_unfinished_ = false;
 };
 
 } // namespace perdure::detail

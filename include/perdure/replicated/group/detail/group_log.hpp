@@ -107,6 +107,7 @@ public:
 
     // -- commands and reads
 
+    bool holds_commands_in_memory() const override { return true; }
     command_forms const* readers() const override { return core_.forms().used(); }
     void propose(std::span<std::byte const> record, error_code& ec) override
     {
