@@ -257,6 +257,24 @@ struct backlog {
 
 } // namespace
 
+TEST_CASE("replica: a change of members that is committed and not applied blocks the next one",
+          "[replicated][core]")
+{
+    backlog b(66'000, 0); // More than one step applies.
+    REQUIRE(b.core.add(2, "", b.now, member_role::observer) == change_outcome::begun);
+    b.change = b.core.step(b.now).change;
+    b.store_and_step();
+    REQUIRE(b.core.log().chosen() == b.core.log().length());
+    REQUIRE_FALSE(b.core.members().find(2));
+    // A configuration that started from members() would drop member 2.
+    CHECK(b.core.add(3, "", b.now, member_role::observer) == change_outcome::under_way);
+    b.store_and_step();
+    CHECK(b.core.add(3, "", b.now, member_role::observer) == change_outcome::begun);
+    b.store_and_step();
+    b.store_and_step();
+    CHECK(b.core.members().members.size() == 3);
+}
+
 // -- compaction
 
 TEST_CASE("replica: bytes_kept counts the memory of entries, and each step frees only some",

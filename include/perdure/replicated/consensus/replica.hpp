@@ -497,7 +497,8 @@ private:
     {
         if (!role_.settled(log_))
             return change_outcome::not_leading;
-        if (log_.changes_members())
+        // A change may be committed and not yet applied (etcd: `pendingConfIndex`).
+        if (log_.changes_members() || has_unapplied_configuration())
             return change_outcome::under_way;
         if (next == applied_.members || !may_follow(applied_.members, next))
             return change_outcome::refused;
@@ -510,6 +511,14 @@ private:
                      .from = {},
                      .bytes = shared_bytes(encode(next))});
         return change_outcome::begun;
+    }
+
+    bool has_unapplied_configuration() const
+    {
+        for (auto i = log_.chosen(); i > applied_.index; --i)
+            if (log_[i].kind == entry_kind::configuration)
+                return true;
+        return false;
     }
 
     // A change of members takes effect here, when this member applies its entry (etcd:
