@@ -127,7 +127,8 @@ class Comparison:
     def peak_mb(self, contender: Contender, command_bytes: int, count: int) -> float:
         with started(contender, 1, command_bytes, self.directory) as members:
             members.let_first_lead()
-            members.run(1024, 100, count)
+            if int(members.ask(f"run 1024 100 {count}")[0]) != count:  # A follower may catch up from a snapshot here.
+                raise Disturbed(f"{contender.program} was too slow")
             return members.memory_mb("VmHWM")
 
     def one_group(self) -> None:

@@ -82,10 +82,10 @@ class Members:
         if not wait_until(lambda: self.status(order="lead").led == self.groups, 30, 0.2):
             raise Disturbed(f"member 1 of {self.name} did not become the leader")
 
-    def run(self, in_flight: int, seconds: float, most: int = 1 << 40) -> Run:
+    def run(self, in_flight: int, seconds: float) -> Run:
         """Commands enter at the leader. The processor time includes what the slower follower does after the last answer."""
         before = self.processor_seconds()
-        count, took, latency = map(float, self.ask(f"run {in_flight} {seconds} {most}"))
+        count, took, latency = map(float, self.ask(f"run {in_flight} {seconds} {1 << 40}"))
         first = self.status()
         if first.led != self.groups:
             raise Disturbed(f"the leader of {self.name} changed")
