@@ -75,7 +75,7 @@ OWN = [
     Bug("members-that-differ", "operations", "Members do not compare their results.",
         [("auto const theirs = group_message::decode_results(bytes);", "if (BUG) return false; SAME")]),
     Bug("rolling-upgrade", "upgrades", "An upgraded member writes commands that the others cannot read.",
-        [("return core_.forms().used();", "if (BUG) return nullptr; SAME")], stops=True),
+        [("return core_.settings().versions();", "if (BUG) return nullptr; SAME")], stops=True),
     Bug("lock-beside-key", "locks", "A key that begins with the name of a lock counts as its holder.",
         [("auto const at = queues_.find(queue);",
           "if (BUG) { auto const v = values_.lower_bound(queue + '/');"

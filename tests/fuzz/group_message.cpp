@@ -12,6 +12,7 @@
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/group/detail/admin_message.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/group/detail/group_settings.hpp>
 #include <perdure/replicated/log_record.hpp>
 #include <perdure/replicated/message_codec.hpp>
 
@@ -122,6 +123,10 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
     case 8:
         check(in, or_error([](auto b) { return perdure::detail::decode_command_forms(b); }),
               [](perdure::detail::command_forms const& f) { return perdure::detail::encode(f); });
+        check(in, or_error(perdure::detail::decode_group_settings),
+              [](perdure::detail::group_settings const& s) { return encode(s); });
+        check(in, or_error(perdure::detail::decode_announcement),
+              [](perdure::detail::announcement const& a) { return encode(a); });
         break;
     case 9:
         check(in, or_error(group::decode_groups),

@@ -243,6 +243,8 @@ void group_seeds()
         all.erase(all.begin());
         add(kind, "group-" + std::to_string(kind), all);
     }
+    add(8, "settings", encode(group_examples::settings()));
+    add(8, "announcement", encode(group_examples::announcement()));
     // Their first byte is also the one that selects them.
     write("group_message", "admin-request", encode(group_examples::admin_request()));
     write("group_message", "admin-answer", encode(group_examples::admin_answer()));

@@ -6,7 +6,6 @@
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
-#include <perdure/replicated/group/detail/member_forms.hpp>
 #include <perdure/replicated/message_codec.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -600,10 +599,9 @@ TEST_CASE("client: it repeats its hello until a member welcomes it", "[replicate
     CHECK_FALSE(receives(message::kind::hello));
 }
 
-TEST_CASE("client: a member with a new disk sends no key to members that cannot read it",
+TEST_CASE("client: commands that never learn the group's settings end without effect",
           "[replicated][sim]")
 {
-    // A member of perdure 0.2 begins with a message of the replicas, and never says what it reads.
     simulation::cluster machines(1);
     for (auto const* const name : {"new", "old"})
         machines.add(name, [](simulation::world const&) { return std::make_shared<int>(); });
@@ -620,16 +618,11 @@ TEST_CASE("client: a member with a new disk sends no key to members that cannot 
     machines.run_for(1s);
     CHECK(ends.empty());
 
-    basic_peer_link<simulation::world> old(machines.world_of("old"), {.self = 2, .peers = both});
-    old.open();
-    auto first =
-        perdure::detail::group_message::begin(perdure::detail::group_message::kind::consensus);
-    encode_message({.kind = message_kind::ask, .from = 2, .disk = 1}, first);
-    old.async_send(1, first, [](error_code ec) { CHECK(!ec); });
-    machines.run_for(1s);
     give();
-    machines.run_for(1ms);
-    CHECK(ends == std::vector<error_code>{errc::unavailable, errc::unsupported_version});
+    machines.run_for(9500ms);
+    CHECK(ends == std::vector<error_code>{errc::unavailable});
+    machines.run_for(1s);
+    CHECK(ends == std::vector<error_code>{errc::unavailable, errc::unavailable});
 }
 
 TEST_CASE("client: a member refuses another one's directory, and an address without a port",
@@ -707,30 +700,16 @@ TEST_CASE("client: a peer forgets a guest that has gone, and no other", "[replic
     CHECK(host.status().front().peer == 3);
 }
 
-TEST_CASE("client: keys are written once all members read them", "[replicated][core]")
+TEST_CASE("client: keys are not written for a member that does not read them", "[replicated][core]")
 {
-    using perdure::detail::command_forms;
-    using perdure::detail::member_forms;
-    command_forms const before{}, now{.keys = true};
-    std::vector<configured_member> const both{{.id = 1}, {.id = 2}};
-    member_forms one(1, now);
-    one.look(both); // A member of perdure 0.2 never says what it reads.
-    CHECK(!one.used()->keys);
-    one.hear(2, member_forms(2, before).said());
-    one.look(both);
-    CHECK(!one.used()->keys);
-
+    perdure::detail::command_forms const before{};
     perdure::detail::command_of<ledger, long, archive_command_codec<long>> command;
     command.command = 1;
     command.key.text = "key";
     error_code ec;
     encode_command(perdure::detail::types_of<ledger, long, archive_command_codec<long>>(), command,
-                   {}, 0, one.used(), ec);
+                   {}, 0, &before, ec);
     CHECK(ec == errc::unsupported_version);
-
-    one.hear(2, member_forms(2, now).said());
-    one.look(both);
-    CHECK(!one.used());
 }
 
 TEST_CASE("client: the bytes of its messages", "[replicated][core][format]")

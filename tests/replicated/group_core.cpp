@@ -41,11 +41,10 @@ replicated_options options_of(member_id self)
 
 /// A core, and all that its effects have done.
 struct member {
-    explicit member(member_id self) : options(options_of(self)), forms(self, {}) {}
+    explicit member(member_id self) : options(options_of(self)) {}
 
     replicated_options options;
-    detail::member_forms forms;
-    detail::group_core core{options, forms, 1000 * std::uint64_t{options.self}};
+    detail::group_core core{options, 1000 * std::uint64_t{options.self}};
 
     bool is_cut_off = false, disk_stalls = false, disk_is_full = false;
     position written = 0, appended = 0;
@@ -64,6 +63,7 @@ public:
     {
         for (member_id id = 1; id <= 3; ++id) {
             auto& core = members_.emplace_back(id).core;
+            core.on_program({}, {});
             core.on_recovered(now, false);
             core.on_listening();
         }

@@ -10,6 +10,7 @@
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/replicated/group/detail/admin_message.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/group/detail/group_settings.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/log_record.hpp>
 #include <perdure/replicated/message_codec.hpp>
@@ -135,6 +136,15 @@ inline perdure::detail::admin_message::answer admin_answer()
                          .differs = 4,
                          .can_stop = true}};
     return {.number = 7, .reason = "r", .state = r};
+}
+
+inline perdure::detail::group_settings settings()
+{
+    return {.versions = {.apply = 2}, .limits = {3, 4, 5, 6}};
+}
+inline perdure::detail::announcement announcement()
+{
+    return {.reads = {.apply = 2}, .group = 0x99, .limits = settings().limits};
 }
 
 } // namespace group_examples

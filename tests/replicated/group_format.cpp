@@ -94,6 +94,38 @@ TEST_CASE("group format: the bytes of version 1.0", "[replicated][core]")
     CHECK(perdure::detail::decode_command_forms(two) == forms);
 }
 
+TEST_CASE("group format: the settings of version 1.1", "[replicated][core]")
+{
+    using perdure::detail::decode_announcement;
+    using perdure::detail::decode_group_settings;
+    std::string const limits = "1800030000000400000005000000000000000600000000000000";
+    std::string const first = "0f000000010100010000000000000000000000";
+    std::string const second = "0f000000020100010000000000000000000000";
+
+    auto settings = encode(group_examples::settings());
+    CHECK(hex(settings) == "01" + limits + second);
+    for (std::size_t n = 0; n != settings.size(); ++n)
+        CHECK_FALSE(decode_group_settings(std::span(settings).first(n)));
+
+    auto members = group_examples::point().members;
+    auto const without = hex(encode(members));
+    members.settings = settings;
+    CHECK(hex(encode(members)) == without + "2e000000" + hex(settings));
+    error_code ec;
+    CHECK(decode_configuration(encode(members), ec) == members);
+
+    settings.push_back(std::byte{9}); // Of a later minor version.
+    CHECK(decode_group_settings(settings) == group_examples::settings());
+    settings.front() = std::byte{2};
+    CHECK_FALSE(decode_group_settings(settings));
+
+    auto const announced = encode(group_examples::announcement());
+    CHECK(hex(announced) == second + first + "9900000000000000" + limits + "01");
+    CHECK(group::decode_group(announced) == 0x99);
+    for (std::size_t n = 0; n != announced.size(); ++n) // perdure 0.3 sends 38 bytes.
+        CHECK(decode_announcement(std::span(announced).first(n)).has_value() == (n == 38));
+}
+
 TEST_CASE("group format: who asks as version 1.0 did gets a state that is whole",
           "[replicated][core]")
 {

@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Commands of a group that are close to, or beyond, the limits of messages and records.
+// Commands of a group that are close to, or beyond, the limits of messages, records and sessions.
 
 #include "support/catch.hpp"
 #include <perdure/replicated/replicated.hpp>
@@ -25,6 +25,7 @@ namespace {
 
 /// Counts what it was given.
 struct letters {
+    static constexpr bool exactly_once = true;
     std::size_t count = 0;
     std::size_t apply(std::string const& text) { return count += text.size(); }
     void serialize(auto& archive, unsigned) { archive& count; }
@@ -47,6 +48,7 @@ struct letter_group {
         for (auto const& m : all)
             machines.add(name_of(m.id), [this, change, id = m.id](simulation::world const& w) {
                 replicated_options o{.directory = "state", .self = id, .members = all};
+                o.storage.wall_clock = [this] { return machines.now().count(); };
                 change(o);
                 auto made = std::make_shared<letter_member>(w, std::move(o));
                 members[id] = made;
@@ -62,6 +64,21 @@ struct letter_group {
                                           [&](error_code ec, std::size_t) { ended = ec; });
         REQUIRE(machines.run_until([&] { return ended.has_value(); }, 20s));
         return *ended;
+    }
+    /// @param id  an idempotency key or a client_command
+    error_code execute_once(auto const& id, member_id at)
+    {
+        std::optional<error_code> ended;
+        members[at].lock()->async_execute_once(id, std::string("x"),
+                                               [&](error_code ec, std::size_t) { ended = ec; });
+        REQUIRE(machines.run_until([&] { return ended.has_value(); }, 20s));
+        return *ended;
+    }
+    void check_count(std::size_t expected)
+    {
+        machines.run_for(1s);
+        for (auto const& [id, member] : members)
+            CHECK(member.lock()->state().count == expected);
     }
 
     simulation::cluster machines;
@@ -91,6 +108,58 @@ TEST_CASE("replicated: a command that no message can hold is refused, and stops 
     g.machines.restart("b");
     CHECK(g.machines.run_until([&] { return done >= 16; }, 20s));
     CHECK(!g.execute(1));
+}
+
+TEST_CASE("replicated: a command that one member could not receive is refused by the others",
+          "[replicated][sim]")
+{
+    bool is_small = true;
+    letter_group g(19, [&is_small](replicated_options& o) {
+        if (o.self != 3 || !is_small)
+            return;
+        o.consensus.command_bytes_max = o.consensus.bytes_under_way = 1000;
+        o.network.message_bytes_max = 10'000;
+    });
+    CHECK(g.execute(400'000, 1) == errc::too_large);
+    CHECK(!g.execute(1, 1));
+    g.check_count(1);
+
+    // A new disk finds the limit in the log.
+    g.machines.crash("b");
+    g.machines.wipe("b");
+    g.machines.restart("b");
+    g.machines.run_for(5s);
+    g.machines.crash("c");
+    CHECK(g.execute(400'000, 2) == errc::too_large);
+
+    is_small = false;
+    g.machines.restart("c");
+    g.machines.run_for(3s);
+    CHECK(!g.execute(400'000, 2));
+    g.check_count(400'001);
+}
+
+TEST_CASE("replicated: a member with low session limits makes nobody forget a command",
+          "[replicated][sim]")
+{
+    letter_group g(20, [](replicated_options& o) {
+        o.patience = 1s;
+        if (o.self == 3)
+            o.storage.sessions = {.clients = 1, .keys_for = 1ms, .keys = 1};
+    });
+    CHECK(!g.execute_once(std::string("payment"), 1));
+    CHECK(!g.execute_once(client_command{7, 1}, 1));
+    g.machines.crash("a");
+    g.machines.restart("c");
+    g.machines.run_for(5s);
+    CHECK(!g.execute_once(std::string("another"), 3));
+    CHECK(!g.execute_once(client_command{8, 1}, 3));
+
+    g.machines.restart("a");
+    g.machines.run_for(1s);
+    CHECK(!g.execute_once(std::string("payment"), 1));
+    CHECK(!g.execute_once(client_command{7, 1}, 1));
+    g.check_count(4);
 }
 
 TEST_CASE("replicated: members store a command that is longer than they would accept",

@@ -399,6 +399,41 @@ TEST_CASE("operation: an empty member follows no caller that the others on its l
     CHECK(s.result(s.query(1)) == 7);
 }
 
+TEST_CASE("operation: an empty member prefers its list to callers with the same ids")
+{
+    site s(3);
+    // A second group has the same ids on machines 4, 5 and 6.
+    std::vector<member_address> second;
+    for (member_id const id : {1U, 2U, 3U})
+        second.push_back({id, s.address(id + 3).address});
+    bool has_moved = false;
+    s.tune = [&](replicated_options& o) {
+        if (o.self > 3 || has_moved)
+            o.members = second;
+        if (o.self > 3)
+            o.self -= 3;
+    };
+    for (member_id const machine : {4U, 5U, 6U})
+        s.install(machine);
+    s.pass(2s);
+    s.result(s.execute(5, 7));
+    s.crash(4);
+    s.pass(3s);
+
+    // Its member 1 moves to an address that the first group still calls, and faster.
+    s.wipe(1);
+    second.front() = s.address(1);
+    has_moved = true;
+    s.machines.freeze("5");
+    s.machines.freeze("6");
+    s.start(1);
+    s.pass(1s);
+    s.machines.thaw("5");
+    s.machines.thaw("6");
+    s.pass(5s);
+    CHECK(s[1].status().identity == s[5].status().identity);
+}
+
 TEST_CASE("operation: a command that has timed out does not come back after its key has expired")
 {
     std::chrono::nanoseconds clock = 1000h;

@@ -3,7 +3,7 @@
 
 #include "support/catch.hpp"
 #include <perdure/durable/versions.hpp>
-#include <perdure/replicated/group/detail/member_forms.hpp>
+#include <perdure/replicated/group/detail/settings_negotiation.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 
@@ -17,6 +17,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <typeinfo>
 #include <utility>
@@ -149,6 +150,16 @@ public:
         machines_.restart(name(id));
     }
 
+    /// Returns as soon as the member is open, before it has met the others.
+    void replace_disk(member_id id, program p)
+    {
+        machines_.crash(name(id));
+        machines_.wipe(name(id));
+        opened_ = 0;
+        install(id, p);
+        REQUIRE(machines_.run_until([&] { return opened_ == id; }, 10s));
+    }
+
     /// A command's outcome, once it has one.
     using outcome = std::shared_ptr<std::optional<std::pair<error_code, long>>>;
     outcome add(member_id id) { return ask(members_[id].add); }
@@ -176,6 +187,7 @@ private:
         };
         auto const m = std::make_shared<member>(w, std::move(o));
         m->async_open([this, id](error_code ec, replicated_report const& r) {
+            opened_ = id;
             if (ec && ec != asio::error::operation_aborted)
                 stopped += name(id) + " does not open: " + r.detail + '\n';
         });
@@ -207,6 +219,7 @@ private:
 
     std::vector<member_address> listed_;
     std::array<program, 4> programs_{};
+    member_id opened_ = 0;
     std::array<asked, 4> members_{};
     simulation::cluster machines_;
 };
@@ -250,6 +263,15 @@ TEST_CASE("upgrade: until all members have the new program, commands are written
         g.pass(2s);
         CHECK(result(g.add(1)) == std::pair(error_code(), 5L));
     }
+    SECTION("also by a new disk, from its first moment")
+    {
+        g.replace_disk(3, program::new_one);
+        auto const first = g.add(3), second = g.multiply(3), third = g.add(3);
+        CHECK(result(third) == std::pair(error_code(), 5L));
+        CHECK(result(first) == std::pair(error_code(), 4L));
+        CHECK(result(second).first == errc::unsupported_version);
+        CHECK(g.at(3).state().reasons == 0);
+    }
     SECTION("and then they are written as they are")
     {
         g.install(2, program::new_one);
@@ -266,6 +288,11 @@ TEST_CASE("upgrade: until all members have the new program, commands are written
             g.machines().restart(g.name(id));
         g.pass(2s);
         CHECK(result(g.add(2)) == std::pair(error_code(), 17L));
+        // A new disk learns the versions from the log, before it encodes a command.
+        g.replace_disk(3, program::new_one);
+        auto const first = g.add(3), second = g.multiply(3);
+        CHECK(result(first) == std::pair(error_code(), 19L));
+        CHECK(result(second) == std::pair(error_code(), 57L));
     }
     INFO(g.stopped);
     CHECK(g.stopped.empty());
@@ -442,42 +469,172 @@ TEST_CASE("command forms: a command is written as older programs read it, or not
                       Catch::Contains("does not convert"));
 }
 
-TEST_CASE("member forms: a newer form is used once all members read it, and then for good",
+namespace {
+
+using detail::command_forms;
+using detail::group_limits;
+using detail::group_settings;
+
+/// Member 1 of a group of three.
+struct negotiator : detail::settings_negotiation {
+    explicit negotiator(group_settings const& own) : settings_negotiation(1, own, 1s) {}
+
+    void commit(std::vector<std::byte> const& settings)
+    {
+        on_configuration({.group = 7,
+                          .index = ++index,
+                          .members = {{.id = 1}, {.id = 2}, {.id = 3}},
+                          .settings = settings});
+    }
+    void catch_up()
+    {
+        on_caught_up(now);
+        step(now);
+    }
+    void hear(member_id from, detail::announcement const& a)
+    {
+        on_announcement(from, detail::encode(a), now);
+    }
+    void hear(member_id from, group_settings const& s)
+    {
+        hear(from, {.reads = s.versions, .limits = s.limits, .is_witness = false});
+    }
+    std::optional<group_settings> proposed() const
+    {
+        return detail::decode_group_settings(proposal());
+    }
+    command_forms written() const { return versions() ? *versions() : own().versions; }
+
+    time_point now{1h};
+    log_index index = 0;
+};
+
+} // namespace
+
+TEST_CASE("settings: a version rises when all members read it, and falls when none does",
           "[replicated][core]")
 {
-    using detail::member_forms;
-    detail::command_forms const before{}, now{.apply = 2, .alternatives = 2};
-    std::vector<configured_member> const all{{.id = 1}, {.id = 2}, {.id = 3}};
-    member_forms const two(2, now), three(3, now), old_three(3, before);
-    member_forms one(1, now);
-    one.hear(2, two.said());
-    CHECK_FALSE(one.look(all)); // The third one is down.
-    one.hear(3, old_three.said());
-    CHECK(one.look(all));
-    REQUIRE(one.used());
-    CHECK(*one.used() == before);
+    group_settings const before{.versions = {.classes = {{"a", 0}}}};
+    group_settings const after{
+        .versions = {.apply = 2, .alternatives = 2, .classes = {{"a", 1}, {"b", 3}}, .keys = true}};
+    negotiator one(after);
+    one.commit(detail::encode(before));
+    one.step(one.now + 1h);
+    CHECK_FALSE(one.is_ready()); // Its configuration may be outdated.
+    one.catch_up();
+    REQUIRE(one.is_ready());
+    CHECK(one.written().apply == 1);
+    CHECK(one.written().classes[0].version == 0);
+    CHECK_FALSE(one.written().keys);
+    CHECK_FALSE(one.written().numbers);
 
-    one.disconnected(3);
-    CHECK_FALSE(one.look(all)); // It may come back as it was.
-    member_forms again(1, now);
-    again.read_file(one.file());
-    REQUIRE(again.used());
-    CHECK(*again.used() == before);
+    one.hear(2, after);
+    CHECK_FALSE(one.proposed()); // Member 3 is down.
+    one.on_message(3);
+    CHECK_FALSE(one.proposed()); // It runs perdure 0.2.
+    one.hear(3, detail::announcement{.reads = after.versions});
+    CHECK_FALSE(one.proposed()); // It runs perdure 0.3.
+    one.hear(3, after);
+    one.on_disconnected(2);
+    CHECK_FALSE(one.proposed()); // Member 2 may come back with its old program.
+    one.hear(2, after);
+    CHECK(one.proposed() == after);
+    CHECK(one.written().apply == 1); // Only the log counts.
+    one.commit(one.proposal());
+    CHECK_FALSE(one.versions());
+    CHECK_FALSE(one.proposed());
 
-    one.hear(3, three.said());
-    CHECK(one.look(all));
-    CHECK_FALSE(one.used());
-    one.hear(3, old_three.said()); // Started with the old program by mistake.
-    CHECK_FALSE(one.look(all));
-    CHECK_FALSE(one.used());
+    one.hear(3, before); // By mistake.
     CHECK(one.is_older(3));
+    CHECK_FALSE(one.proposed());
+    CHECK_FALSE(one.versions());
 
-    // A new disk, and one whose file is damaged, take what others use.
-    auto damaged = one.file();
-    damaged.back() ^= std::byte(1);
-    member_forms fresh(4, now);
-    fresh.read_file(damaged);
-    fresh.hear(1, again.said());
-    REQUIRE(fresh.used());
-    CHECK(*fresh.used() == before);
+    negotiator back(before);
+    back.commit(detail::encode(after));
+    back.hear(2, before);
+    back.hear(3, after);
+    REQUIRE(back.proposed().value_or(after).versions.apply == 2);
+    back.hear(3, before);
+    CHECK(back.proposed() == before);
+    // The first commands wait for the change, but not for a leader that never makes it.
+    back.catch_up();
+    CHECK_FALSE(back.is_ready());
+    back.step(back.now + 1s);
+    CHECK(back.is_ready());
+}
+
+TEST_CASE("settings: one member tightens a limit, and only all relax it", "[replicated][core]")
+{
+    group_settings const low{.limits = {10, 10, 10, 1000}}, high{.limits = {20, 30, 40, 2000}};
+    group_limits const safe{20, 30, 40, 1000};
+    negotiator one(low);
+    one.commit(detail::encode(low));
+    one.hear(2, high);
+    REQUIRE(one.proposed());
+    CHECK(one.proposed()->limits == safe);
+    CHECK(one.limits() == low.limits);
+    one.commit(one.proposal());
+    CHECK(one.limits() == safe);
+    CHECK(one.sessions({}).keys_for == 40ms);
+
+    one.hear(2, low);
+    CHECK_FALSE(one.proposed());
+    one.hear(3, low);
+    CHECK(one.proposed() == low);
+}
+
+TEST_CASE("settings: a group with released members has none in its log", "[replicated][core]")
+{
+    command_forms const used{.apply = 2, .keys = true};
+    command_forms const reads{.apply = 3, .alternatives = 2, .keys = true};
+    auto const versions = detail::encode(used);
+    auto file = detail::encode_fields(crc32c(versions), std::span<std::byte const>(versions));
+    negotiator one({.versions = reads});
+
+    SECTION("perdure 0.3 has left its file")
+    {
+        one.released().read_file(file);
+        one.commit({});
+        one.catch_up();
+        CHECK(one.written() == used);
+        CHECK(one.announce().writes == used);
+        CHECK(one.released().take_file().empty());
+    }
+    SECTION("a new disk waits for a witness")
+    {
+        file.back() ^= std::byte(1);
+        one.released().read_file(file);
+        one.commit({});
+        one.hear(2, group_settings{.versions = reads});
+        one.catch_up();
+        CHECK_FALSE(one.is_ready());
+        one.on_disconnected(2);
+        one.hear(3, {.reads = reads, .writes = used});
+        one.step(one.now);
+        REQUIRE(one.is_ready());
+        CHECK(one.written() == used);
+        CHECK_FALSE(one.take_news());
+
+        one.hear(2, group_settings{.versions = reads}); // Now all have announced more.
+        CHECK(one.take_news());
+        one.on_disconnected(3);
+        CHECK(one.written() == reads);
+        CHECK_FALSE(one.proposed());
+
+        detail::released_members restarted;
+        restarted.read_file(one.released().take_file());
+        REQUIRE(restarted.proven());
+        CHECK(*restarted.proven() == reads);
+    }
+    SECTION("perdure 0.2 reads numbered commands, but no keys")
+    {
+        one.commit({});
+        one.hear(2, {.reads = reads, .writes = {.keys = true}});
+        one.on_message(3);
+        one.catch_up();
+        REQUIRE(one.is_ready());
+        CHECK(one.written().apply == 1);
+        CHECK_FALSE(one.written().keys);
+        CHECK(one.written().numbers);
+    }
 }

@@ -105,6 +105,7 @@ private:
                 own.connections = std::make_shared<perdure::shared_connections>();
             auto made = std::make_shared<ledger_client>(host.world(), own);
             client_ = made.get();
+            client_was_answered_ = made->was_answered;
             return made;
         });
     }
@@ -119,10 +120,15 @@ private:
         for (auto const& [id, port] : neighbours_)
             o.members.push_back({id, members_[id - 1].host.address(port)});
         auto made = std::make_shared<ledger_member_of<new_ledger<true>>>(m.host.world(), o);
-        made->open([&own = *made](error_code ec, perdure::replicated_report const&) {
-            if (!ec)
-                own.execute({}, search::write{foreign_command}, [](error_code, std::uint64_t) {});
-        });
+        made->open(
+            [this, id = m.id, &own = *made](error_code ec, perdure::replicated_report const&) {
+                if (!ec)
+                    own.execute({}, search::write{foreign_command},
+                                [this, id](error_code failed, std::uint64_t) {
+                                    if (!failed)
+                                        joined_neighbours_.insert(id);
+                                });
+            });
         return made;
     }
     /// Addresses get reused: a member that moves takes that of its neighbour, which moves too or is gone.
@@ -131,16 +137,34 @@ private:
         auto const neighbour = neighbours_.find(m.id);
         if (neighbour == neighbours_.end() || neighbour->second != 8000)
             return m.port + 1;
+        if (options_.group.empty() && !give_identity())
+            return m.port + 1;
         note("  it takes the address of a member of the second group");
-        if (options_.group.empty())
-            send(report::used, "address_of_unnamed_group");
-        if (options_.group.empty() && joins_ == 0)
-            send(report::used, "without_joins");
         if (random.chance(0.5))
             neighbours_.erase(neighbour);
         else
             neighbour->second = m.port;
         return 8000;
+    }
+
+    /// The manual demands this before groups without names reuse an address. Processes that have
+    /// found their group need not restart. @returns false if it is too early.
+    bool give_identity()
+    {
+        auto const has_joined = [this](auto const& n) {
+            return joined_neighbours_.contains(n.first);
+        };
+        if (identity_ == 0 || !std::ranges::all_of(neighbours_, has_joined))
+            return false;
+        send(report::used, "address_of_unnamed_group");
+        if (std::exchange(joins_, identity_) != 0)
+            return true;
+        for (auto& m : members_)
+            if (m.object && m.status().identity == 0)
+                m.host.restart();
+        if (client_host_ && client_host_->is_up() && !*client_was_answered_)
+            client_host_->restart();
+        return true;
     }
 
     // -- actions
@@ -207,6 +231,12 @@ private:
             m.options.storage.sessions.results = one_of(random, {0U, 1U, 8U});
             m.options.storage.snapshot_every_bytes = one_of(random, {0U, 2'000U});
             m.options.consensus.message_bytes = one_of(random, {100U, 100'000U});
+            m.options.consensus.command_bytes_max = one_of(random, {4'000U, 1U << 20});
+            // Member 1 stays, and keeps the higher limits.
+            if (m.id != 1 && !drew_change("remove_member") && !run_.drew("take_back")) {
+                m.options.storage.sessions.clients = m.options.storage.sessions.keys = 1;
+                m.options.storage.sessions.keys_for = 1ms;
+            }
             m.host.restart();
         });
         if (!old_.empty())
@@ -507,11 +537,13 @@ private:
 
     group_workload workload_;
     bool const checks_version_;
-    random_stream random_{0};                      ///< Of the maintenance.
-    std::set<perdure::member_id> old_;             ///< The members that have the old program.
-    std::map<perdure::member_id, int> neighbours_; ///< The ports of the second group's members.
+    std::set<perdure::member_id> joined_neighbours_; ///< They have the second group on their disks.
+    random_stream random_{0};                        ///< Of the maintenance.
+    std::set<perdure::member_id> old_;               ///< The members that have the old program.
+    std::map<perdure::member_id, int> neighbours_;   ///< The ports of the second group's members.
     machine* client_host_ = nullptr;
     ledger_client* client_ = nullptr; ///< While its process runs.
+    std::shared_ptr<bool> client_was_answered_ = std::make_shared<bool>();
     std::vector<perdure::member_address> client_list_;
     bool is_loaded_ = false;
     std::shared_ptr<perdure::memory_objects> stored_; ///< The continuous backup, if there is one.

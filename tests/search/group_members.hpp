@@ -240,7 +240,8 @@ protected:
     bool grows_ = false; ///< The group gets more members before the faults begin.
     /// A disk was set back to an image. The manual then promises neither one history nor progress.
     bool is_set_back_ = false;
-    std::uint64_t joins_ = 0; ///< The group's identity, once the operator gives it to members.
+    std::uint64_t identity_ = 0; ///< Of the group, once the operator has seen it.
+    std::uint64_t joins_ = 0;    ///< The same, once the operator gives it to members.
 
 private:
     static void drop(member& m)

@@ -115,8 +115,9 @@ protected:
         if (change_ || is_set_back_ || !poll(is_calm, bound))
             return false;
         has_lost_disks_ = has_changed_ = false;
+        identity_ = group().front()->status().identity;
         if (gives_identity_)
-            joins_ = group().front()->status().identity;
+            joins_ = identity_;
         settled();
         return true;
     }

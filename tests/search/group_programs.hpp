@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <tuple>
@@ -127,12 +128,19 @@ public:
 
     void execute(identity const& id, command const& c, result_function done) override
     {
-        execute_on(client_, id, c, std::move(done));
+        execute_on(client_, id, c,
+                   result_function([was = was_answered, done](error_code ec, std::uint64_t n) {
+                       *was = *was || !ec;
+                       done(ec, n);
+                   }));
     }
     void query_length(result_function done) override
     {
         client_.async_query (&state::length)(std::move(done));
     }
+
+    /// Then it has chosen its group.
+    std::shared_ptr<bool> const was_answered = std::make_shared<bool>();
 
 private:
     perdure::basic_replicated_client<state, command, world> client_;

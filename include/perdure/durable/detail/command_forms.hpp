@@ -106,6 +106,18 @@ inline void restrict_to(command_forms& common, command_forms const& other)
         });
 }
 
+/// Holds numbered commands back from the states that have exactly_once in `own`, and not in `other`.
+inline void restrict_numbers(command_forms& common, command_forms const& own,
+                             command_forms const& other)
+{
+    common.numbers = common.numbers && (other.keys || !own.keys);
+    for (auto& state : common.beside) {
+        auto const* const ours = find_forms(own.beside, state.name);
+        if (auto const* const theirs = find_forms(other.beside, state.name); ours && theirs)
+            restrict_numbers(state, *ours, *theirs);
+    }
+}
+
 /// Extends `forms` to all that `other` reads.
 inline void raise_to(command_forms& forms, command_forms const& other)
 {

@@ -56,6 +56,9 @@ public:
     /// Checks that this program can read a record. `ec` and `reason` say why not.
     virtual void examine(std::span<std::byte const> record, std::string& reason,
                          error_code& ec) = 0;
+    /// Encodes an undecided command again, and proposes it or fails it. `later` others were
+    /// submitted after it. Call it for each of them too, in order.
+    virtual void propose_again(std::size_t later) = 0;
     /// Replaces the state with a snapshot that ends at this position.
     virtual void install(durable_image&&, position) = 0;
     /// Another machine needs a snapshot.
@@ -109,6 +112,8 @@ public:
     virtual command_forms const* readers() const { return nullptr; }
     /// Whether commands stay in memory until a snapshot covers them.
     virtual bool holds_commands_in_memory() const { return false; }
+    /// The limits that new records state, given this process's options.
+    virtual session_options sessions(session_options const& own) const { return own; }
     /// `ec` says why the command is refused. It then has no effect.
     virtual void propose(std::span<std::byte const> record, error_code& ec) = 0;
     /// Whether a commit needs other machines now.

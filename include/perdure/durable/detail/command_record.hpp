@@ -28,6 +28,32 @@
 
 namespace perdure::detail {
 
+/// What a program reads in the records of one state.
+struct record_reader {
+    std::uint16_t version = 1;
+    std::uint8_t apply = 1;
+    bool keys = false;
+    bool numbers = false;
+};
+struct record_refusal {
+    errc code{};
+    char const* reason = nullptr; ///< Null if the record is readable.
+};
+
+/// The one list of the headers that readers refuse, and that writers therefore hold back.
+/// @param reader  null if the program lacks the record's state
+inline record_refusal refusal_of(durable_record const& r, record_reader const* reader) noexcept
+{
+    if (!reader)
+        return {errc::unsupported_version, "is for a state that this program does not have"};
+    if (r.version > reader->version || r.apply > reader->apply)
+        return {errc::unsupported_version, "is a command of a newer program"};
+    if ((r.from && !reader->numbers) || (!r.key.text.empty() && !reader->keys))
+        return {errc::cannot_decode,
+                "came by async_execute_once, for which State::exactly_once has to be true"};
+    return {};
+}
+
 /** Encodes a command into `record`. `ec` receives the error that its type threw.
  *
  *  @param header   has the fields about the client
@@ -56,10 +82,12 @@ void encode_command(std::vector<std::byte>& record, Types const& types, any_comm
         }
     }
     if (readers) {
-        if ((!readers->keys && !command.key.text.empty()) || (!readers->numbers && header.from))
-            return void(ec = errc::unsupported_version);
         header.version = (std::min)(header.version, readers->version);
         header.apply = readers->apply;
+        record_reader const reader{readers->version, readers->apply, readers->keys,
+                                   readers->numbers};
+        if (refusal_of(header, &reader).reason)
+            return void(ec = errc::unsupported_version);
     }
     bool encoded = false;
     translate_encode(
@@ -105,14 +133,13 @@ void decode_command(Types const& types, any_command& command, std::span<std::byt
     if (!found)
         return refuse(errc::cannot_decode, "was not written by a durable state");
     record = *found;
-    if (record.state != (command.state ? command.state->first : std::string_view()))
-        return refuse(errc::unsupported_version, "is for a state that this program does not have");
     auto const& its = types_for(types, command);
-    if (record.version > its.command_version || record.apply > its.apply_version)
-        return refuse(errc::unsupported_version, "is a command of a newer program");
-    if ((record.from || !record.key.text.empty()) && !its.exactly_once)
-        return refuse(errc::cannot_decode,
-                      "came by async_execute_once, for which State::exactly_once has to be true");
+    record_reader const reader{its.command_version, its.apply_version, its.exactly_once,
+                               its.exactly_once};
+    bool const has_state =
+        record.state == (command.state ? command.state->first : std::string_view());
+    if (auto const r = refusal_of(record, has_state ? &reader : nullptr); r.reason)
+        return refuse(r.code, r.reason);
     bool decoded = false;
     try {
         decoded = command.decode(record.command, record.version);

@@ -118,6 +118,16 @@ public:
                 r.command = nullptr;
     }
 
+    /// The request that has `later` others after it. Setting `refused` takes it from the log.
+    state_request& recent_request(std::size_t later) noexcept
+    {
+        BOOST_ASSERT(later < requests_.size());
+        auto at = requests_.end();
+        for (--at; later != 0; --later)
+            --at;
+        return *at;
+    }
+
     /// Why no read is accepted. A close accepts reads until it reaches the log.
     error_code read_refusal() const noexcept
     {

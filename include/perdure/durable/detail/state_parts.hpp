@@ -90,7 +90,7 @@ struct state_parts {
         durable_record header;
         if (from) {
             header.from = from;
-            header.clients = options.sessions.clients;
+            header.clients = log->sessions(options.sessions).clients;
             header.opens_session = request.opens_session = state.awaits_session(*from);
         }
         auto const* const readers = log->readers();
@@ -144,8 +144,9 @@ struct state_parts {
         auto const number = [](milliseconds t) {
             return static_cast<std::uint64_t>((std::max)(t, milliseconds(0)).count());
         };
-        return {key, number(duration_cast<milliseconds>(now)), number(options.sessions.keys_for),
-                options.sessions.keys};
+        auto const limits = log->sessions(options.sessions);
+        return {key, number(duration_cast<milliseconds>(now)), number(limits.keys_for),
+                limits.keys};
     }
 
     durable_options options;

@@ -337,6 +337,19 @@ private:
         reason = parts_.examine(record, ec);
     }
 
+    void propose_again(std::size_t later) override
+    {
+        auto& request = core_.recent_request(later);
+        error_code ec;
+        if (request.command)
+            parts_.propose(request, ec);
+        if (ec)
+            request.command->conclude(ec);
+        request.refused = ec || !request.command;
+        if (request.refused)
+            this->run_later();
+    }
+
     error_code decided(std::span<decided_command const> batch) override
     {
         if (batch.empty())

@@ -49,6 +49,8 @@ struct configuration {
     log_index index = 0;                      ///< The index of its own entry; 0: there is none yet.
     quorum_sizes sizes{};                     ///< 0 stands for majorities.
     std::vector<configured_member> members{}; ///< In ascending order of ids.
+    /// For the driver: other facts that all members share. perdure 0.3 and older skip them.
+    std::vector<std::byte> settings{};
 
     /// Null if there is no such member.
     configured_member const* find(member_id id) const
@@ -130,7 +132,7 @@ try {
 }
 
 /* Its bytes: 8 group, 8 index, 4 promises, 4 acceptances, 4 number of members, and of each: the fields
- * (detail/fields.hpp), 4 size of the address, and the address.
+ * (detail/fields.hpp), 4 size of the address, and the address. Then, if there are settings, 4 size and these.
  */
 /// The bytes of a configuration's entry.
 inline std::vector<std::byte> encode(configuration const& c)
@@ -146,6 +148,8 @@ inline std::vector<std::byte> encode(configuration const& c)
         detail::put_fields(out, m);
         out.sized_text(m.address);
     }
+    if (!c.settings.empty())
+        out.sized_bytes(c.settings);
     return bytes;
 }
 
@@ -165,6 +169,10 @@ inline configuration decode_configuration(std::span<std::byte const> bytes, erro
         auto& m = c.members.back();
         m.address = in.sized_text(255);
         valid &= m.id > before && m.role >= member_role::voter && m.role <= member_role::observer;
+    }
+    if (in.remaining() != 0) {
+        auto const settings = in.sized_bytes(in.remaining());
+        c.settings.assign(settings.begin(), settings.end());
     }
     ec = in.ok() && valid && may_follow(c, c) ? error_code() : errc::malformed;
     return ec ? configuration{} : c;

@@ -802,7 +802,11 @@ private:
             !discovery_.may_found(heartbeats_, now))
             return;
         auto const first =
-            founded({.group = 0, .index = 0, .sizes = options_.sizes, .members = options_.members},
+            founded({.group = 0,
+                     .index = 0,
+                     .sizes = options_.sizes,
+                     .members = options_.members,
+                     .settings = first_settings_},
                     options_.self, log_.disk(), heartbeats_, now - options_.election_timeout / 2);
         if (first.index == 0)
             return;
@@ -870,6 +874,7 @@ private:
     following follower_;
     detail::catch_up catch_up_;
     detail::discovery discovery_;
+    std::vector<std::byte> first_settings_; // of a group that this member bootstraps
 
     command_queue commands_;
     detail::command_forwarder forwarder_;

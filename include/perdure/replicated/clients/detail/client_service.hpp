@@ -11,7 +11,7 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
-#include <perdure/replicated/group/detail/member_forms.hpp>
+#include <perdure/replicated/group/detail/group_settings.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/world/detail/waiter.hpp>

@@ -9,7 +9,10 @@
 #include <perdure/time.hpp>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
+#include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -28,6 +31,20 @@ struct replica_access {
     /// Before start(): bootstraps no group before this time. Meanwhile an existing group can
     /// contact its members that have lost their disks.
     static void delay_bootstrap(replica& r, time_point until) { r.discovery_.found_after(until); }
+
+    /// The configuration::settings that a group gets if this member bootstraps it.
+    static void bootstrap_with(replica& r, std::vector<std::byte> const& settings)
+    {
+        r.first_settings_ = settings;
+    }
+    /// Proposes the same members with other configuration::settings.
+    static change_outcome change_settings(replica& r, std::vector<std::byte> const& settings,
+                                          time_point now)
+    {
+        auto next = r.members();
+        next.settings = settings;
+        return r.propose_configuration(std::move(next), now);
+    }
 
     /// As replica::withdraw(), for a command that must not take effect much later. The member stops
     /// sending it once all commands in flight are withdrawn. Further commands wait for that.

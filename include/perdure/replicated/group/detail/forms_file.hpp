@@ -5,7 +5,6 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_FORMS_FILE_HPP
 
 #include <perdure/error.hpp>
-#include <perdure/replicated/group/detail/member_forms.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/bind_executor.hpp>
@@ -19,49 +18,31 @@
 
 namespace perdure::detail {
 
-/// Keeps a member's member_forms in the file `forms` of its directory.
+/// Writes the file `forms`, so that you can go back to perdure 0.3: see released_members. A write
+/// that fails is repeated at the next start.
 template <class World>
 class forms_file : public std::enable_shared_from_this<forms_file<World>> {
 public:
-    forms_file(World world, std::string directory, member_forms own)
-        : forms(std::move(own)), world_(std::move(world)), directory_(std::move(directory))
+    forms_file(World world, std::string directory)
+        : world_(std::move(world)), directory_(std::move(directory))
     {
     }
 
-    member_forms forms;
-
-    /// A file that cannot be read counts as none.
-    template <class F>
-    void read(F then)
+    /// Writes one file at a time. The last bytes that arrive meanwhile go into the next write.
+    void write(std::vector<std::byte> bytes)
     {
-        world_.async_file_job(
-            [path = directory_ + "/forms"](auto& files, error_code& ec) {
-                return read_small_file(files, path, ec);
-            },
-            asio::bind_executor(world_.get_executor(),
-                                [self = this->shared_from_this(), then = std::move(then)](
-                                    error_code, std::vector<std::byte> const& known) mutable {
-                                    self->forms.read_file(known);
-                                    then();
-                                }));
-    }
-
-    /// Writes one file at a time. Changes that arrive meanwhile go into the next write.
-    void write()
-    {
-        outdated_ = writing_;
         if (std::exchange(writing_, true))
-            return;
+            return void(next_ = std::move(bytes));
         world_.async_file_job(
-            [directory = directory_, bytes = forms.file()](auto& files, error_code& ec) {
+            [directory = directory_, bytes = std::move(bytes)](auto& files, error_code& ec) {
                 write_small_file(files, directory, "forms", bytes, ec);
             },
             asio::bind_executor(world_.get_executor(), [self = this->shared_from_this()](
-                                                           error_code ec) { self->written(ec); }));
+                                                           error_code) { self->written(); }));
     }
 
     /// No write follows the one in flight.
-    void stop() noexcept { outdated_ = false; }
+    void stop() noexcept { next_.clear(); }
 
     /// Calls `f` as soon as no write is in flight.
     void when_idle(std::function<void()> f)
@@ -73,20 +54,19 @@ public:
     }
 
 private:
-    void written(error_code ec)
+    void written()
     {
         writing_ = false;
-        if (ec)
-            forms.not_written();
         if (idle_)
             std::exchange(idle_, nullptr)();
-        else if (outdated_)
-            write();
+        else if (!next_.empty())
+            write(std::exchange(next_, {}));
     }
 
     World world_;
     std::string directory_;
-    bool writing_ = false, outdated_ = false;
+    bool writing_ = false;
+    std::vector<std::byte> next_;
     std::function<void()> idle_;
 };
 

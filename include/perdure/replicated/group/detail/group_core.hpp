@@ -16,12 +16,12 @@
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/detail/group_status.hpp>
-#include <perdure/replicated/group/detail/member_forms.hpp>
 #include <perdure/replicated/group/detail/peer_identities.hpp>
 #include <perdure/replicated/group/detail/pending_changes.hpp>
 #include <perdure/replicated/group/detail/pending_requests.hpp>
 #include <perdure/replicated/group/detail/replica_writer.hpp>
 #include <perdure/replicated/group/detail/result_exchange.hpp>
+#include <perdure/replicated/group/detail/settings_negotiation.hpp>
 #include <perdure/replicated/group/detail/snapshot_points.hpp>
 #include <perdure/replicated/group/detail/working_voters.hpp>
 #include <perdure/replicated/group/options.hpp>
@@ -33,6 +33,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -58,9 +59,8 @@ class group_core {
 
 public:
     /// @param random  names the disk if it is new
-    group_core(replicated_options const& options, member_forms& forms, std::uint64_t random)
+    group_core(replicated_options const& options, std::uint64_t random)
         : options_(options),
-          forms_(forms),
           random_(random),
           shared_replica_(std::make_shared<replica>(options.consensus, random))
     {
@@ -71,6 +71,13 @@ public:
 
     // -- opening, in this order
 
+    /// @param reads       the schema versions of this program
+    /// @param forms_file  see released_members
+    void on_program(command_forms reads, bytes forms_file)
+    {
+        settings_ = negotiation_for(std::move(reads));
+        settings_.released().read_file(forms_file);
+    }
     /// The opening restores the snapshot and replays the log into it.
     replica& recovering_replica() noexcept { return replica_; }
     /// The log has dropped a damaged tail. `newest` is the last configuration on this disk.
@@ -81,17 +88,15 @@ public:
     /// Founds a group from a backup: see restored_log. @returns the point of its first snapshot.
     log_point const& found_restored(log_index first)
     {
-        replica_.restore(founding_point(options_.consensus, random_ | 1, first));
-        forms_.look({*replica_.members().find(options_.self)}); // The others may take long to come.
+        auto point = founding_point(options_.consensus, random_ | 1, first);
+        point.members.settings = encode(settings_.own()); // The others may take long to come.
+        replica_.restore(std::move(point));
         return replica_.point();
     }
     /// @param incomplete  This disk has lost a part of the log.
     void on_recovered(time_point now, bool incomplete)
     {
-        if (replica_.members().index == 0 && replica_.log().length() == 0)
-            forms_.begin_new();
-        else if (!incomplete && is_surely_alone())
-            next_.saves_forms = forms_.look(replica_.members().members);
+        negotiate(settings_, replica_, options_.consensus, now);
         requests_.on_snapshot_loaded();
         writer_.note_state();
         beginning_.open(now, incomplete);
@@ -102,23 +107,39 @@ public:
 
     // -- the program and the operator
 
-    /// `ec` says why the command is refused. Otherwise it comes back in group_effects::decided.
+    /// `ec` says why the command is refused. Otherwise it comes back in group_effects::decided, or
+    /// first in next_deferred() if the group's settings are not known yet.
     void propose(bytes record, time_point now, error_code& ec)
     {
-        ec = life_.refusal();
-        auto const ticket = ec ? 0 : replica_.execute(record, ec);
-        if (ec)
-            return;
         // A closing member's last commands only spare the others a wait. They must not hold up the
         // last member that closes.
         auto const patience = closes_soon_ ? (std::min)(options_.patience, 2 * election_timeout())
                                            : options_.patience;
+        auto const deadline = resumed_.value_or(after(now, patience));
+        ec = life_.refusal();
+        if (ec)
+            return;
+        if (!resumed_ && (!settings_.is_ready() || requests_.deferred() != 0))
+            return requests_.defer_command(record.size(), deadline, options_.consensus, ec);
+        if (record.size() > settings_.limits().command_bytes &&
+            record.size() <= options_.consensus.command_bytes_max)
+            ec = explained(errc::too_large, "this command, which a member of the group could not "
+                                            "receive; raise network.message_bytes_max on all");
+        auto const ticket = ec ? 0 : replica_.execute(record, ec);
+        if (ec)
+            return;
         auto const r = decode_durable_record(record);
-        bool const has_key = r && !r->key.text.empty();
-        requests_.add_command(ticket, after(now, patience), has_key);
-        if (forms_.guesses() && r && (has_key || !r->state.empty()))
-            last_guess_ = ticket;
-        last_proposed_ = ticket;
+        requests_.add_command(ticket, deadline, r && !r->key.text.empty());
+    }
+    /// Takes the oldest command that has waited for the settings. Call log_owner::propose_again()
+    /// with the result, until there is none.
+    std::optional<std::size_t> next_deferred()
+    {
+        resumed_.reset();
+        if (!settings_.is_ready() || requests_.deferred() == 0)
+            return std::nullopt;
+        resumed_ = requests_.take_deferred();
+        return requests_.deferred();
     }
     /// Starts a linearizable read. @returns its ticket.
     std::uint64_t read(time_point now)
@@ -168,14 +189,14 @@ public:
         else if (what == kind::results_ask)
             results_.on_request(from, body, next_);
         else if (what == kind::forms)
-            on_forms(from, body);
+            settings_.on_announcement(from, body, now);
         else
             return false;
         return true;
     }
     void on_connected(member_id peer, time_point now)
     {
-        send_forms(peer);
+        announce(peer);
         if (beginning_.begun())
             replica_.reachable(peer, true, now);
     }
@@ -186,7 +207,7 @@ public:
     }
     void on_disconnected(member_id peer)
     {
-        forms_.disconnected(peer);
+        settings_.on_disconnected(peer);
         identities_.disconnected(peer);
     }
 
@@ -298,7 +319,7 @@ public:
     group_beginning const& beginning() const noexcept { return beginning_; }
     snapshot_points const& snapshots() const noexcept { return snapshots_; }
     working_voters const& voters() const noexcept { return voters_; }
-    member_forms const& forms() const noexcept { return forms_; }
+    settings_negotiation const& settings() const noexcept { return settings_; }
 
     replicated_status status(time_point now) const
     {
@@ -310,7 +331,7 @@ public:
         for (auto& m : s.members) {
             if (auto const d = results_.differing().find(m.id); d != results_.differing().end())
                 m.differs = d->second;
-            m.older = m.id != options_.self && forms_.is_older(m.id);
+            m.older = m.id != options_.self && settings_.is_older(m.id);
             m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
             m.can_stop = s.leader != 0 && voters_.are_quorum(replica_.members(), m.id, now);
         }
@@ -335,25 +356,26 @@ private:
         return options_.consensus.election_timeout;
     }
 
-    /// Its snapshot names no other member and nothing follows it, as after async_found_group.
-    bool is_surely_alone() const
+    settings_negotiation negotiation_for(command_forms reads) const
     {
-        auto const& all = replica_.members().members;
-        return all.size() == 1 && all.front().id == options_.self &&
-               replica_.log().length() == replica_.point().index;
+        return {options_.self, {std::move(reads), limits_of(options_)}, 2 * election_timeout()};
+    }
+
+    void announce(member_id to)
+    {
+        next_.control.push_back(
+            {to, encode_fields(kind::forms, bytes(encode(settings_.announce())))});
     }
 
     void step_replica(time_point now, bool disk_is_full)
     {
-        bool const had_caught_up = replica_.has_caught_up();
+        negotiate(settings_, replica_, options_.consensus, now);
         auto const& todo = replica_.step(now);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
             return fail({ec, "the records of this member"});
         if (auto const ec = requests_.check(todo))
             return fail({ec, "the entries that this member has decided"});
         voters_.update(now, disk_is_full);
-        if (!had_caught_up || todo.members_changed)
-            negotiate_forms();
         next_.consensus = todo.messages;
         if (!todo.records.empty()) {
             writer_.write(todo, now, next_);
@@ -368,6 +390,13 @@ private:
         next_.fetch_from = todo.fetch_from;
         next_.deadline = changes_.on_reads_confirmed(todo.reads) ? now : todo.deadline;
         requests_.decide(todo, next_);
+        if (negotiate(settings_, replica_, options_.consensus, now))
+            next_.deadline = now;
+        if (settings_.is_ready())
+            next_.forms_file = settings_.released().take_file();
+        if (settings_.take_news())
+            for (auto const& other : replica_.others().reports())
+                announce(other.id);
         results_.step(now, next_);
         stop_if_log_diverges();
     }
@@ -415,12 +444,8 @@ private:
             return;
         if (identities_.set_disk(from, m.disk))
             results_.forget(from);
-        if (forms_.guesses() && !forms_.has_heard(from)) {
-            if (group_message::channel_of(m.kind) == 0) // Its forms would have come first.
-                correct_guess([this] { forms_.hear_nothing(); });
-            else if (last_guess_ != 0)
-                return; // They may still come. It is sent again.
-        }
+        if (group_message::channel_of(m.kind) == 0)
+            settings_.on_message(from);
         if (beginning_.begun())
             replica_.receive(std::move(m), now);
         else
@@ -442,54 +467,7 @@ private:
                   true});
     }
 
-    void on_forms(member_id from, bytes body)
-    {
-        bool const is_new_here =
-            forms_.guesses() && !forms_.has_heard(from) && !replica_.has_caught_up();
-        auto const version = forms_.apply_version();
-        correct_guess([&] { forms_.hear(from, body); });
-        // The waiting commands would have an effect that the group has left behind.
-        if (is_new_here && forms_.apply_version() != version)
-            requests_.give_up_commands(last_proposed_);
-        negotiate_forms();
-    }
-
-    // -- schema versions
-
-    /// Negotiates again, because the members or their versions may have changed.
-    void negotiate_forms()
-    {
-        auto const before = forms_.apply_version();
-        if (replica_.has_caught_up() && identity() != 0 && forms_.look(replica_.members().members))
-            next_.saves_forms = true;
-        if (forms_.apply_version() != before) // Others may not be connected to all members.
-            for (auto const& m : replica_.members().members)
-                if (m.id != options_.self)
-                    send_forms(m.id);
-    }
-
-    void send_forms(member_id to)
-    {
-        auto forms = group_message::begin(kind::forms);
-        byte_writer out(forms);
-        out.bytes(forms_.said());
-        out.u64(identity());
-        next_.control.push_back({to, std::move(forms)});
-    }
-
-    /// Commands that were written for guessed forms must not reach members that read less.
-    void correct_guess(auto hear)
-    {
-        if (last_guess_ == 0 || !forms_.guesses())
-            return hear();
-        auto const before = forms_.said();
-        hear();
-        if (forms_.said() != before)
-            requests_.give_up_commands(std::exchange(last_guess_, 0));
-    }
-
     replicated_options const& options_;
-    member_forms& forms_;
     std::uint64_t random_;
     std::shared_ptr<replica> shared_replica_;
     replica& replica_ = *shared_replica_;
@@ -502,8 +480,8 @@ private:
     result_exchange results_{options_.self, replica_};
     working_voters voters_{replica_, options_.consensus};
     peer_identities identities_;
-    std::uint64_t last_guess_ = 0;    ///< The ticket of a command; see correct_guess().
-    std::uint64_t last_proposed_ = 0; ///< The ticket of the newest command.
+    settings_negotiation settings_ = negotiation_for({});
+    std::optional<time_point> resumed_; ///< The deadline of the command from next_deferred().
 
     life_cycle life_;
     bool has_stepped_ = false;

@@ -55,7 +55,7 @@ struct group_effects {
     position trim = 0; ///< Remove the records up to this one; 0: none.
     /// Append these as one group, and call group_core::on_written().
     std::vector<std::vector<std::byte>> records;
-    bool saves_forms = false;
+    std::vector<std::byte> forms_file; ///< Replace that file, unless this is empty.
     /// Stop or resume reading from the network.
     std::optional<bool> reading;
 
@@ -89,13 +89,14 @@ struct group_effects {
         consensus = {};
         broadcast.reset();
         records.clear();
+        forms_file.clear();
         reading.reset();
         changes.clear();
         differences.clear();
         decided.clear();
         failed.reset();
         trim = fetch = overdue_reads = confirmed_reads = 0;
-        saves_forms = members_changed = closes = false;
+        members_changed = closes = false;
         deadline = (time_point::max)();
     }
 };

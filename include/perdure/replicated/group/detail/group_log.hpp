@@ -11,6 +11,7 @@
 #include <perdure/replicated/group/detail/founding_mark.hpp>
 #include <perdure/replicated/group/detail/group_runner.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
+#include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/bind_executor.hpp>
 
@@ -35,9 +36,12 @@ public:
 
     void open(durable_report& report, done_function done) override
     {
-        // States were added since the construction.
-        parts_.forms->forms = member_forms(parts_.options.self, forms_in(parts_.codec.types));
-        parts_.forms->read(unless_stopped([this, &report, done] { open_log(report, done); }));
+        file_job([path = parts_.options.directory + released_members::file_name](
+                     auto& files, error_code& ec) { return read_small_file(files, path, ec); },
+                 [this, &report, done](error_code, std::vector<std::byte> const& forms_file) {
+                     core_.on_program(forms_in(parts_.codec.types), forms_file);
+                     open_log(report, done);
+                 });
     }
 
     /// Records that this disk has lost are no error, because other members have them.
@@ -108,7 +112,11 @@ public:
     // -- commands and reads
 
     bool holds_commands_in_memory() const override { return true; }
-    command_forms const* readers() const override { return core_.forms().used(); }
+    command_forms const* readers() const override { return core_.settings().versions(); }
+    session_options sessions(session_options const& own) const override
+    {
+        return core_.settings().sessions(own);
+    }
     void propose(std::span<std::byte const> record, error_code& ec) override
     {
         core_.propose(record, parts_.now(), ec);
@@ -203,7 +211,6 @@ private:
                            unless_stopped([this, &report, done](error_code ec) {
                                if (ec)
                                    return done(ec);
-                               parts_.forms->write();
                                start(report, done);
                            }));
     }

@@ -33,8 +33,7 @@
  *   5 refusal        8 number of a configuration change that the leader refuses
  *   6 results        2 size of the rest, and the fields of a result_digest: this is what my commands came to
  *   7 results_ask    the same, without a sum: what did yours come to?
- *   8 forms          the forms of commands that I read, and those that I use: member_forms.hpp
- *                    8 my group, or 0. Releases up to 0.3.0 leave it out
+ *   8 forms          my schema versions, group and limits: see announcement in group_settings.hpp
  *   9 to 13          between clients and members: client_message.hpp
  *   14 and 15        between perdure-ctl and members: admin_message.hpp
  *   16 checked_part  8 digest of the sender's file, 4 CRC-32C of the bytes, and the fields of a snapshot_part

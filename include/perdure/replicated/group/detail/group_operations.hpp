@@ -10,6 +10,7 @@
 #include <perdure/replicated/group/detail/leader_watch.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
 #include <perdure/replicated/group/detail/replicated_engine.hpp>
+#include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/host_port.hpp>
 #include <perdure/world/waiter_queue.hpp>
@@ -48,7 +49,7 @@ public:
     log_index newest_snapshot() const override { return parts_.core.snapshots().newest(); }
     replicated_options const& options() const noexcept override { return parts_.options; }
     any_world const& world() const noexcept override { return parts_.world; }
-    bool is_recent(member_id who) const override { return parts_.core.forms().is_recent(who); }
+    bool is_recent(member_id who) const override { return parts_.core.settings().is_recent(who); }
 
     void open(state_engine& state, arriving<replicated_report>& who) override
     {

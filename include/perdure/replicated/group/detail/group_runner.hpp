@@ -198,8 +198,8 @@ private:
             if (ec)
                 core_.on_written(ec, 0, 0, parts_.now());
         }
-        if (todo.saves_forms)
-            parts_.forms->write();
+        if (!todo.forms_file.empty())
+            parts_.forms->write(todo.forms_file);
         if (todo.reading)
             peers_.set_reading(*todo.reading);
     }
@@ -214,6 +214,8 @@ private:
     /// Calls the program, which may close or destroy this member.
     void deliver(group_effects const& todo)
     {
+        while (auto const later = core_.next_deferred())
+            parts_.owner->propose_again(*later);
         if (auto const ec = parts_.owner->decided(todo.decided))
             core_.fail({ec});
         if (todo.overdue_reads != 0 && parts_.owner)

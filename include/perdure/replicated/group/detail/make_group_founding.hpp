@@ -12,6 +12,7 @@
 #include <perdure/replicated/group/detail/founding_mark.hpp>
 #include <perdure/replicated/group/detail/founding_point.hpp>
 #include <perdure/replicated/group/detail/group_founding.hpp>
+#include <perdure/replicated/group/detail/group_settings.hpp>
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
 #include <perdure/wal/basic_wal.hpp>
 
@@ -128,6 +129,7 @@ private:
         disk_ = world_.entropy() | 1;
         point_ =
             founding_point(options_.consensus, disk_, (std::max)(state_->applied(), position(1)));
+        point_.members.settings = encode(group_settings{forms_in(types_), limits_of(options_)});
         snapshots_ = std::make_unique<usual_snapshots<durable_codec>>(
             make_snapshot_engine(world_, options_.directory + "/snapshots",
                                  options_.storage.snapshots),

@@ -13,7 +13,6 @@
 #include <perdure/replicated/group/detail/group_core.hpp>
 #include <perdure/replicated/group/detail/group_replay.hpp>
 #include <perdure/replicated/group/detail/link_share.hpp>
-#include <perdure/replicated/group/detail/member_forms.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -48,8 +47,7 @@ struct member_parts {
           log(std::make_unique<durable_log_of<basic_wal<World>>>(world,
                                                                  member_log_options(options))),
           peers(make_group_peers(world, options, listener)),
-          forms(std::make_shared<forms_file<World>>(
-              world, options.directory, member_forms(options.self, forms_in(codec.types))))
+          forms(std::make_shared<forms_file<World>>(world, options.directory))
     {
     }
 
@@ -63,7 +61,7 @@ struct member_parts {
     std::unique_ptr<durable_log> log; ///< Null once the owner is gone.
     std::shared_ptr<peer_engine> peers;
     std::shared_ptr<forms_file<World>> forms;
-    group_core core{options, forms->forms, world.entropy()};
+    group_core core{options, world.entropy()};
     group_replay replay{core.recovering_replica()};
     log_owner* owner = nullptr; ///< From the replay on, and null again once it is gone.
 };

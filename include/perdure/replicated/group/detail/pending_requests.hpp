@@ -13,6 +13,7 @@
 #include <perdure/time.hpp>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 
@@ -41,11 +42,28 @@ public:
         reads_.push_back({ticket, deadline});
     }
 
-    /// The commands up to this one are overdue from now on.
-    void give_up_commands(std::uint64_t up_to)
+    /// Holds the place of a command that must be encoded again. It has the replica's limits.
+    void defer_command(std::size_t bytes, time_point deadline, replica_options const& o,
+                       error_code& ec)
     {
-        for (auto c = commands_.begin(); c != commands_.end() && c->ticket <= up_to; ++c)
-            c->deadline = (time_point::min)();
+        BOOST_ASSERT(commands_.empty());
+        if (bytes > o.command_bytes_max)
+            ec = errc::too_large;
+        else if (deferred_bytes_ + bytes > o.bytes_waiting_max)
+            ec = errc::overloaded;
+        if (ec)
+            return;
+        deferred_.push_back({bytes, deadline});
+        deferred_bytes_ += bytes;
+    }
+    std::size_t deferred() const noexcept { return deferred_.size(); }
+    /// Removes the oldest deferred command. @returns its deadline.
+    time_point take_deferred()
+    {
+        auto const oldest = deferred_.front();
+        deferred_.pop_front();
+        deferred_bytes_ -= oldest.bytes;
+        return oldest.deadline;
     }
 
     /// The earliest of all deadlines and `until`.
@@ -53,6 +71,8 @@ public:
     {
         if (!commands_.empty())
             until = (std::min)(until, commands_.front().deadline);
+        if (!deferred_.empty())
+            until = (std::min)(until, deferred_.front().deadline);
         if (!reads_.empty())
             until = (std::min)(until, reads_.front().deadline);
         return until;
@@ -109,12 +129,16 @@ public:
                                           : replica_.withdraw(c.ticket);
             reject(unsent ? errc::unavailable : errc::timed_out, out);
         }
+        for (; !deferred_.empty() && deferred_.front().deadline <= now; take_deferred())
+            reject(errc::unavailable, out);
         for (; !reads_.empty() && reads_.front().deadline <= now; reads_.pop_front())
             out.overdue_reads = reads_.front().ticket;
     }
     void end_all_commands(group_effects& out)
     {
         for (; !commands_.empty(); commands_.pop_front())
+            reject(errc::timed_out, out);
+        for (; !deferred_.empty(); take_deferred())
             reject(errc::timed_out, out);
     }
     void end_reads(std::uint64_t up_to)
@@ -128,6 +152,11 @@ private:
         std::uint64_t ticket;
         time_point deadline;
         bool expires = false;
+    };
+
+    struct deferred_command {
+        std::size_t bytes;
+        time_point deadline;
     };
 
     bool has_reads(std::uint64_t up_to) const
@@ -150,6 +179,8 @@ private:
 
     replica& replica_;
     std::deque<request> commands_, reads_;
+    std::deque<deferred_command> deferred_;
+    std::size_t deferred_bytes_ = 0;
     log_index delivered_ = 0; ///< The last entry that was reported to the state.
 };
 

@@ -468,6 +468,11 @@ private:
                 known.contested_tick = tick_;
             return is_duplicate ? answer::duplicate_member : answer::later;
         }
+        // The caller may be of another group, and would take the place of the listed peer with its
+        // id. So until this process has a group, the listed address gets the first try.
+        if (handshake_.identity() == 0 && g.identity != 0 && !p.schedule.address.empty() &&
+            !p.cause && tick_ <= silent_ticks_max)
+            return answer::later;
         if (p.dialling && p.dialling->stage == stage::awaiting_greeting && options_.self > g.from)
             return answer::later;
         cancel_dial(p);
