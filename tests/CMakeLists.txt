@@ -52,7 +52,7 @@ perdure_share_program(keys bytes core ring placement repair)
 perdure_share_program(search search)
 perdure_share_program(programs programs)
 if(NOT PERDURE_SANITIZER) # Sanitizers run the large files too, and fewer programs compile faster.
-  perdure_share_program(large_groups large_replicated large_standby large_transaction large_workflow large_evidence large_durable)
+  perdure_share_program(large_groups large_replicated large_standby large_transaction large_workflow large_evidence large_durable large_search)
   perdure_share_program(large_others large_wal large_snapshot large_world large_simulation large_detector large_availability large_ring)
 endif()
 

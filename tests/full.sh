@@ -19,10 +19,9 @@ searches replicated workflow retry | long searches across parts | PERDURE_THOROU
 searches wal | the search: logs | PERDURE_THOROUGH=1 tests/run.sh search/log
 searches replicated | the search: groups and coordination | PERDURE_THOROUGH=1 tests/run.sh search/{group,coordination}
 searches wal | log: 2 000 kills | PERDURE_CYCLES=2000 tests/run.sh wal/kill_soak
-searches durable | durable state, 2 000 seeds | PERDURE_SEEDS=2000 tests/run.sh durable/{simulated_faults,keys}
-searches replicated | groups, 2 000 seeds | PERDURE_SEEDS=2000 tests/run.sh replicated/replicated_search
+searches durable | durable state, 2 000 seeds | PERDURE_SEEDS=2000 tests/run.sh search/durable durable/keys
+searches replicated | groups, 2 000 seeds | PERDURE_SEEDS=2000 tests/run.sh search/linearizability
 searches replicated | the replica, explored further | PERDURE_BOUNDS="2 1 1 1 0 0" tests/run.sh evidence/explored
-searches transaction | a coordinator without a fence does harm | PERDURE_SEEDS=20000 tests/run.sh transaction/group -- '*without a fence*'
 searches placement | placement, 20 000 random clusters | PERDURE_SEEDS=20000 tests/run.sh placement/{load_report,loss,movement_plan,placement_codec,placement_map,replica_ring}
 searches simulation | Porcupine, 2 000 histories | tests/evidence/porcupine.sh 1000
 programs simulation | RocksDB in the simulator | tests/programs/rocksdb.sh

@@ -74,7 +74,7 @@ if [[ " ${parts[*]} " =~ \ (retry|detector|wal|snapshot|durable)\  ]]; then
 fi
 
 left_out='<(openssl|sys|netinet|arpa)/|<(unistd|fcntl|signal|poll|lz4|zstd)\.h>|pugixml|open_psa|ketama\.hpp|owners\.hpp|create_symlink'
-left_out+='|/(lz4|zstd|aes_gcm|tls|s3)\.hpp|scripted_http_server|lasting_faults|aligned_alloc|operator new|perdure/simulation'
+left_out+='|/(lz4|zstd|aes_gcm|tls|s3)\.hpp|scripted_http_server|aligned_alloc|operator new|perdure/simulation'
 # marked WORD: the files that CMake builds with that word, or a name that no file has.
 marked() { cat "tests/$part"/{CMakeLists.txt,*.cmake} 2>/dev/null | sed -nE "s|^perdure_test\((\S+) .*\b$1\b.*|/\1|p; \$ a none"; }
 

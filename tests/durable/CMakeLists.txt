@@ -1,6 +1,5 @@
 perdure_test(durable.cpp PARTS durable LABELS asio threads)
 perdure_test(driver_contract.cpp PARTS durable LABELS asio threads large)
-perdure_test(simulated_faults.cpp PARTS durable simulation LABELS sim search large)
 perdure_test(crash_search.cpp PARTS durable simulation LABELS sim large)
 perdure_test(features.cpp PARTS durable LABELS asio threads)
 perdure_test(edges.cpp PARTS durable LABELS asio threads large)

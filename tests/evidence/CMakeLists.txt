@@ -1,5 +1,3 @@
-perdure_test(workflow_search.cpp PARTS workflow simulation LABELS sim search large)
-perdure_test(operation_search.cpp PARTS replicated simulation LABELS sim search large)
 perdure_test(call_search.cpp PARTS retry detector simulation LABELS sim long ALONE)
 perdure_test(cut_write_search.cpp PARTS wal simulation LABELS sim search large)
 perdure_test(conformance.cpp PARTS workflow simulation LABELS sim large)

@@ -20,7 +20,7 @@ refresh_package_lists
 need go golang-go
 need /etc/ssl/certs/ca-certificates.crt ca-certificates
 install_needed
-tests/evidence/bugs.sh build --search machines ${PERDURE_JOBS:+--jobs "$PERDURE_JOBS"}
+tests/evidence/bugs.sh build --search search/linearizability ${PERDURE_JOBS:+--jobs "$PERDURE_JOBS"}
 build=$PWD/build/evidence
 (cd tests/evidence/porcupine && go build -buildvcs=false -o "$build/porcupine" .) || exit 3
 
@@ -30,7 +30,7 @@ record() {
     local seed
     for seed in $(seq "$2"); do
         PERDURE_BUG=$1 PERDURE_SEED=$seed PERDURE_SEEDS=1 PERDURE_RECORD=$build/histories/$1-$seed \
-            "$build/replicated_replicated_search" '* - cells' >/dev/null 2>&1 || true # The file has its verdict.
+            PERDURE_KEEP=all "$build/search_linearizability" >/dev/null 2>&1 || true # The file has its verdict.
         if [[ $1 == none && $(head -n 1 "$build/histories/$1-$seed") != holds ]]; then
             echo "the history of seed $seed is not linearizable, without a planted bug" >&2
             exit 1

@@ -23,24 +23,17 @@ class Search:
         return self.source.removesuffix(".cpp").replace("/", "_")
 
 
-SERVICES = {"log": 1, "durable": 3, "standby": 3, "group": 3, "coordination": 3, "transaction": 3, "workflow": 4}
+SERVICES = {"log": 1, "durable": 3, "standby": 3, "group": 3, "linearizability": 3, "coordination": 3, "transaction": 3, "workflow": 4}
 
 SEARCHES = {
     **{f"search/{name}": Search(f"search/{name}.cpp", "search: *", engines) for name, engines in SERVICES.items()},
     "coordination": Search("replicated/coordination.cpp", "coordination: whatever happens*", 3),
-    "transactions": Search("transaction/group.cpp", "transaction group: whatever is lost*", 3),
     "group": Search("replicated/search.cpp", "replica: under all faults*", 0),
     "leaders": Search("replicated/search.cpp", "*worst moments", 0),
-    "machines": Search("replicated/replicated_search.cpp", "* - cells", 3),
-    "standby": Search("standby/search.cpp", "standby search: what was acknowledged*", 3),
     "log-power-cuts": Search("wal/crash_search.cpp", "wal: a synced record*", 1, seeded=False),
     "snapshots": Search("snapshot/crash.cpp", "snapshots: every power cut during saves*", 1, seeded=False),
     "power-cuts": Search("durable/crash_search.cpp", "durable: no power cut*", 3, seeded=False),
-    "deployments": Search("evidence/workflow_search.cpp", "deployment search*", 4),
-    "pool": Search("evidence/workflow_search.cpp", "pool search*", 4),
     "refused-writes": Search("standby/search.cpp", "standby search: refused writes*", 3),
-    "operations": Search("evidence/operation_search.cpp", "operation search*", 3),
-    "locks": Search("evidence/operation_search.cpp", "lock search*", 3),
     "cut-writes": Search("evidence/cut_write_search.cpp", "cut write search*", 1),
     "calls": Search("evidence/call_search.cpp", "call search*", 5),
     "breaker": Search("evidence/call_search.cpp", "breaker search*", 5),
@@ -54,4 +47,9 @@ SEARCHES = {
 REPLACED = {
     "log": "search/log", "state": "search/durable", "full-standby": "search/standby",
     "clients": "search/group", "upgrades": "search/group", "workflows": "search/workflow", "workflow-machines": "search/workflow",
+    "transactions": "search/transaction",
+    "machines": "search/linearizability",
+    "deployments": "search/workflow", "pool": "search/workflow",
+    "operations": "search/group", "locks": "search/coordination",
+    "standby": "search/standby",
 }

@@ -42,26 +42,13 @@ ROWS = [
     Row("durable state, killed", "evidence/killed", "killed: a durable*", real=True),
     Row("group of three, killed", "evidence/killed", "killed: a group*", real=True),
     *(Row(f"search: {service}", f"search/{service}", "search: *", 50)
-      for service in ("log", "durable", "standby", "group", "coordination", "workflow", "transaction")),
-    Row("log, lasting faults", "wal/simulated_faults", "*whatever outlasts*"),
+      for service in ("log", "durable", "standby", "group", "linearizability", "coordination", "workflow", "transaction")),
     Row("log, cut writes", "evidence/cut_write_search", "cut write search*", 50),
-    Row("durable state, lasting faults", "durable/simulated_faults", "*whatever outlasts*"),
     Row("durable state, keys", "durable/keys", "keys: results*", 10),
     Row("replica, all faults", "replicated/search", "*together*", 50),
     Row("replica, leaders cut off", "replicated/search", "*worst*", 50),
-    Row("group, linearizability", "replicated/replicated_search", "* - cells", 20),
-    Row("group, snapshots in slices", "replicated/replicated_search", "* - sliced_cells", 20),
-    Row("group, several states", "replicated/several_states", "replicated: several states lose nothing*", 20),
-    Row("group, shared connections", "replicated/shared_connections", "shared connections: no*", 20),
-    Row("group, operations", "evidence/operation_search", "operation search*", 20),
-    Row("group, locks", "evidence/operation_search", "lock search*", 20),
-    Row("standbys, all faults", "standby/search", "*what was acknowledged*", 20),
     Row("standby, refused writes", "standby/search", "*refused writes*", 20),
     Row("retried calls", "evidence/call_search", "call search*", 100),
-    Row("workflows, deployments", "evidence/workflow_search", "deployment search*", 20),
-    Row("work pool", "workflow/work_pool", "*cut off"),
-    Row("transactions, core", "transaction/group", "*whatever is lost*"),
-    Row("transactions, machines", "transaction/machines", "*keep the sum*"),
 ]
 
 

@@ -5,12 +5,10 @@
 #include "coordination_suite.hpp"
 #include "support/catch.hpp"
 #include "support/local_objects.hpp"
-#include "support/seeds.hpp"
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/disk_files.hpp>
-#include <perdure/simulation/random.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/standby/backup.hpp>
@@ -28,14 +26,10 @@
 #include <set>
 #include <stdexcept>
 #include <string>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
-/* Several states in one group: each does what it does alone, and none is ever ahead of the others or behind them after a crash.
- *
- * PERDURE_SEEDS says how many groups are searched; PERDURE_SEED is the first.
- */
+// Several states in one group: each does what it does alone, and none is ahead of the others or behind them after a crash.
 using namespace perdure;
 using namespace std::chrono_literals;
 
@@ -89,10 +83,6 @@ struct sliced_numbers {
     }
 };
 
-long count_of(total const& t)
-{
-    return t.value;
-}
 long count_of(sliced_numbers const& s)
 {
     return static_cast<long>(s.numbers.size());
@@ -572,85 +562,6 @@ TEST_CASE("replicated: a state that cannot stand beside another one is refused b
         return one;
     });
     machines.run_for(1s);
-}
-
-TEMPLATE_TEST_CASE("replicated: several states lose nothing and repeat nothing, whatever happens",
-                   "[replicated][sim]", total, sliced_numbers)
-{
-    auto const seeds = searched_seeds(20);
-    for (auto const seed : seeds) {
-        INFO("again: PERDURE_SEED="
-             << seed
-             << " PERDURE_SEEDS=1 tests/run.sh replicated/several_states -- 'replicated: several "
-                "states lose nothing*'");
-        group<TestType> g(seed);
-        simulation::random_stream draw(seed, "faults");
-        long sure = 0, unsure = 0;
-        std::map<char, bool> notes; ///< Whether they were acknowledged. Each is given once.
-        char next = '!';
-        for (int i = 0; i != 300; ++i) {
-            g.run_for(std::chrono::milliseconds(draw.between(1, 50)));
-            auto const id = static_cast<member_id>(draw.between(1, 3));
-            switch (draw.between(0, 30)) {
-            case 0:
-                g.machines.crash(g.name(id));
-                break;
-            case 1:
-                g.machines.isolate(g.name(id));
-                break;
-            case 2:
-                for (member_id other = 1; other <= 3; ++other)
-                    g.machines.crash(g.name(other));
-                [[fallthrough]];
-            case 3:
-            case 4:
-            case 5:
-                g.machines.heal();
-                for (member_id other = 1; other <= 3; ++other)
-                    if (!g.machines.is_up(g.name(other)))
-                        g.machines.restart(g.name(other));
-                break;
-            default:
-                break;
-            }
-            auto const m = g.machines.is_up(g.name(id)) ? g.process_at(id) : nullptr;
-            if (!m)
-                continue;
-            ++unsure;
-            m->first.async_execute(std::is_same_v<TestType, total> ? 1 : unsure,
-                                   [&](error_code ec, long) { sure += !ec; });
-            if (draw.chance(0.3) && next < '~') {
-                notes[next] = false;
-                m->notes->async_execute(
-                    std::string(1, next),
-                    [&notes, n = next](error_code ec, std::size_t) { notes[n] = notes[n] || !ec; });
-                ++next;
-            }
-        }
-        g.machines.heal();
-        for (member_id id = 1; id <= 3; ++id)
-            if (!g.machines.is_up(g.name(id)))
-                g.machines.restart(g.name(id));
-        g.run_for(8s);
-        CHECK(g.note(1, "~") == no_error);
-        g.run_for(1s);
-        auto const value = count_of(g.process_at(1)->first.state());
-        auto const written = g.process_at(1)->notes->state().value;
-        CHECK(value >= sure);
-        CHECK(value <= unsure);
-        CHECK(sure > 50);
-        for (auto const& [note, acknowledged] : notes) {
-            auto const times = std::count(written.begin(), written.end(), note);
-            CHECK(times <= 1);
-            CHECK((times == 1 || !acknowledged));
-        }
-        for (member_id id = 2; id <= 3; ++id) {
-            CHECK(count_of(g.process_at(id)->first.state()) == value);
-            CHECK(g.process_at(id)->notes->state().value == written);
-        }
-        INFO(g.complaints);
-        CHECK(g.complaints.empty());
-    }
 }
 
 TEST_CASE("backup of a group: it follows the leader, and has only committed commands",

@@ -2,12 +2,10 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include "support/seeds.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_connections.hpp>
 #include <perdure/simulation/cluster.hpp>
-#include <perdure/simulation/random.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -26,10 +24,7 @@
 #include <utility>
 #include <vector>
 
-/* Several groups on one port: each does what it does alone, whatever the others do.
- *
- * PERDURE_SEEDS says how many clusters are searched; PERDURE_SEED is the first.
- */
+// Several groups on one port: each does what it does alone, whatever the others do.
 using namespace perdure;
 using namespace std::chrono_literals;
 
@@ -218,69 +213,4 @@ TEST_CASE("shared connections: groups may outlive their loop", "[replicated][sim
     CHECK(!groups[0].address().empty());
     CHECK(groups[0].address() == groups[1].address());
     io.reset();
-}
-
-TEST_CASE("shared connections: no group loses a command or gets another one's, whatever happens",
-          "[replicated][sim]")
-{
-    for (auto const seed : searched_seeds(20)) {
-        INFO("again: PERDURE_SEED="
-             << seed
-             << " PERDURE_SEEDS=1 tests/run.sh replicated/shared_connections -- 'shared "
-                "connections: no*'");
-        std::array<std::set<long>, shards> acknowledged;
-        sharded c(seed);
-        simulation::random_stream draw(seed, "faults");
-        auto const mend = [&] {
-            c.machines.heal();
-            c.machines.run_for(100ms); // Directories of groups that were destroyed are free.
-            for (member_id id = 1; id <= 3; ++id) {
-                if (!c.machines.is_up(c.name(id)))
-                    c.machines.restart(c.name(id));
-                c.machines.run_for(1ms);
-                for (std::size_t s = 0; s != shards; ++s)
-                    if (!c.at(id, s))
-                        c.open(id, s);
-            }
-        };
-        for (long i = 0; i != 600; ++i) {
-            c.machines.run_for(std::chrono::milliseconds(draw.between(1, 20)));
-            auto const id = static_cast<member_id>(draw.between(1, 3));
-            auto const s = static_cast<std::size_t>(draw.between(0, shards - 1));
-            auto const what = draw.between(0, 60);
-            if (what >= 56)
-                mend();
-            if (!c.machines.is_up(c.name(id)) || !c.at(id, s))
-                continue;
-            if (what == 0)
-                c.machines.crash(c.name(id));
-            else if (what == 1)
-                c.machines.isolate(c.name(id));
-            else if (what < 6)
-                c.at(id, s) = nullptr;
-            else
-                c.at(id, s)->async_execute(
-                    i * 10 + static_cast<long>(s), [&, i, s](error_code ec, std::size_t) {
-                        if (!ec)
-                            acknowledged[s].insert(i * 10 + static_cast<long>(s));
-                    });
-        }
-        mend();
-        c.machines.run_for(8s);
-        for (std::size_t s = 0; s != shards; ++s) {
-            CHECK(c.add(1, s, -10 + static_cast<long>(s)) != 0);
-            c.machines.run_for(1s);
-            auto const& all = c.at(1, s)->state().all;
-            std::set<long> const each(all.begin(), all.end());
-            CHECK(each.size() == all.size());
-            CHECK(std::ranges::includes(each, acknowledged[s]));
-            CHECK(acknowledged[s].size() > 20);
-            CHECK(std::ranges::all_of(
-                all, [s](long n) { return (n + 10) % 10 == static_cast<long>(s); }));
-            CHECK(c.at(2, s)->state().all == all);
-            CHECK(c.at(3, s)->state().all == all);
-        }
-        INFO(c.complaints);
-        CHECK(c.complaints.empty());
-    }
 }

@@ -16,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace {
 
@@ -25,6 +26,7 @@ struct contender final : member_object_of<perdure::basic_coordination<world>> {
     using member_object_of::member_object_of;
 
     perdure::coordination_lease lock, other_lock;
+    std::map<int, perdure::coordination_lease> turns;         ///< By their places in the queue.
     std::shared_ptr<perdure::asio::cancellation_signal> wait; ///< While it waits for the lock.
     bool is_watching = false;
     std::uint64_t watched = 0; ///< The setting's revision, as the watch has reported it.
@@ -53,6 +55,8 @@ public:
         lease_time_ = 5s; // Shorter ones may end before a slow disk has stored them.
         check_settings();
         check_lock();
+        if (run_.has("queue"))
+            check_queue();
         for (auto* const m : group())
             when_open(*m, [m] { close(*m, [] {}); });
         cluster_.finish(60s);
@@ -321,7 +325,36 @@ private:
         }
     }
 
+    /// Waiters get the lock in the order in which they asked.
+    void check_queue()
+    {
+        auto random = run_.random_for("queue");
+        std::vector<member*> waiters;
+        for (int place = 0; place != 5; ++place) {
+            auto& m = *waiters.emplace_back(&any_member(random));
+            when_open(m, [this, &m, place] {
+                own(m).held->async_lock(
+                    "job", 10s,
+                    handler<lease>(m, "turn", [this, &m, place](error_code ec, lease const& lock) {
+                        require(ec || place == turn_, "a waiter gets a lock out of turn; ", place,
+                                " at ", turn_);
+                        own(m).turns[place] = lock;
+                    }));
+            });
+            for (int i = 0; i != 3; ++i) // Its place is taken when later commands have completed.
+                must_work(m.host, "a change of a setting", [&](auto const& done) {
+                    set(m, perdure::coordination_command::any, done);
+                });
+        }
+        for (auto* const m : waiters) {
+            require(poll([&] { return own(*m).turns.contains(turn_); }, 15s),
+                    "a free lock is not granted");
+            when_open(*m, [m, place = turn_++] { own(*m).turns.erase(place); });
+        }
+    }
+
     duration lease_time_ = 1s;
+    int turn_ = 0;
     bool is_busy_ = false;
     random_stream pauses_ = run_.random_for("pauses");
     std::string setting_ = "setting", other_lock_ = "other";

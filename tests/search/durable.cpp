@@ -131,9 +131,19 @@ private:
                     (report.log.outcome == damaged || report.log.outcome == torn_tail))
                     forget_lost_commands();
                 model_.observe_current(state().state(), "the opened state");
+                check_snapshot(report);
                 watched_length_ = 0;
                 watch(0);
             }));
+    }
+
+    /// The log can hide the loss of a snapshot, so the state alone does not show it.
+    void check_snapshot(perdure::durable_report const& report)
+    {
+        if (is_damaged_ || report.snapshots.fell_back() || report.snapshots.aside_before != 0)
+            saved_ = 0;
+        require(report.loaded.position >= saved_, "a saved snapshot is lost without a report; ",
+                saved_);
     }
 
     /// Follows the changes of this object, as long as it lives.
@@ -190,7 +200,9 @@ private:
     {
         state().async_snapshot(machine_.handler<perdure::snapshot_info>(
             "snapshot",
-            [this, done, of = generation()](error_code ec, perdure::snapshot_info const&) {
+            [this, done, of = generation()](error_code ec, perdure::snapshot_info const& info) {
+                if (!ec)
+                    saved_ = info.position;
                 done(ec);
                 write_failed(of, ec);
             }));
@@ -285,6 +297,9 @@ private:
                     if (random.chance(0.7))
                         random.chance(0.5) ? left[path].clear() : void(left.erase(path));
                 machine_.replace_files("disk1/snapshots/", left);
+                for (auto const& path : machine_.paths(".snap"))
+                    if (run_.has("unreadable_pages", 2))
+                        machine_.spoil(path, random);
             };
             restart_with(hide, [&] { machine_.replace_files("disk1/snapshots/", all); });
         });
@@ -309,6 +324,7 @@ private:
     std::array<client, 3> clients_{};
     std::uint64_t last_client_ = 0;
     std::optional<command> keyed_;
+    perdure::position saved_ = 0;    ///< Of the last snapshot that completed.
     std::size_t watched_length_ = 0; ///< Of the history, at the last change that was reported.
 };
 

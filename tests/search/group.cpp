@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// A ledger in a replicated group, with a client and a second group. Faults come first, and then planned maintenance.
+// A ledger in a replicated group, with a client, a second ledger and a foreign group. Faults come first, and then planned maintenance.
 
 #include "search/group_operator.hpp"
 #include "search/group_programs.hpp"
@@ -26,12 +26,16 @@ public:
     explicit group_service(run const& r)
         : group_operator(r),
           workload_(r, cluster_, options_.storage.sessions),
+          beside_workload_(r, cluster_, options_.storage.sessions),
           checks_version_(r.has("apply_version"))
     {
         workload_.has_one_history = [this] {
             check_own_group();
             return !is_set_back_;
         };
+        beside_workload_.has_one_history = [this] { return !is_set_back_; };
+        if (!r.drew("upgrade", 0.7))
+            draw_second_ledger();
         if (r.has("upgrade", 0.7))
             for (auto const* const m : group())
                 old_.insert(m->id);
@@ -67,7 +71,59 @@ private:
 
     // -- programs
 
+    void draw_second_ledger()
+    {
+        auto const changes = {"add_member", "remove_member", "move_member", "take_back"};
+        has_second_state_ = run_.has("second_state");
+        // Nobody changes the sibling's members.
+        has_sibling_ =
+            !has_second_state_ && !grows_ &&
+            std::ranges::none_of(changes, [this](auto const* name) { return drew_change(name); }) &&
+            run_.has("sibling_group", 2);
+        if (has_sibling_) {
+            options_.group = "ledgers";
+            options_.connections = std::make_shared<perdure::shared_connections>();
+        }
+    }
+
     std::unique_ptr<member_object> make(member& m, perdure::replicated_options const& o) override
+    {
+        auto made = make_ledger(m, o);
+        if (has_second_state_)
+            made->add_state("beside");
+        if (has_sibling_) {
+            sibling_options_[m.id] = o;
+            open_sibling(m, *made);
+        }
+        return made;
+    }
+    /// Replaces the member of the group that shares the first one's connections.
+    void open_sibling(member& m, ledger_member& first)
+    {
+        auto o = sibling_options_.at(m.id);
+        o.directory = o.group = "sibling";
+        o.joins = 0;
+        o.storage.log.second_directory.clear();
+        auto const failed = [this, &m, of = ++siblings_[m.id]](error_code ec) {
+            require(is_passing(ec), "a sibling group stops: ", ec);
+            m.host.post_after(200ms, [this, &m, of] {
+                if (has_sibling_ && of == siblings_[m.id])
+                    open_sibling(m, ledger_of(m));
+            });
+        };
+        o.storage.on_event = [failed](perdure::durable_event const& e) {
+            if (e.kind == perdure::durable_event_kind::stopped)
+                failed(e.cause);
+        };
+        first.beside.reset();
+        first.beside =
+            std::make_unique<ledger_member_of<old_ledger, old_command>>(m.host.world(), o);
+        first.beside->open([failed](error_code ec, perdure::replicated_report const&) {
+            if (ec)
+                failed(ec);
+        });
+    }
+    std::unique_ptr<ledger_member> make_ledger(member& m, perdure::replicated_options const& o)
     {
         if (m.may_stop)
             return std::make_unique<ledger_member_of<new_ledger<true>>>(m.host.world(), o);
@@ -226,6 +282,20 @@ private:
                 workload_.execute_with_key(to, own);
             });
         });
+        if (has_second_state_ || has_sibling_)
+            cluster_.work("use_second_ledger", 8, [this](random_stream& random) {
+                use(any_member(random), random, [this](target const& first, random_stream& own) {
+                    target const to{first.host, *static_cast<ledger_member&>(first.ledger).beside};
+                    for (auto n = one_of(own, {1, 1, 8}); n != 0; --n)
+                        beside_workload_.execute(to, own);
+                    beside_workload_.query(to);
+                });
+            });
+        if (has_sibling_)
+            cluster_.work("destroy_sibling", 2, [this](random_stream& random) {
+                auto& m = any_member(random);
+                when_open(m, [this, &m] { open_sibling(m, ledger_of(m)); });
+            });
         cluster_.fault("change_options", 2, [this](random_stream& random) {
             auto& m = any_member(random);
             m.options.storage.sessions.results = one_of(random, {0U, 1U, 8U});
@@ -271,6 +341,9 @@ private:
         if (client_host_ && std::ranges::none_of(client_list_, is_known))
             client_host_->restart(); // It may have had no chance to learn of the changes.
         check_service();
+        if (std::exchange(has_sibling_, false)) // The maintenance is not for it.
+            for (auto* const m : group())
+                when_open(*m, [m] { ledger_of(*m).beside.reset(); });
         procedure("go_back_empty", &group_service::go_back_empty);
         if (!old_.empty()) {
             for (auto* const m : group())
@@ -282,10 +355,12 @@ private:
         if (stored_)
             procedure("lose_all", &group_service::lose_all, 8);
         procedure("replace_under_load", &group_service::replace_under_load);
+        procedure("renew_disks", &group_service::renew_disks, grows_ ? 3 : 0.25);
         procedure("move_all", &group_service::move_all);
         procedure("move_at_once", &group_service::move_together);
         procedure("renew_machines", &group_service::renew, 0.7);
         procedure("wrong_program", &group_service::deploy_wrong_program);
+        procedure("shrink", &group_service::shrink_to_one, 0.5);
     }
     void procedure(std::string const& name, void (group_service::*carry_out)(),
                    double weight = 0.25)
@@ -432,6 +507,11 @@ private:
         renew_machines(random_);
         restart_client();
     }
+    void shrink_to_one()
+    {
+        shrink(random_);
+        restart_client();
+    }
     void restart_client()
     {
         if (client_host_)
@@ -509,6 +589,14 @@ private:
             exercise(m->host, "a member's", [m] { return target{m->host, ledger_of(*m)}; });
         }
         workload_.observe(ledger_of(*group().back()).state(), "the last member");
+        for (auto* const m : has_second_state_ || has_sibling_ ? group() : std::vector<member*>()) {
+            auto const second = [m] { return target{m->host, *ledger_of(*m).beside}; };
+            must_work(m->host, "a second ledger's command", [&](auto const& done) {
+                beside_workload_.execute_small(second(), random_, done);
+            });
+            beside_workload_.observe(ledger_of(*m).beside->state(),
+                                     m->host.name + "'s second ledger");
+        }
         if (client_host_)
             exercise(*client_host_, "a client's", [this] {
                 return target{*client_host_, *client_, true};
@@ -535,7 +623,10 @@ private:
         }
     }
 
-    group_workload workload_;
+    group_workload workload_, beside_workload_;
+    bool has_second_state_ = false, has_sibling_ = false;
+    std::map<perdure::member_id, perdure::replicated_options> sibling_options_;
+    std::map<perdure::member_id, std::uint64_t> siblings_; ///< How many each machine has made.
     bool const checks_version_;
     std::set<perdure::member_id> joined_neighbours_; ///< They have the second group on their disks.
     random_stream random_{0};                        ///< Of the maintenance.

@@ -39,6 +39,11 @@ struct member_object_of : Interface {
         : held(std::make_unique<Replicated>(w, o))
     {
     }
+    /// In the group of another state.
+    member_object_of(auto const& first, std::string const& name)
+        : held(std::make_unique<Replicated>(first, name))
+    {
+    }
     void open(std::function<void(error_code, perdure::replicated_report)> done) override
     {
         held->async_open(std::move(done));
@@ -85,9 +90,11 @@ protected:
     explicit group_members(run const& r) : run_(r), cluster_(r), keeps_lists_(r.has("old_lists", 3))
     {
         perdure::member_id founders = 3;
-        r.draw("founders", founders, {1, 2, 2, 4, 5}, 2);
-        grows_ = founders < 3 && r.has("grown", 2);
-        auto const machines = grows_ || r.drew("add_member") || r.drew("changes") ? 5 : founders;
+        r.draw("founders", founders, {1, 1, 2, 2, 4, 5}, 2);
+        grows_ = founders < 3 && r.has("grown", 4);
+        auto const machines =
+            grows_ || r.drew("add_member") || r.drew("take_back") || r.drew("changes") ? 5
+                                                                                       : founders;
         for (perdure::member_id id = 1; id <= machines; ++id) {
             auto& m = members_.emplace_back(member{id, cluster_[text('m', id)]});
             if (id <= founders)
@@ -203,6 +210,12 @@ protected:
         }));
     }
 
+    static bool is_passing(error_code ec)
+    {
+        return ec == errc::no_space || ec == errc::log_failed || ec == errc::locked ||
+               ec.category() != perdure::category();
+    }
+
     /// Starts an operation on a machine, and waits for its end.
     error_code call(machine& on, std::string const& what,
                     std::function<void(done_function)> const& start)
@@ -286,11 +299,6 @@ private:
         m.host.kill();
         m.host.replace_files("disk", {});
         m.host.start();
-    }
-    static bool is_passing(error_code ec)
-    {
-        return ec == errc::no_space || ec == errc::log_failed || ec == errc::locked ||
-               ec.category() != perdure::category();
     }
 
     perdure::replicated_options options_of(member& m)

@@ -18,7 +18,7 @@ namespace search {
 
 /** Changes a group's members and loses their disks, within the rules of the manual.
  *
- *  The operator makes one change at a time, and repeats it until its outcome is known. No more disks are lost than the
+ *  The operator makes one change at a time, and repeats it or its contrary until one succeeds. No more disks are lost than the
  *  quorums can spare, until the group has settled again.
  */
 class group_operator : protected group_members {
@@ -209,6 +209,28 @@ protected:
         wipe(*old.front());
         old.front()->host.start();
     }
+    /// Removes all members but one. Nothing else fails, so no call may fail.
+    void shrink(random_stream& random)
+    {
+        calls_must_succeed_ = options_.patience >= 10s;
+        for (auto left = group().size() - 1; left != 0; --left) {
+            remove_member(random);
+            recover();
+        }
+        calls_must_succeed_ = false;
+    }
+    /// Gives the members new disks, one after the other.
+    void renew_disks()
+    {
+        for (auto* const m : group()) {
+            if (spare_disks() == 0)
+                return;
+            send(report::used, "wipe");
+            wipe(*m);
+            m->host.start();
+            recover();
+        }
+    }
     bool drew_change(std::string const& name) const
     {
         return run_.drew(name) || run_.drew("changes");
@@ -220,9 +242,10 @@ private:
     struct change {
         std::string name;
         member* of;
-        std::optional<member_role> role; ///< Empty: a removal.
-        member const* caller = nullptr;  ///< Of the call that is under way.
-        std::uint64_t generation = 0;    ///< Of the caller's object.
+        std::optional<member_role> role;   ///< Empty: a removal.
+        member const* caller = nullptr;    ///< Of the call that is under way.
+        std::uint64_t generation = 0;      ///< Of the caller's object.
+        member const* failed_on = nullptr; ///< The operator asks another member next.
     };
     using mishap = std::function<void(member&, random_stream&)>;
 
@@ -233,12 +256,8 @@ private:
         change_action("add_member", [this](random_stream& random) {
             add_member(random.chance(0.15) ? member_role::observer : member_role::voter, random);
         });
-        change_action("remove_member", [this](random_stream& random) {
-            if (group().size() > 1)
-                begin_change(
-                    {"remove", random.chance(0.5) ? group().back() : &any_member(random), {}},
-                    random);
-        });
+        change_action("remove_member", [this](random_stream& random) { remove_member(random); });
+        change_action("take_back", [this](random_stream& random) { take_back(random); });
         change_action("move_member", [this](random_stream& random) {
             auto& m = any_member(random);
             if (random.chance(0.3) && spare_disks() != 0) {
@@ -276,6 +295,33 @@ private:
         m->host.start();
         begin_change({"add", &*m, role}, random);
     }
+    void remove_member(random_stream& random)
+    {
+        if (group().size() > 1)
+            begin_change({"remove", random.chance(0.5) ? group().back() : &any_member(random), {}},
+                         random);
+    }
+    /// A call times out because its member is cut off, and the operator then asks for the contrary. trouble() requires that the second
+    /// change stays.
+    void take_back(random_stream& random)
+    {
+        random.chance(0.5) ? add_member(member_role::voter, random) : remove_member(random);
+        if (random.chance(0.7))
+            pass_a_moment(random);
+        auto const is_over = [this] { return !change_ || !change_->caller; };
+        if (is_over())
+            return;
+        cut_off(change_->caller->host);
+        if (cluster_.wait(is_over, options_.patience + 1s) && change_) {
+            auto& m = *change_->of;
+            change_ = change{m.role ? "keep" : "remove", &m, m.role};
+            reached("changes taken back");
+            repeat_change(random);
+            cluster_.wait(is_over, cluster::span(random, 60s));
+        }
+        cluster_.mend_later(random, 5s, "the network heals",
+                            [this] { cluster_.simulator().heal(); });
+    }
     void begin_change(change c, random_stream& random)
     {
         has_changed_ = true;
@@ -303,7 +349,7 @@ private:
         // Operators often work on the machine that they change.
         auto& m =
             change_->of->role && random.chance(0.3) ? *change_->of : *all[random.below(all.size())];
-        if (!m.is_open)
+        if (!m.is_open || (&m == change_->failed_on && all.size() > 1))
             return;
         note(now(), ' ', m.host.name, " is asked to ", change_->name, " member ", change_->of->id);
         change_->caller = &m;
@@ -325,6 +371,7 @@ private:
     void end_change(member const& caller, error_code ec)
     {
         change_->caller = nullptr;
+        change_->failed_on = &caller;
         if (ec && ec != perdure::asio::error::invalid_argument)
             return require(!calls_must_succeed_, "a change fails in a healthy group: ", ec, ';',
                            statuses());

@@ -20,7 +20,7 @@ inline void draw(run const& r, cluster&, perdure::peer_link_options& o)
 {
     // Not drawn: self, listen, cluster, peers, welcomes_strangers, guest, because the owner fills them in.
     // Not drawn: security, because the keys of TLS do not follow from the seed.
-    r.draw("network.message_bytes_max", o.message_bytes_max, {10'000}, 0.5);
+    r.draw("network.message_bytes_max", o.message_bytes_max, {10'000});
     r.draw("network.waiting_bytes_max", o.waiting_bytes_max, {4096});
     r.draw("network.unread_bytes_max", o.unread_bytes_max, {1, 4096});
     r.draw("network.silence_max", o.silence_max, {500ms, 5s});

@@ -86,7 +86,12 @@ struct ledger_member : member_object, ledger_access {
     virtual void back_up(world const& w, std::function<perdure::memory_backend()> connect,
                          perdure::backup_options const& o) = 0;
 
+    /// Before it opens.
+    virtual void add_state(std::string const& name) = 0;
+
     std::optional<perdure::basic_backup<world>> backup;
+    /// A ledger of another type: in the same group, or in another one that shares the connections.
+    std::unique_ptr<ledger_member> beside;
 };
 
 template <class State, class Command = command>
@@ -95,6 +100,11 @@ struct ledger_member_of final
     using ledger_member_of::member_object_of::member_object_of;
 
     books const& state() const override { return this->held->state(); }
+    void add_state(std::string const& name) override
+    {
+        this->beside =
+            std::make_unique<ledger_member_of<old_ledger, old_command>>(*this->held, name);
+    }
     void back_up(world const& w, std::function<perdure::memory_backend()> connect,
                  perdure::backup_options const& o) override
     {

@@ -163,6 +163,15 @@ struct ledger : books {
     static constexpr bool apply_is_strong = true;
     std::uint64_t length() const { return history.size(); }
     static constexpr std::tuple queries{&ledger::length};
+
+    /// Makes snapshots so large that commands wait while one is written.
+    static inline std::size_t ballast_bytes = 0;
+    void serialize(auto& archive, unsigned version)
+    {
+        books::serialize(archive, version);
+        std::string ballast(ballast_bytes, 'b');
+        archive& ballast;
+    }
 };
 
 } // namespace search

@@ -156,13 +156,13 @@ private:
     void trim(position up_to, std::function<void(error_code)> const& done)
     {
         trimmed_ = std::max(trimmed_, up_to);
-        state().async_trim(up_to,
-                           machine_.handler<>("trim", [=, this, of = generation()](error_code ec) {
-                               // A full disk is the usual reason for a trim.
-                               require(ec != errc::no_space, "a trim needs space");
-                               done(ec);
-                               write_failed(of, ec);
-                           }));
+        state().async_trim(
+            up_to, machine_.handler<>("trim", [=, this, of = generation()](error_code ec) {
+                // A full disk is the usual reason for a trim.
+                require(ec != errc::no_space || disk_.no_space != 0, "a trim needs space");
+                done(ec);
+                write_failed(of, ec);
+            }));
     }
 
     void replay()

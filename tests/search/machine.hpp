@@ -11,6 +11,7 @@
 
 #include <boost/asio/post.hpp>
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -169,6 +170,30 @@ public:
             if (disk().exists(path) && disk().size(path) > at &&
                 disk().contents(path)[at] == rotten)
                 disk().flip(path, at);
+        };
+    }
+    /// Makes one page of the file at `path` unreadable. The result undoes that, if the page is still there.
+    std::function<void()> spoil(std::string const& path, random_stream& random) const
+    {
+        auto const pages = disk().written_pages(path);
+        if (pages.empty())
+            return [] {};
+        auto const at = pages[random.below(pages.size())];
+        auto const before = disk().contents(path);
+        note("  ", name, ": ", path, " cannot be read at ", at);
+        disk().spoil(path, at);
+        return [this, path, at, before] {
+            error_code ec;
+            std::byte first{};
+            auto file =
+                simulation::disk_files(disk()).open(path, perdure::open_mode::read_write, ec);
+            if (!ec && file.read_at(at, {&first, 1}, ec) == 0 && ec) {
+                auto bytes = disk().contents(path);
+                for (auto i = at;
+                     i != std::min<std::uint64_t>({at + 4096, bytes.size(), before.size()}); ++i)
+                    bytes[i] = before[i];
+                disk().put(path, bytes);
+            }
         };
     }
     /// Other programs take the disk's space, but for so many bytes.

@@ -7,6 +7,7 @@
 #include "search/standby_operator.hpp"
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -68,6 +69,8 @@ private:
         if (!n.lead() && !n.copy())
             return done(errc::closed);
         auto const id = id_of(c);
+        if (with_key)
+            unanswered_.emplace(id, c);
         auto handler = n.host.handler<std::uint64_t>(
             text("command ", id),
             [=, this, &n, leads = n.lead() != nullptr, spell = n.waiting_spell(),
@@ -76,6 +79,8 @@ private:
                 auto const copied = spell != 0 && spell == n.waiting_spell();
                 if (!ec && copied && of == model_.number())
                     check_copies(place);
+                if (!ec)
+                    unanswered_.erase(id);
                 if (!ec)
                     model_.acknowledged(of, copied, id, place, now());
                 else if (!with_key && (ec == errc::standby_away || ec == errc::read_only ||
@@ -92,20 +97,19 @@ private:
             n.state()->async_execute(c, std::move(handler));
     }
 
-    /// A client that works while the next steps happen. It repeats its key until it has an answer.
+    /// A client that works while the next steps happen. It often repeats a key that has no answer.
     void keep_working(random_stream random, duration pause, int left)
     {
         if (left == 0 || !has_clients_)
             return;
+        compare_copies();
         primary_->host.post([this, &n = *primary_, own = random_stream(random())]() mutable {
             if (own.chance(0.5))
                 return execute(n, model_.next(own), false);
-            if (!unanswered_)
-                unanswered_ = small_command(own);
-            execute(n, *unanswered_, true, [this](error_code ec) {
-                if (!ec)
-                    unanswered_.reset();
-            });
+            execute(n,
+                    unanswered_.empty() || own.chance(0.3) ? small_command(own)
+                                                           : command(unanswered_.rbegin()->second),
+                    true);
         });
         cluster_.simulator().after(pause, [=, this] { keep_working(random, pause, left - 1); });
     }
@@ -146,6 +150,12 @@ private:
                 n.host.post([f, &n, random]() mutable { f(n, random); });
             };
         };
+        // A client that has lost its connection asks again as soon as a primary listens.
+        settings_.on_leading = [this](standby_node& n) {
+            if (&n == primary_ && has_clients_ && !unanswered_.empty() &&
+                run_.has("clients_retry", 4))
+                execute(*primary_, command(unanswered_.rbegin()->second), true);
+        };
         std::uint64_t load = 20;
         run_.draw("load", load, {4}, 2);
         cluster_.work("execute", load, at_primary([this](node& n, random_stream& random) {
@@ -168,6 +178,19 @@ private:
         cluster_.work("snapshot", 4, at_primary([](node& n, random_stream& random) {
                           snapshot(n, one_of(random, {1, 1, 3}));
                       }));
+        if (run_.drew("snapshots_under_load", is_large_ ? 50 : 0.5))
+            cluster_.work("snapshots_under_load", 6, [this](random_stream& random) {
+                auto const pause = random.between(500us, 3ms);
+                keep_working(random, pause, 40);
+                cluster_.simulator().run_for(random.between(0s, 20 * pause));
+                for (auto& n : nodes_) {
+                    if (&n == primary_ && random.chance(0.8))
+                        continue;
+                    if (has_scarce_space_ && random.chance(0.7)) // The worst moment for that.
+                        take_space(n.host, random, 1s);
+                    n.host.post_after(random.between(0ms, 5ms), [&n] { snapshot(n, 1); });
+                }
+            });
         cluster_.work("read", 3, [this](random_stream& random) {
             auto& n = any_node(random);
             n.host.post([this, &n] {
@@ -210,8 +233,7 @@ private:
     void check_copies(std::uint64_t place) const
     {
         auto const lacks = [&](node const& n) {
-            return !n.must_catch_up && n.copy() && n.copy()->status().last != 0 &&
-                   n.state()->state().length() < place;
+            return !n.must_catch_up && n.length().value_or(place) < place;
         };
         auto const may_lack =
             settings_.primary.wait_for == perdure::standbys::one ? std::ssize(nodes_) - 2 : 0;
@@ -346,7 +368,8 @@ private:
         }
     }
 
-    std::optional<command> keyed_, unanswered_;
+    std::optional<command> keyed_;
+    std::map<command_id, command> unanswered_; ///< Those with a key.
     bool has_clients_ = true;
 };
 

@@ -15,6 +15,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -34,7 +35,7 @@ public:
         std::vector<perdure::member_address> members{};
         bool standbys_listen = false;
         bool takes_backups = false;
-        std::function<void(standby_node&)> on_primary_opened{};
+        std::function<void(standby_node&)> on_primary_opened{}, on_leading{};
         std::function<void(backup_store const&)> on_confirmed{};
     };
 
@@ -54,6 +55,7 @@ public:
     void install()
     {
         host.install([this](machine&) {
+            last_length_.reset();
             reopen();
             watch();
             return std::shared_ptr<void>(nullptr, [this](void*) { end_process(); });
@@ -72,6 +74,13 @@ public:
         return is_open_ && !lead_ ? copy_.get() : nullptr;
     }
     bool backs_up() const { return backs_up_; }
+    /// The commands in a standby's copy, or in the one that it had when its process ended.
+    std::optional<std::uint64_t> length() const
+    {
+        if (copy() && copy()->status().last != 0)
+            return state()->state().length();
+        return host.is_up() ? std::nullopt : last_length_;
+    }
     std::string status() const
     {
         return text(host.name, ": ",
@@ -154,7 +163,7 @@ public:
             if (of != backup_generation_ || !leads_)
                 return;
             require(ec != errc::wrong_log || backup_store_->may_be_ahead,
-                    "a backup refuses its own directory");
+                    "a backup refuses its own directory; ", ec.what());
             before_opening_.clear();
             backs_up_ = !ec;
             if (!ec)
@@ -232,6 +241,7 @@ private:
     /// stay ahead of the disk, so it gets back what an unfinished opening has removed.
     void end_process()
     {
+        last_length_ = length();
         destroy();
         if (backup_store_)
             backup_store_->objects->objects.merge(std::exchange(before_opening_, {}));
@@ -291,6 +301,7 @@ private:
                     return;
                 leads_ = true;
                 restart_backup();
+                settings_.on_leading(*this);
             }));
     }
 
@@ -334,6 +345,7 @@ private:
     /// They identify the present objects, so that late handlers of older ones change nothing.
     std::uint64_t generation_ = 0, backup_generation_ = 0;
     std::uint64_t spell_ = 1;
+    std::optional<std::uint64_t> last_length_;
     bool is_open_ = false, leads_ = false, backs_up_ = false, waits_ = false;
 };
 

@@ -40,7 +40,7 @@ protected:
     using call = std::function<void(std::function<void(error_code)>)>;
 
     explicit standby_operator(run const& r)
-        : run_(r), model_(r), cluster_(r, draw_disk(r)), spare_(r, cluster_, storage())
+        : run_(r), model_(r), cluster_(r, draw_disk()), spare_(r, cluster_, storage())
     {
         draw(r, cluster_, settings_.primary);
         draw(r, cluster_, settings_.standby);
@@ -49,6 +49,11 @@ protected:
         storage().log.retention = {};
         storage().log.mode = perdure::recovery_mode::tail;
         storage().sessions = {};
+
+        if (is_large_) {
+            ledger::ballast_bytes = 5 << 20;
+            storage().snapshot_every_bytes = 0;
+        }
 
         storage().directory = "disk1";
         settings_.takes_backups = has_backups_;
@@ -115,6 +120,11 @@ protected:
                            cluster_.mend_later(random, 10s, m.name + " can write again",
                                                [&m] { m.faults.read_only.clear(); });
                        });
+
+        if (has_scarce_space_)
+            cluster_.work("scarce_space", 2, [this](random_stream& random) {
+                take_space(any_node(random).host, random, 60s);
+            });
         frequent_fault("promote", 4, [this](random_stream& random) { promote(random); });
         // The primary works alone while the operator has a standby switched off.
         frequent_fault("maintenance", 2, [this](random_stream& random) {
@@ -143,6 +153,18 @@ protected:
         add_disk_actions();
         if (has_backups_)
             add_backup_actions();
+    }
+
+    /// Others share the disk, so single writes find no space.
+    void take_space(machine& m, random_stream& random, duration longest)
+    {
+        note("  space is scarce on ", m.name);
+        m.faults.lacks_space = [own = random_stream(random()),
+                                share = one_of(random, {0.05, 0.5})]() mutable {
+            return own.chance(share);
+        };
+        cluster_.mend_later(random, longest, m.name + " has space again",
+                            [&m] { m.faults.lacks_space = nullptr; });
     }
 
     /// Each attempt leaves a standby promoted, or promotion_is_open_.
@@ -214,6 +236,10 @@ protected:
 
     run const& run_;
     bool const has_backups_ = run_.has("backups", 4);
+    /// It takes much processor time, and more with backups or with a narrow network.
+    bool const is_large_ = !has_backups_ && !run_.drew("fill_disk") &&
+                           !run_.drew("network.stream_window") && run_.has("large_state", 0.7);
+    bool const has_scarce_space_ = run_.has("scarce_space", is_large_ ? 10 : 1);
     standby_model model_;
     standby_node::settings settings_;
     std::deque<node> nodes_;
@@ -231,9 +257,11 @@ private:
         std::uint64_t history, length;
     };
 
-    static simulation::disk_options draw_disk(run const& r)
+    simulation::disk_options draw_disk() const
     {
+        auto const& r = run_;
         simulation::disk_options o;
+        r.draw("disk.write_tail", o.write_tail, {3ms}, is_large_ ? 50 : 0.5);
         r.draw("disk.write_error", o.write_error, {0.002}, 0.5);
         r.draw("disk.sync_error", o.sync_error, {0.002}, 0.5);
         return o;
@@ -348,7 +376,8 @@ private:
             auto& n = any_node(random);
             // An opening on a full disk may not have marked the second directory yet.
             auto const is_second = !storage().log.second_directory.empty() && n.state() &&
-                                   !run_.drew("fill_disk") && random.chance(0.5);
+                                   !run_.drew("fill_disk") && !has_scarce_space_ &&
+                                   random.chance(0.5);
             start_without(n, is_second ? "disk2/" : "disk1/log/", random);
         });
         cluster_.fault("rot_log", 1, [this](random_stream& random) {

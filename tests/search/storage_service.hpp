@@ -66,6 +66,14 @@ protected:
     {
         auto const result = std::make_shared<std::optional<error_code>>();
         for (int tries = has_random_errors() ? 200 : 8; tries != 0; --tries) {
+            // A file system that has turned read-only needs a reboot.
+            if (disk_.read_only != 0 &&
+                (result->has_value() || !cluster_.wait([this] { return is_open_; }, 1s))) {
+                result->reset();
+                machine_.cut_power();
+                start_and_wait();
+                continue;
+            }
             auto const is_open = cluster_.wait([this] { return is_open_; }, 60s);
             require(is_open, "it does not open after the faults: ", last_error_, "; ",
                     machine_.pending());
@@ -82,7 +90,7 @@ protected:
         }
         for (auto const& path : machine_.paths(""))
             note("  ", path, ": ", machine_.disk().size(path), " bytes");
-        fail(what, " does not work after the faults: ", **result);
+        fail(what, " does not work after the faults: ", result->value_or(last_error_));
     }
 
     /// Identifies the present object, so that late handlers of older ones change nothing.
@@ -148,7 +156,10 @@ protected:
         machine_.start();
     }
 
-    bool has_random_errors() const { return disk_.write_error != 0 || disk_.sync_error != 0; }
+    bool has_random_errors() const
+    {
+        return disk_.write_error != 0 || disk_.sync_error != 0 || disk_.no_space != 0;
+    }
 
     run const& run_;
     simulation::disk_options const disk_;
@@ -177,8 +188,12 @@ private:
         r.draw("disk.capacity", o.capacity, {16 << 20});
         r.draw("disk.write_error", o.write_error, {0.002, 0.01}, 0.5);
         r.draw("disk.sync_error", o.sync_error, {0.002, 0.01}, 0.5);
-        if (o.write_error != 0)
+        r.draw("disk.no_space", o.no_space, {0.002, 0.02}, 0.5);
+        if (o.write_error != 0 || o.no_space != 0)
             r.draw("disk.told_late", o.told_late, {0.8}, 3);
+        // Nobody could make room on a file system that is read-only.
+        if ((o.write_error != 0 || o.sync_error != 0) && !r.drew("fill_disk"))
+            r.draw("disk.read_only", o.read_only, {0.5}, 2);
         r.draw("disk.page_evicted", o.page_evicted, {0.3});
         if (r.draw("disk.stall", o.stall, {0.01}, 0.5))
             o.stall_mean = 20ms;
@@ -279,9 +294,11 @@ private:
                 auto const all = machine_.paths(perdure::wal_format::segment_suffix);
                 // The last segment is mostly a spare one, so the newest records are in the one before.
                 auto const among = random.chance(0.7) ? std::size_t{2} : all.size();
-                if (!all.empty())
-                    undo = machine_.rot(
-                        all[all.size() - 1 - random.below(std::min(among, all.size()))], random);
+                if (all.empty())
+                    return;
+                auto const& path = all[all.size() - 1 - random.below(std::min(among, all.size()))];
+                undo = run_.has("unreadable_pages", 2) ? machine_.spoil(path, random)
+                                                       : machine_.rot(path, random);
             };
             has_rotted_ = true;
             restart_with(rot, [&] { undo(); });

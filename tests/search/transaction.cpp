@@ -1,7 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Transfers between three accounts. Coordinator and accounts are durable states of one machine, or groups of three.
+// Transfers between three accounts, which are durable states of one machine or groups of three. In the second case the coordinators
+// form a group too, or each has its own log.
 
 #include "search/cluster.hpp"
 #include "search/search.hpp"
@@ -22,6 +23,7 @@
 #include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -34,8 +36,8 @@ class transaction_service {
         std::conditional_t<InGroup,
                            perdure::basic_replicated_transactional<bank_account, booking, world>,
                            perdure::basic_transactional<bank_account, booking, world>>;
-    using coordinator = std::conditional_t<InGroup, perdure::basic_replicated_transactions<world>,
-                                           perdure::basic_transactions<world>>;
+    using coordinator = perdure::basic_transactions<world>;
+    using group_coordinator = perdure::basic_replicated_transactions<world>;
     using transfer = transfer_model::transfer;
     static constexpr auto accounts = transfer_model::accounts;
 
@@ -44,11 +46,13 @@ class transaction_service {
         machine& host;
         perdure::member_id id;
         std::array<std::unique_ptr<participant>, accounts> parts{};
-        std::unique_ptr<coordinator> money{};
+        std::shared_ptr<coordinator> money{};
         std::vector<world>
             threads{}; ///< For the files of each account. They last as long as the process.
         std::uint64_t generation = 0; ///< Late handlers of older objects change nothing.
         bool is_open = false;
+        std::optional<std::size_t>
+            impatient{}; ///< The number of a group whose calls often time out.
     };
 
 public:
@@ -110,9 +114,20 @@ private:
     {
         perdure::replicated_options o{.directory = directory, .self = self.id};
         o.storage.snapshot_every_bytes = options_.storage.snapshot_every_bytes;
+        if (run_.has("members_need_snapshots", 2)) { // After every absence.
+            o.consensus.bytes_kept = 0;
+            o.storage.snapshot_every_bytes = 100;
+        }
+        if (self.impatient == number)
+            o.patience = short_patience_;
         for (auto const& b : branches_)
             o.members.push_back({b.id, b.host.address(7000 + static_cast<int>(number))});
         return o;
+    }
+
+    static group_coordinator& member_of(branch const& b)
+    {
+        return static_cast<group_coordinator&>(*b.money);
     }
 
     static void destroy(branch& b)
@@ -127,10 +142,10 @@ private:
     {
         destroy(b);
         auto const& w = b.host.world();
-        if constexpr (InGroup)
-            b.money = std::make_unique<coordinator>(w, group(b, "money", accounts), options_);
+        if (shares_log_)
+            b.money = std::make_shared<group_coordinator>(w, group(b, "money", accounts), options_);
         else
-            b.money = std::make_unique<coordinator>(w, options_);
+            b.money = std::make_shared<coordinator>(w, options_);
         auto const waits_for = std::make_shared<std::size_t>(late_part_ ? accounts - 1 : accounts);
         for (std::size_t i = 0; i != accounts; ++i) {
             if constexpr (InGroup) {
@@ -154,7 +169,8 @@ private:
         b.is_open = true;
         if (remembers_ids() && run_.has("clients_retry", 4))
             for (auto* const t : model_.unanswered())
-                commit(b, *t);
+                if (&coordinator_of(*t, b) == &b)
+                    commit(b, *t);
     }
     /// An id that is forgotten may happen again.
     bool remembers_ids() const
@@ -255,8 +271,14 @@ private:
     }
 
     branch& any_branch(random_stream& random) { return branches_[random.below(branches_.size())]; }
-    void give(branch& b, transfer& t, std::optional<duration> patience = {})
+    /// A coordinator with its own log knows only its own ids.
+    branch& coordinator_of(transfer const& t, branch& wanted)
     {
+        return shares_log_ ? wanted : branches_[t.id % branches_.size()];
+    }
+    void give(branch& wanted, transfer& t, std::optional<duration> patience = {})
+    {
+        auto& b = coordinator_of(t, wanted);
         b.host.post([this, &b, &t, patience] { commit(b, t, patience); });
     }
 
@@ -307,8 +329,10 @@ private:
         };
         in_program("close", [this](branch& b) { close_and_reopen(b); });
         in_program("destroy", [this](branch& b) { reopen(b); });
-        in_program("move",
-                   [](branch& b) { b.money = std::make_unique<coordinator>(std::move(*b.money)); });
+        in_program("move", [this](branch& b) {
+            b.money = shares_log_ ? std::make_shared<group_coordinator>(std::move(member_of(b)))
+                                  : std::make_shared<coordinator>(std::move(*b.money));
+        });
         if constexpr (InGroup)
             add_group_faults();
         else
@@ -318,15 +342,30 @@ private:
     void add_group_faults()
     {
         cluster_.network_faults(hosts_);
+        // The patience is about the time of a command, so some calls time out and yet take effect.
+        auto const& o = cluster_.simulator().options();
+        short_patience_ =
+            2 * (o.disk.sync_min + o.disk.sync_tail + o.network.delay_min + o.network.delay_tail);
+        if (run_.drew("impatient", 3))
+            cluster_.work("impatient", 2, [this](random_stream& random) {
+                auto& b = any_branch(random);
+                b.impatient = random.chance(0.6) ? accounts : random.below(accounts);
+                note("  on ", b.host.name, ", in group ", *b.impatient);
+                b.host.restart();
+                cluster_.mend_later(random, 1h, b.host.name + " is patient again", [&b] {
+                    if (std::exchange(b.impatient, std::nullopt))
+                        b.host.restart();
+                });
+            });
         cluster_.fault("hand_over", 3, [this](random_stream& random) {
             auto& b = any_branch(random);
-            auto const part = random.below(accounts + 1);
+            auto const part = random.below(accounts + (shares_log_ ? 1 : 0));
             b.host.post([&b, part, to = any_branch(random).id] {
                 if (!b.is_open)
                     return;
-                perdure::group_member& member = part == accounts
-                                                    ? static_cast<perdure::group_member&>(*b.money)
-                                                    : *b.parts[part];
+                perdure::group_member& member =
+                    part == accounts ? static_cast<perdure::group_member&>(member_of(b))
+                                     : *b.parts[part];
                 member.async_hand_over(to, b.host.template handler<>("hand over"));
             });
         });
@@ -399,7 +438,7 @@ private:
         return nullptr;
     }
 
-    /// A group settles by itself.
+    /// A group of coordinators settles by itself.
     void must_settle()
     {
         transfer* last = nullptr;
@@ -408,8 +447,9 @@ private:
             must_open();
             if (!last || !last->committed)
                 give(b, *(last = &model_.add({1, 1, 1})));
-            if (!InGroup)
-                b.host.post([this, &b] { settle(b); });
+            for (auto& each : branches_)
+                if (!shares_log_)
+                    each.host.post([this, &each] { settle(each); });
             for (int i = 0; i != 20; ++i) {
                 cluster_.simulator().run_for(100ms);
                 if (!unsettled(*last))
@@ -421,6 +461,8 @@ private:
     }
 
     run const& run_;
+    bool const shares_log_ = InGroup && !run_.has("separate_logs");
+    duration short_patience_{};
     perdure::transaction_options options_;
     transfer_model model_;
     std::deque<perdure::asio::cancellation_signal> signals_;

@@ -39,8 +39,11 @@ public:
         out_.ids_kept = deployed_.options.ids_kept;
         began_in_format_1_ = deployed_.options.format == 1;
         out_.may_have_format_1.fill(began_in_format_1_);
+        out_.has_fast_disk = !r.drew("slow_disk") && !r.drew("fill_disk") &&
+                             cluster_.simulator().options().disk.sync_tail < 1ms;
         if (has_pool_) {
             draw(r, cluster_, deployed_.pool.emplace());
+            out_.gives_tasks_up = deployed_.pool->losses_max < 1000;
             out_.refuses_concurrent_keys = r.has("exclusive_keys", 2);
         }
         add_servers(r.has("group", 2) ? 3 : 1);
@@ -161,6 +164,13 @@ private:
         };
     }
 
+    void signal_all(random_stream& random)
+    {
+        for (auto& j : out_.jobs)
+            if (!j.program.instructions.empty() && !j.has_ended())
+                callers_.send_signals(any_server(random), j, random);
+    }
+
     void add_caller_actions()
     {
         cluster_.work("start", 8, [this](random_stream& random) {
@@ -187,6 +197,7 @@ private:
         cluster_.work("signal", 8, for_job([this](server& s, job& j, random_stream& random) {
                           callers_.send_signals(s, j, random);
                       }));
+        often("signal_all", 2, [this](random_stream& random) { signal_all(random); });
         often("cancel", 3,
               for_job([this](server& s, job& j, random_stream&) { callers_.cancel(s, j); }));
         cluster_.fault("terminate", 2, for_job([this](server& s, job& j, random_stream&) {
@@ -220,16 +231,31 @@ private:
                                if (std::ranges::none_of(servers_, &server::has_left))
                                    s.leave();
                            }));
-        if (has_pool_)
-            cluster_.fault("drain", 3, [this](random_stream& random) {
-                auto& c = crews_[random.below(crews_.size())];
-                c.host().post([&c, choice = random()] { c.drain(choice / 2, choice % 2 == 0); });
-            });
+        if (!has_pool_)
+            return;
+        often("destroy_pool", 2, at_any_step(&server::reopen_with_pool));
+        often("own_task", 3, [this](random_stream& random) {
+            auto& s = any_server(random);
+            s.host().post([&s, n = ++own_tasks_] { s.run_task(n); });
+        });
+        cluster_.fault("drain", 3, [this](random_stream& random) {
+            auto& c = crews_[random.below(crews_.size())];
+            c.host().post([&c, choice = random()] { c.drain(choice / 2, choice % 2 == 0); });
+        });
     }
 
     void add_machine_faults()
     {
         cluster_.process_faults(machines_);
+        // A supervisor starts a process that dies again and again. Its callers are waiting afterwards.
+        often("crash_loop", 2, [this](random_stream& random) {
+            auto& m = any_server(random).host();
+            for (auto left = 2 + random.below(4); left != 0; --left) {
+                m.restart();
+                cluster_.simulator().run_for(random.between(20ms, 200ms));
+            }
+            signal_all(random);
+        });
         out_.may_cut_off = run_.drew("freeze");
         if (machines_.size() != 1) {
             cluster_.network_faults(machines_);
@@ -261,8 +287,8 @@ private:
         if (began_in_format_1_ && run_.drew("format_2", 6))
             cluster_.work("format_2", 2,
                           [this](random_stream& random) { deploy_format_2(random); });
-        if (run_.drew("deploy_mistake", 0.5))
-            cluster_.work("deploy_mistake", 1,
+        if (run_.drew("deploy_mistake"))
+            cluster_.work("deploy_mistake", 2,
                           [this](random_stream& random) { deploy_mistake(random); });
     }
 
@@ -281,11 +307,18 @@ private:
     {
         if (std::exchange(deployed_.has_changed_program, true))
             return;
-        auto const what = static_cast<program_change::kind>(run_.random_for("mistake").below(4));
+
         for (auto const& r : out_.requests)
             if (r.outcome && r.how->what <= verb::task && r.round == r.of->round &&
                 !r.of->is_over && r.place < r.of->program.instructions.size()) {
-                r.of->change = {what, r.round, random.below(r.place + 1)};
+                auto const what = static_cast<program_change::kind>(random.below(5));
+                auto const is_typed = what == program_change::expects_another_type;
+                // Only a result has a type, and format 1 does not store it.
+                if (is_typed && (r.how->what != verb::step || r.outcome == request::failed ||
+                                 r.of->may_have_format_1 ||
+                                 &r != &out_.at(r.of->requests.at({r.round, r.place, 0}))))
+                    continue;
+                r.of->change = {what, r.round, is_typed ? r.place : random.below(r.place + 1)};
                 note("  ", r.of->id, ": mistake ", what, " at place ", r.of->change->place);
             }
         for (auto const& s : servers_)
@@ -309,6 +342,7 @@ private:
     callers callers_{run_, cluster_, out_, servers_};
     bool began_in_format_1_ = false;
     int deadly_attempts_ = 0;
+    long own_tasks_ = 0;
 };
 
 void workflows(run const& r)

@@ -37,7 +37,7 @@ struct signal {
 
 /// The mistake of a new program, at a place that the journal has passed.
 struct program_change {
-    enum kind { throws, returns, begins_again, asks_for_another_step };
+    enum kind { throws, returns, begins_again, asks_for_another_step, expects_another_type };
     kind what = throws;
     long round = 0;
     std::size_t place = 0;
@@ -55,6 +55,10 @@ struct request {
     std::size_t place = 0;
     moment asked = 0;
     std::optional<long> outcome{}; ///< As the workflow saw it.
+
+    std::uint64_t life = 0;        ///< Of the last object that asked for it.
+    moment reached = 0;            ///< When that object first did.
+    std::optional<duration> due{}; ///< That object must have begun it by then.
 
     int begun = 0, running = 0;
     int failures = 0; ///< Attempts that threw, or that were slow enough to be stopped.
@@ -91,7 +95,8 @@ struct job {
     long round = 0;
     bool is_reborn = false; ///< Its id was forgotten, and has started another workflow.
     bool saw_cancellation = false;
-    bool has_failed_late = false; ///< It was cancelled while it waited for its last steps.
+    std::optional<duration> woken{}; ///< When a signal ended a wait in which it had nothing to do.
+    bool has_failed_late = false;    ///< It was cancelled while it waited for its last steps.
     bool is_outcome_known = false;
     std::optional<long> result{};
     std::optional<std::string> error{};

@@ -42,7 +42,7 @@ inline void draw(run const& r, cluster&, perdure::work_pool_options& o)
     if (r.has("pool.name"))
         o.name = "scripts";
     r.draw("pool.failures_max", o.failures_max, {1, 2, 1000}, 3);
-    r.draw("pool.losses_max", o.losses_max, {1, 2});
+    r.draw("pool.losses_max", o.losses_max, {1, 2, 1000, 1000}, 4);
 }
 
 inline void draw(run const& r, cluster&, perdure::worker_options& o)

@@ -18,6 +18,7 @@
 #include <map>
 #include <stdexcept>
 #include <string>
+#include <utility>
 
 namespace search::workflow {
 
@@ -40,6 +41,9 @@ public:
     std::uint64_t results_kept = 0, ids_kept = 0;
     bool refuses_concurrent_keys = false;
     bool is_group = false;
+    bool has_fast_disk = false;
+    bool gives_tasks_up = true; ///< The pool does, after it has lost a few of their workers.
+    std::uint64_t life = 1;     ///< Grows whenever a server destroys its workflows.
     /// For each set of workflows, until a call has shown that its journals have format 2.
     std::array<bool, 2> may_have_format_1{};
     bool may_cut_off = false; ///< Machines may freeze, or lose their network or disk space.
@@ -74,6 +78,13 @@ public:
             require(!j.has_ended(), "a replay asks for more than the workflow did; ", j.id);
             requests.push_back(
                 {.of = &j, .how = &how, .round = round, .place = place, .asked = next_moment()});
+        }
+        if (auto& r = at(known->second); std::exchange(r.life, life) != life) {
+            r.reached = next_moment();
+            r.due.reset();
+            // Less than the 0.1 s for which a suspected workflow runs alone.
+            if (is_new && j.woken == now() && has_fast_disk && !is_group && !may_cut_off)
+                r.due = now() + 90ms;
         }
         return known->second;
     }
@@ -128,6 +139,10 @@ public:
                 s.has_key ? "a signal with a key" : "a signal", " counts twice",
                 s.heard_in_round == r.round ? "; " : ", in two rounds; ", name_of(r));
         s.heard_in_round = r.round;
+        if (precedes(r.reached, s.sent) && std::ranges::all_of(j.requests, [this](auto const& one) {
+                return at(one.second).outcome.has_value();
+            }))
+            j.woken = now();
         auto const older = j.unheard(s.name, s.sent);
         require(older == 0 || (j.may_have_format_1 && has_timeouts(j)),
                 "a signal overtakes an older one; ", name_of(r), " skips ", older);
@@ -175,6 +190,8 @@ public:
         require(!how.once || r.begun == 1, how.what == verb::task ? "a once-task" : "a once-step",
                 " begins twice; ", name_of(r));
         if (how.what == verb::step) {
+            require(r.begun != 1 || now() <= r.due.value_or(now()),
+                    "a step begins late, although its workflow has only waited; ", name_of(r));
             require(has_moved || r.begun <= static_cast<int>(how.attempts),
                     "a step has too many attempts; ", name_of(r));
             require(r.outcome.value_or(request::failed) == request::failed ||
@@ -384,7 +401,8 @@ private:
         // A refusal counts only if it has met an attempt that was stopped or lost before.
         auto const has_rivals = has_moved || is_disturbed || how.silence_max != 0s;
         return r.failures + (has_rivals ? r.refusals : 0) >= static_cast<int>(how.attempts) ||
-               (how.what == verb::task ? is_disturbed : may_cut_off && how.silence_max != 0s);
+               (how.what == verb::task ? is_disturbed && (gives_tasks_up || how.silence_max != 0s)
+                                       : may_cut_off && how.silence_max != 0s);
     }
 
     /// The books: an effect of a failed workflow is undone, unless its result was lost.

@@ -9,13 +9,17 @@
 #include "search/workflow_program.hpp"
 #include <perdure/workflow.hpp>
 
+#include <boost/asio/co_spawn.hpp>
+
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <exception>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -46,14 +50,11 @@ public:
         : site_(std::move(s)), id_(id), deployed_(deployed)
     {
         host().install([this](machine&) {
+            tasks_.clear();
             site_.has_changed_program = deployed_.has_changed_program;
             version_ = deployed_.version;
             format_ = deployed_.options.format;
-            if (auto o = deployed_.pool) {
-                o->listen = text(host().ip_address(), ':', pool_port);
-                pool_ = std::make_unique<perdure::work_pool>(host().world(), *o);
-                open_pool();
-            }
+            make_pool();
             open();
             return std::shared_ptr<void>(nullptr, [this](void*) {
                 destroy();
@@ -109,6 +110,31 @@ public:
         open();
     }
 
+    /// Destroys the pool too, with the tasks that it has.
+    void reopen_with_pool()
+    {
+        destroy();
+        pool_.reset();
+        make_pool();
+        open();
+        host().post_after(100ms, [this, old = tasks_] {
+            for (auto const n : old)
+                require(!tasks_.contains(n), "a destroyed pool keeps its caller; task ", n);
+        });
+    }
+
+    /// A coroutine of the program gives a task to the pool.
+    void run_task(long n)
+    {
+        tasks_.insert(n);
+        perdure::asio::co_spawn(
+            host().world().get_executor(), await_task(n),
+            [this, n, done = host().handler<>(text("task ", n))](std::exception_ptr const&) {
+                tasks_.erase(n);
+                done({});
+            });
+    }
+
     void close_and_reopen(duration pause)
     {
         if (std::exchange(is_closing_, true))
@@ -159,14 +185,40 @@ private:
         std::deque<call> backlog;
     };
 
-    void open_pool()
+    void make_pool()
     {
+        if (auto o = deployed_.pool) {
+            o->listen = text(host().ip_address(), ':', pool_port);
+            pool_ = std::make_unique<perdure::work_pool>(host().world(), *o);
+            open_pool(++pools_);
+        }
+    }
+    void open_pool(long number)
+    {
+        if (number != pools_)
+            return;
         try {
             pool_->open();
         } catch (boost::system::system_error const& e) {
             require(e.code() == perdure::asio::error::no_descriptors,
                     "a pool does not open: ", e.code());
-            host().post_after(100ms, [this] { open_pool(); });
+            host().post_after(100ms, [this, number] { open_pool(number); });
+        }
+    }
+
+    perdure::asio::awaitable<void> await_task(long n)
+    {
+        auto const key = text("own task ", n);
+        auto const argument = perdure::archive_command_codec<long>::encode(n);
+        try {
+            auto const outcome =
+                co_await pool_->async_run(key, "twice", argument, perdure::asio::use_awaitable);
+            require(outcome.failed ? outside::current->gives_tasks_up
+                                   : perdure::workflow_result(outcome).get<long>() == 2 * n,
+                    "a task has another result; ", n);
+        } catch (boost::system::system_error const& e) {
+            require(e.code() == perdure::asio::error::operation_aborted,
+                    "a task fails: ", e.code());
         }
     }
 
@@ -195,6 +247,7 @@ private:
     void destroy()
     {
         outside::current->has_died |= !is_closed_;
+        ++outside::current->life;
         ++generation_;
         is_closing_ = is_closed_ = is_leaving_ = has_left_ = false;
         after_leaving_ = nullptr;
@@ -247,6 +300,8 @@ private:
     std::uint32_t version_ = 1;
     std::uint8_t format_ = 2;
     std::unique_ptr<perdure::work_pool> pool_;
+    std::set<long> tasks_; ///< Those for which the program waits.
+    long pools_ = 0;       ///< That it has made.
     std::array<workflow_set, 2> sets_;
     std::uint64_t generation_ = 0;
     bool is_closing_ = false, is_closed_ = false, is_leaving_ = false, has_left_ = false;
@@ -296,6 +351,7 @@ private:
             std::make_unique<perdure::worker>(host().world(), options_[i]);
         worker->provide(site_);
         worker->add("work", work);
+        worker->add("twice", twice);
         for (std::size_t place = 0; place != script_writer::length_max; ++place)
             worker->add(text("work", place), work);
         worker->open();

@@ -133,6 +133,21 @@ inline void foreign_work()
     fail(not_parked, "it runs a step of the new program");
 }
 
+inline std::string work_of_another_type(perdure::step_info const&, long)
+{
+    foreign_work();
+    return {};
+}
+
+/// A task that a program gives to its pool, without a workflow.
+inline perdure::asio::awaitable<long> twice(perdure::step_info info, long n)
+{
+    world::timer timer(info.service<site>().host->world());
+    timer.expires_after(n % 4 * 500ms);
+    co_await timer.async_wait(perdure::asio::use_awaitable);
+    co_return 2 * n;
+}
+
 /// Begins one step, task or change.
 inline perdure::step<long> begin_step(perdure::steps& flow, instruction const& i, long number)
 {
@@ -187,6 +202,15 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
                     co_await flow.again(self, number, -1L);
                 if (j.change->what == program_change::asks_for_another_step)
                     co_await flow("foreign", foreign_work);
+                if (j.change->what == program_change::expects_another_type) {
+                    try {
+                        co_await flow(all[place].name, work_of_another_type,
+                                      j.requests.at({round, place, 0}));
+                    } catch (std::exception const& e) {
+                        fail(not_parked, j.id,
+                             " takes a result of another type for an error: ", e.what());
+                    }
+                }
                 throw std::runtime_error("the new program refuses it");
             }
             if (place == all.size()) {

@@ -11,6 +11,7 @@
 #include <boost/asio/post.hpp>
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -27,6 +28,8 @@ struct machine_faults {
     bool no_names = false;       ///< The name server fails, after a second.
     /// Host names that this machine resolves to an address that they have left.
     std::map<std::string, std::string> old_addresses{};
+    /// Asked at each write, if it is set. True: others have taken the disk's space just now.
+    std::function<bool()> lacks_space{};
 };
 
 /// A host name is the machine's address with this ending.
@@ -46,6 +49,12 @@ class files : public perdure::simulation::files {
         return !refuses(f && !f->read_only.empty() && (path + '/').starts_with(f->read_only + '/'),
                         boost::system::errc::read_only_file_system, ec);
     }
+    static bool can_grow(machine_faults const* f, std::string const& path, error_code& ec)
+    {
+        if (can_change(f, path, ec) && f && f->lacks_space && f->lacks_space())
+            ec = perdure::errc::no_space;
+        return !ec;
+    }
     bool can_open(error_code& ec) const
     {
         return !refuses(faults_->no_descriptors, boost::system::errc::too_many_files_open, ec);
@@ -63,12 +72,12 @@ public:
         }
         void write_at(std::uint64_t offset, auto bytes, error_code& ec)
         {
-            if (can_change(faults_, path_, ec))
+            if (can_grow(faults_, path_, ec))
                 base::file::write_at(offset, bytes, ec);
         }
         void allocate(std::uint64_t offset, std::uint64_t n, error_code& ec)
         {
-            if (can_change(faults_, path_, ec))
+            if (can_grow(faults_, path_, ec))
                 base::file::allocate(offset, n, ec);
         }
         void truncate(std::uint64_t n, error_code& ec)

@@ -2,8 +2,7 @@ foreach(test commit_log prepared_state shared_log three_phase_commit)
   perdure_test(${test}.cpp PARTS transaction simulation LABELS core)
 endforeach()
 perdure_test(transactions.cpp PARTS transaction simulation LABELS sim)
-perdure_test(machines.cpp PARTS transaction simulation LABELS sim search large)
-perdure_test(group.cpp PARTS transaction simulation LABELS sim search large)
+perdure_test(group.cpp PARTS transaction simulation LABELS sim large)
 perdure_test(paxos_commit.cpp PARTS transaction simulation LABELS core long)
 
 # A real PostgreSQL.

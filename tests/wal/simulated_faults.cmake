@@ -1,1 +1,1 @@
-perdure_test(simulated_faults.cpp PARTS wal simulation LABELS asio sim search large)
+perdure_test(simulated_faults.cpp PARTS wal simulation LABELS asio sim large)

@@ -3,7 +3,7 @@ foreach(test workflow scenarios attempts own_state golden undos events money)
 endforeach()
 perdure_test(upgrade.cpp PARTS workflow simulation LABELS sim large)
 perdure_test(machines.cpp PARTS workflow simulation LABELS sim large)
-perdure_test(work_pool.cpp PARTS workflow simulation LABELS sim search large)
+perdure_test(work_pool.cpp PARTS workflow simulation LABELS sim large)
 
 # Every scenario that others test has a test, or a reason why not.
 find_package(Python3 COMPONENTS Interpreter QUIET)

@@ -2,7 +2,6 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include "support/seeds.hpp"
 #include <perdure/retry/detail/retried.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/workflow/work_pool.hpp>
@@ -290,54 +289,19 @@ TEST_CASE("work pool: the task of a stopped step has no effect after its undo", 
     }
 }
 
-TEST_CASE("work pool: each result counts once, whoever dies, hangs or is cut off",
+TEST_CASE("work pool: each result counts once, if one worker dies and another one answers late",
           "[workflow][sim]")
 {
-    auto const seeds = searched_seeds(50);
-    int repeated = 0;
-    for (auto const seed : seeds) {
-        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh workflow/work_pool -- '*cut off*'");
-        farm f(seed, 5);
-        f.machines.run_for(100ms);
-        auto numbers = up_to(60);
-        numbers.erase(numbers.begin() + 12);
-        f.chief.lock()->flows.async_start("1", squares, numbers)(unheard);
-        f.machines.run_for(50ms);
-        auto& draw = f.machines.random();
-        for (int fault = 0; fault != 15; ++fault) {
-            auto const who =
-                draw.below(8) == 0 ? "boss" : farm::name(static_cast<int>(draw.below(5)));
-            bool const up = f.machines.is_up(who);
-            switch (draw.below(4)) {
-            case 0:
-                up ? f.machines.crash(who) : f.machines.restart(who);
-                break;
-            case 1:
-                f.machines.isolate(who);
-                break;
-            case 2:
-                if (up)
-                    f.machines.freeze(who);
-                break;
-            default:
-                f.machines.heal();
-                if (up)
-                    f.machines.thaw(who);
-            }
-            f.machines.run_for(std::chrono::milliseconds(draw.below(300)));
-        }
-        f.machines.heal();
-        for (std::string who : {"boss", "hand 0", "hand 1", "hand 2", "hand 3", "hand 4"})
-            if (f.machines.is_up(who))
-                f.machines.thaw(who);
-            else
-                f.machines.restart(who);
-        f.machines.run_for(1s);
-        CHECK(f.result(60s) == std::to_string(60 * 61 * 121 / 6 - 169 + 6));
-        repeated += begun - 61;
-    }
-    if (seeds.size() >= 50)
-        CHECK(repeated > 0);
+    farm f(1, 3);
+    f.machines.run_for(100ms);
+    f.chief.lock()->flows.async_start("1", squares, up_to(12))(unheard);
+    REQUIRE(f.machines.run_until([] { return begun == 3; }, 1s));
+    f.machines.crash(farm::name(0));
+    f.machines.freeze(farm::name(1));
+    f.machines.run_for(800ms);
+    f.machines.thaw(farm::name(1));
+    CHECK(f.result(60s) == std::to_string(12 * 13 * 25 / 6 + 6));
+    CHECK(begun >= 12 + 2 + 2);
 }
 
 namespace {

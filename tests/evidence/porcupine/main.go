@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Judges the histories that tests/replicated/replicated_search.cpp records, with Porcupine, and compares the verdicts.
+// Judges the histories that tests/search/linearizability.cpp records, with Porcupine, and compares the verdicts.
 //
 // A file has perdure's verdict, then one line for each operation: "put" or "look", key, value, time of the call, time of the
 // answer or -1, and the answer. A put stores its value and returns the one before. No two puts have the same value.
