@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_STATE_PARTS_HPP
 
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/detail/wall_time.hpp>
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/command_fingerprint.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
@@ -139,8 +140,7 @@ struct state_parts {
     command_key stamped(std::string_view key) const
     {
         using namespace std::chrono;
-        auto const now = options.wall_clock ? nanoseconds(options.wall_clock())
-                                            : system_clock::now().time_since_epoch();
+        auto const now = wall_time(options);
         auto const number = [](milliseconds t) {
             return static_cast<std::uint64_t>((std::max)(t, milliseconds(0)).count());
         };

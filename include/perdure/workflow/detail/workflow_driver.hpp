@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
+#include <perdure/detail/wall_time.hpp>
 #include <perdure/workflow/detail/ended_ids.hpp>
 #include <perdure/workflow/detail/journal_store.hpp>
 #include <perdure/workflow/detail/result_waiters.hpp>
@@ -251,7 +252,7 @@ private:
     workflow_journals const& state() const { return journals_->state().journals; }
     bool has_core() const noexcept { return core_ && !is_halted_; }
 
-    std::int64_t wall_clock() const { return wall_time(options_); }
+    std::int64_t wall_clock() const { return wall_time(options_).count(); }
     workflow_time now() const { return {world_.now(), wall_clock()}; }
 
     template <class F>

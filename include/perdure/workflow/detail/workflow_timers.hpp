@@ -21,15 +21,6 @@
 
 namespace perdure::detail {
 
-/// For drivers: nanoseconds since 1970.
-inline std::int64_t wall_time(workflow_options const& o)
-{
-    using namespace std::chrono;
-    return o.wall_clock
-               ? o.wall_clock()
-               : duration_cast<nanoseconds>(system_clock::now().time_since_epoch()).count();
-}
-
 /// One reading of both clocks.
 struct workflow_time {
     time_point steady{};

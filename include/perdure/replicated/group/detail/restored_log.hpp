@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
+#include <perdure/detail/wall_time.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/error.hpp>
@@ -74,8 +75,7 @@ public:
     error_code end(replicated_options const& o, log_owner const& owner, std::string& detail)
     {
         using namespace std::chrono;
-        auto const& clock = o.storage.wall_clock;
-        auto const now = clock ? nanoseconds(clock()) : system_clock::now().time_since_epoch();
+        auto const now = wall_time(o.storage);
         first_ =
             static_cast<log_index>((std::max)(floor<microseconds>(now), microseconds()).count());
         auto const founder = std::ranges::min(o.members, {}, &member_address::id).id;
