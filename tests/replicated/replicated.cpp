@@ -736,10 +736,12 @@ struct grown_group {
     {
         return {.directory = "shared", .self = self, .members = {address_of(self)}};
     }
-    error_code found()
+    error_code found(std::string directory = "shared")
     {
         std::optional<error_code> result;
-        async_found_group(*world, *alone.lock(), options(1), [&](error_code ec) { result = ec; });
+        auto first = options(1);
+        first.directory = std::move(directory);
+        async_found_group(*world, *alone.lock(), first, [&](error_code ec) { result = ec; });
         REQUIRE(machines.run_until([&] { return result.has_value(); }, 10s));
         return *result;
     }
@@ -770,6 +772,15 @@ TEST_CASE("replicated: a durable state becomes the first member of a group", "[r
     CHECK(g.found() == error_code());
     CHECK(g.once(*g.alone.lock(), {.client = 7, .sequence = 6}, 1).first == errc::read_only);
     CHECK(g.found() == boost::system::errc::file_exists);
+
+    // A later founding that fails must not let the durable state continue beside the group.
+    error_code ec;
+    auto files = g.world->blocking_files();
+    files.create_directories("other", ec);
+    files.open("other/snapshots", open_mode::create_new, ec);
+    REQUIRE(!ec);
+    CHECK(g.found("other"));
+    CHECK(g.once(*g.alone.lock(), {.client = 7, .sequence = 6}, 1).first == errc::read_only);
 
     g.founded = true;
     g.machines.restart("a");

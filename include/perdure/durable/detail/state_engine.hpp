@@ -119,8 +119,8 @@ public:
     virtual disk_log<any_world>* disk() const noexcept { return nullptr; }
     /// The manifest of its directory, with the mark of this opening. Valid once it is open.
     virtual detail::manifest const& manifest() const noexcept = 0;
-    /// A follower refuses commands with errc::read_only.
-    virtual void follow(bool) = 0;
+    /// A follower refuses commands with errc::read_only. Returns whether it was one before.
+    virtual bool follow(bool) = 0;
     /// snapshot() for a group. It fails with errc::overloaded while the state lags behind the log,
     /// because the snapshot would name the log's point. @param may_be_ahead  see log_owner::save
     virtual void group_snapshot(arriving<snapshot_info>& who, bool /*may_be_ahead*/)

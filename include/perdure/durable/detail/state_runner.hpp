@@ -90,7 +90,7 @@ public:
     {
         return saver_.schedule().interval(world_.now());
     }
-    void follow(bool yes) override { following_ = yes; }
+    bool follow(bool yes) override { return std::exchange(following_, yes); }
     void distrust_snapshots() override
     {
         if (core_.is_running())

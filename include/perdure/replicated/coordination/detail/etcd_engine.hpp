@@ -417,6 +417,8 @@ private:
                 ec = failed;
                 l->id = created;
             }
+            if (!ec)
+                ec = stopped_by_; // A close may have come after etcd's response.
             if (!ec) {
                 l->keeper = weak_from_this();
                 auto const held = std::make_shared<held_lease>(world_, l, etcd_id, queue_entry.key);

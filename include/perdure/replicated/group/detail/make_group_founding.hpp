@@ -114,8 +114,7 @@ private:
     /// Refuses further commands, because they would be missing in the group.
     void make_read_only()
     {
-        state_->follow(true);
-        resumes_on_failure_ = true;
+        resumes_on_failure_ = !state_->follow(true); // It may have founded a group before.
         state_->when_current([self = this->shared_from_this()](error_code ec) {
             if (ec)
                 self->finish(ec);

@@ -159,7 +159,7 @@ public:
     durable_types const& types() const noexcept override { return group_->types(); }
     std::shared_ptr<command_log> const& log() const noexcept override { return group_->log(); }
     detail::manifest const& manifest() const noexcept override { return group_->manifest(); }
-    void follow(bool yes) override { group_->follow(yes); }
+    bool follow(bool yes) override { return group_->follow(yes); }
     void save_to(durable_snapshots& to, std::vector<std::byte> resume,
                  shared_function<void(error_code, snapshot_info)> done) override
     {
