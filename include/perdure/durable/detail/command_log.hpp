@@ -56,9 +56,8 @@ public:
     /// Checks that this program can read a record. `ec` and `reason` say why not.
     virtual void examine(std::span<std::byte const> record, std::string& reason,
                          error_code& ec) = 0;
-    /// Encodes an undecided command again, and proposes it or fails it. `later` others were
-    /// submitted after it. Call it for each of them too, in order.
-    virtual void propose_again(std::size_t later) = 0;
+    /// Encodes the newest `count` commands again, in order, and proposes or fails each.
+    virtual void propose_again(std::size_t count, shared_function<void()> const& before_each) = 0;
     /// Replaces the state with a snapshot that ends at this position.
     virtual void install(durable_image&&, position) = 0;
     /// Another machine needs a snapshot.

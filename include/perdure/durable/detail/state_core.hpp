@@ -118,14 +118,17 @@ public:
                 r.command = nullptr;
     }
 
-    /// The request that has `later` others after it. Setting `refused` takes it from the log.
-    state_request& recent_request(std::size_t later) noexcept
+    /// Calls `f(request)` for the newest `count` requests, in order. Setting `refused` takes a
+    /// request from the log.
+    template <class F>
+    void for_newest(std::size_t count, F f)
     {
-        BOOST_ASSERT(later < requests_.size());
+        BOOST_ASSERT(count <= requests_.size());
         auto at = requests_.end();
-        for (--at; later != 0; --later)
+        for (std::size_t i = 0; i != count; ++i)
             --at;
-        return *at;
+        for (; count != 0; --count, ++at)
+            f(*at);
     }
 
     /// Why no read is accepted. A close accepts reads until it reaches the log.

@@ -108,6 +108,17 @@ struct state_parts {
             buffer = std::vector<std::byte>();
     }
 
+    /// See log_owner::propose_again. A request whose caller is gone is dropped.
+    void propose_again(state_request& request)
+    {
+        error_code ec;
+        if (request.command)
+            propose(request, ec);
+        if (ec)
+            request.command->conclude(ec);
+        request.refused = ec || !request.command;
+    }
+
     /// A group compares commands only once all its members do, so that all give the same answers.
     bool is_compared(any_command const& command, command_forms const* readers) const
     {

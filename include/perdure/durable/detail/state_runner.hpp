@@ -337,17 +337,13 @@ private:
         reason = parts_.examine(record, ec);
     }
 
-    void propose_again(std::size_t later) override
+    void propose_again(std::size_t count, shared_function<void()> const& before_each) override
     {
-        auto& request = core_.recent_request(later);
-        error_code ec;
-        if (request.command)
-            parts_.propose(request, ec);
-        if (ec)
-            request.command->conclude(ec);
-        request.refused = ec || !request.command;
-        if (request.refused)
-            this->run_later();
+        core_.for_newest(count, [&](state_request& request) {
+            before_each();
+            parts_.propose_again(request);
+        });
+        this->run_later(); // Some may be refused now.
     }
 
     error_code decided(std::span<decided_command const> batch) override

@@ -108,7 +108,7 @@ public:
     // -- the program and the operator
 
     /// `ec` says why the command is refused. Otherwise it comes back in group_effects::decided, or
-    /// first in next_deferred() if the group's settings are not known yet.
+    /// first in resumable() if the group's settings are not known yet.
     void propose(bytes record, time_point now, error_code& ec)
     {
         // A closing member's last commands only spare the others a wait. They must not hold up the
@@ -131,16 +131,14 @@ public:
         auto const r = decode_durable_record(record);
         requests_.add_command(ticket, deadline, r && !r->key.text.empty());
     }
-    /// Takes the oldest command that has waited for the settings. Call log_owner::propose_again()
-    /// with the result, until there is none.
-    std::optional<std::size_t> next_deferred()
+    /// The number of commands that have waited for the settings, and must be proposed again now.
+    std::size_t resumable() const noexcept
     {
-        resumed_.reset();
-        if (!settings_.is_ready() || requests_.deferred() == 0)
-            return std::nullopt;
-        resumed_ = requests_.take_deferred();
-        return requests_.deferred();
+        return settings_.is_ready() ? requests_.deferred() : 0;
     }
+    /// The next propose() is for the oldest of these, and keeps its deadline.
+    void resume_next() { resumed_ = requests_.take_deferred(); }
+    void on_resumed() noexcept { resumed_.reset(); }
     /// Starts a linearizable read. @returns its ticket.
     std::uint64_t read(time_point now)
     {
@@ -481,7 +479,7 @@ private:
     working_voters voters_{replica_, options_.consensus};
     peer_identities identities_;
     settings_negotiation settings_ = negotiation_for({});
-    std::optional<time_point> resumed_; ///< The deadline of the command from next_deferred().
+    std::optional<time_point> resumed_; ///< The deadline of the command from resume_next().
 
     life_cycle life_;
     bool has_stepped_ = false;

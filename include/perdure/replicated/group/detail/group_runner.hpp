@@ -214,8 +214,10 @@ private:
     /// Calls the program, which may close or destroy this member.
     void deliver(group_effects const& todo)
     {
-        while (auto const later = core_.next_deferred())
-            parts_.owner->propose_again(*later);
+        if (auto const count = core_.resumable()) {
+            parts_.owner->propose_again(count, [this] { core_.resume_next(); });
+            core_.on_resumed();
+        }
         if (auto const ec = parts_.owner->decided(todo.decided))
             core_.fail({ec});
         if (todo.overdue_reads != 0 && parts_.owner)
