@@ -497,7 +497,7 @@ struct negotiator : detail::settings_negotiation {
     }
     void hear(member_id from, group_settings const& s)
     {
-        hear(from, {.reads = s.versions, .limits = s.limits, .is_witness = false});
+        hear(from, {.reads = s.versions, .limits = s.limits, .has_proof = false});
     }
     std::optional<group_settings> proposed() const
     {

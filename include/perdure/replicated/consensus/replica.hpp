@@ -66,6 +66,9 @@ enum class change_outcome : std::uint8_t {
 
 /** One member of a group that keeps the same log: Multi-Paxos, in the shape of etcd's `RawNode`.
  *
+ *  A command commits in `advance_commit_index`, a read is confirmed in `confirm_reads`, and a
+ *  change of members takes effect in `apply_configuration`.
+ *
  *  Sans-I/O: report events with any number of calls, then call step() and carry out its effects.
  *  All inputs between two steps go to disk and to other members as one batch.
  *
@@ -76,8 +79,7 @@ enum class change_outcome : std::uint8_t {
  *      auto const& todo = r.step(now);
  *
  *  A command is applied by every member, in one order, once, if its member lives and a quorum can
- *  be reached. A command commits in `advance_commit_index`, a read is confirmed in `confirm_reads`,
- *  and a change of members takes effect in `apply_configuration`.
+ *  be reached.
  *
  *  The public names are those of Paxos. A ballot is Raft's term together with its leader, a promise
  *  is a vote, and chosen means committed. docs/replicated.md has the full table.
@@ -308,6 +310,7 @@ public:
     {
         if (retention_.is_unfinished())
             retention_.compact(me(), log_, last_heartbeat_);
+        // A member is silent until its disk has stored a new start, or the founding of the group.
         if (!outbox_.silent()) {
             if (now >= next_tick_)
                 tick(now);

@@ -26,7 +26,7 @@ namespace perdure {
  *      co_await perdure::async_found_group(io, counter, first);
  *      perdure::replicated<counter_state, long> shared(io, first); // In place of the durable state
  *      co_await shared.async_open();
- *      co_await shared.async_add_member({2, "10.0.0.2:7001"});
+ *      co_await shared.async_add_member(2, "10.0.0.2:7001");
  *
  *  It writes a new directory, and leaves that of the durable state as it is. From then on the
  *  durable state refuses commands with errc::read_only, until it is reopened, because later

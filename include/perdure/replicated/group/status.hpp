@@ -48,7 +48,7 @@ struct member_status {
     /// set, check that both run the same program, and that no disk was restored from a copy.
     log_index differs = 0;
     /// Its program cannot read all schema versions of the commands that this member's program
-    /// writes. Until it can, commands are written in older versions.
+    /// writes. Commands are written in older versions, unless the group has already left those.
     bool older = false;
     /// It answers, and has the entries that were committed one to two election timeouts ago. Unlike
     /// a `lag` of 0, this also holds under load.

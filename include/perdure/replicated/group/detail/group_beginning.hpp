@@ -53,11 +53,11 @@ public:
         }
         // Others call again after retry_max at the latest.
         auto const to_be_called = options_.network.retry_max + options_.consensus.election_timeout;
-        if (may_found(1)) {
+        if (may_found_group_of(1)) {
             begins_at_ = incomplete ? (time_point::max)() : now + to_be_called;
             return;
         }
-        if (may_found(2)) // Two founders are a minority of a group that has grown to five.
+        if (may_found_group_of(2)) // Two founders are a minority of a group that has grown to five.
             replica_access::delay_bootstrap(replica_, now + to_be_called);
         begin(now);
     }
@@ -115,7 +115,7 @@ public:
 
 private:
     /// Whether it may found a group of this size, at an address that an earlier group may know.
-    bool may_found(std::size_t founders) const
+    bool may_found_group_of(std::size_t founders) const
     {
         return replica_.members().index == 0 && replica_.log().length() == 0 &&
                options_.joins == 0 && options_.members.size() == founders &&

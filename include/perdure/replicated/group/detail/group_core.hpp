@@ -115,11 +115,11 @@ public:
         // last member that closes.
         auto const patience = closes_soon_ ? (std::min)(options_.patience, 2 * election_timeout())
                                            : options_.patience;
-        auto const deadline = resumed_.value_or(after(now, patience));
+        auto const deadline = resumed_deadline_.value_or(after(now, patience));
         ec = life_.refusal();
         if (ec)
             return;
-        if (!resumed_ && (!settings_.is_ready() || requests_.deferred() != 0))
+        if (!resumed_deadline_ && (!settings_.is_ready() || requests_.deferred() != 0))
             return requests_.defer_command(record.size(), deadline, options_.consensus, ec);
         if (record.size() > settings_.limits().command_bytes &&
             record.size() <= options_.consensus.command_bytes_max)
@@ -137,8 +137,8 @@ public:
         return settings_.is_ready() ? requests_.deferred() : 0;
     }
     /// The next propose() is for the oldest of these, and keeps its deadline.
-    void resume_next() { resumed_ = requests_.take_deferred(); }
-    void on_resumed() noexcept { resumed_.reset(); }
+    void resume_next() { resumed_deadline_ = requests_.take_deferred(); }
+    void on_resumed() noexcept { resumed_deadline_.reset(); }
     /// Starts a linearizable read. @returns its ticket.
     std::uint64_t read(time_point now)
     {
@@ -172,7 +172,7 @@ public:
     {
         if (!takes_part())
             return true;
-        if (what == kind::forms)
+        if (what == kind::announcement)
             identities_.set_group(from, group_message::decode_group(body));
         if (what == kind::consensus)
             on_consensus(from, body, now);
@@ -186,7 +186,7 @@ public:
             on_results(from, body);
         else if (what == kind::results_ask)
             results_.on_request(from, body, next_);
-        else if (what == kind::forms)
+        else if (what == kind::announcement)
             settings_.on_announcement(from, body, now);
         else
             return false;
@@ -362,7 +362,7 @@ private:
     void announce(member_id to)
     {
         next_.control.push_back(
-            {to, encode_fields(kind::forms, bytes(encode(settings_.announce())))});
+            {to, encode_fields(kind::announcement, bytes(encode(settings_.announce())))});
     }
 
     void step_replica(time_point now, bool disk_is_full)
@@ -479,7 +479,8 @@ private:
     working_voters voters_{replica_, options_.consensus};
     peer_identities identities_;
     settings_negotiation settings_ = negotiation_for({});
-    std::optional<time_point> resumed_; ///< The deadline of the command from resume_next().
+    std::optional<time_point>
+        resumed_deadline_; ///< The deadline of the command from resume_next().
 
     life_cycle life_;
     bool has_stepped_ = false;

@@ -33,7 +33,7 @@
  *   5 refusal        8 number of a configuration change that the leader refuses
  *   6 results        2 size of the rest, and the fields of a result_digest: this is what my commands came to
  *   7 results_ask    the same, without a sum: what did yours come to?
- *   8 forms          my schema versions, group and limits: see announcement in group_settings.hpp
+ *   8 announcement   my schema versions, group and limits: see announcement in group_settings.hpp
  *   9 to 13          between clients and members: client_message.hpp
  *   14 and 15        between perdure-ctl and members: admin_message.hpp
  *   16 checked_part  8 digest of the sender's file, 4 CRC-32C of the bytes, and the fields of a snapshot_part
@@ -50,7 +50,7 @@ enum class kind : std::uint8_t {
     refusal,
     results,
     results_ask,
-    forms,
+    announcement,
     hello,
     welcome,
     command,
@@ -186,10 +186,10 @@ inline std::optional<result_digest> decode_results(std::span<std::byte const> by
     return in.ok() && d.after < d.up_to ? std::optional(d) : std::nullopt;
 }
 
-/// The group that a message of forms names; 0: none.
-inline std::uint64_t decode_group(std::span<std::byte const> forms)
+/// The group that an announcement names; 0: none.
+inline std::uint64_t decode_group(std::span<std::byte const> bytes)
 {
-    byte_reader in(forms);
+    byte_reader in(bytes);
     in.sized_bytes(in.remaining());
     in.sized_bytes(in.remaining());
     auto const group = in.u64();

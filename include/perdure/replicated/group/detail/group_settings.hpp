@@ -71,7 +71,7 @@ inline command_forms forms_in(durable_types const& types)
 /// @param o  after checked()
 inline group_limits limits_of(replicated_options const& o)
 {
-    // A message has `message_bytes` of entries, and one more: see compare_limits().
+    // A message has `message_bytes` of entries, and one more: see adjust_limits().
     std::size_t const message = o.network.message_bytes_max;
     auto const others = (std::min)(message, o.consensus.message_bytes) + 4096;
     auto const& s = o.storage.sessions;
@@ -146,7 +146,7 @@ struct announcement {
     command_forms writes{}; ///< See released_members.hpp.
     std::uint64_t group = 0;
     std::optional<group_limits> limits{}; ///< perdure 0.3 sends only the first two fields.
-    bool is_witness = true;               ///< The sender knows that the group uses `writes`.
+    bool has_proof = true;                ///< The sender knows that the group uses `writes`.
 };
 
 /// The bytes after the message's kind.
@@ -159,7 +159,7 @@ inline std::vector<std::byte> encode(announcement const& a)
     if (a.limits) {
         out.u64(a.group);
         put_fields(out, *a.limits);
-        out.u8(a.is_witness ? 1 : 0);
+        out.u8(a.has_proof ? 1 : 0);
     }
     return bytes;
 }
@@ -176,7 +176,7 @@ inline std::optional<announcement> decode_announcement(std::span<std::byte const
     if (in.remaining() != 0) {
         a.group = in.u64();
         a.limits = get_fields<group_limits>(in);
-        a.is_witness = in.boolean();
+        a.has_proof = in.boolean();
     }
     if (!in.ok() || (a.limits && !a.limits->is_valid()))
         return std::nullopt;

@@ -64,7 +64,7 @@ public:
     /// itself to them, so a new disk, which knows of no older member, claims no restriction.
     void complete(announcement& a) const
     {
-        a.is_witness = proven_.has_value();
+        a.has_proof = proven_.has_value();
         a.writes = proven_ ? *proven_ : is_new_disk_ ? a.reads : oldest(a.reads);
         if (!proven_)
             a.writes.apply = 1;
@@ -75,27 +75,27 @@ public:
         std::vector<announcement const*> announcements{};
         bool has_0_2 = false; ///< A member has sent a heartbeat without an announcement.
 
-        bool has_witness() const
+        bool any_has_proof() const
         {
-            return std::ranges::any_of(announcements, &announcement::is_witness);
+            return std::ranges::any_of(announcements, &announcement::has_proof);
         }
     };
     /// If not, writable() has only the oldest versions.
-    bool suffices(evidence const& e) const { return proven_ || e.has_0_2 || e.has_witness(); }
+    bool suffices(evidence const& e) const { return proven_ || e.has_0_2 || e.any_has_proof(); }
 
     /// The versions that a program may write.
     command_forms writable(command_forms const& own, evidence const& e) const
     {
         auto const& others = e.announcements;
-        auto common = proven_ || (e.has_witness() && !e.has_0_2) ? own : oldest(own);
+        auto common = proven_ || (e.any_has_proof() && !e.has_0_2) ? own : oldest(own);
         if (proven_)
             restrict_to(common, *proven_);
-        // No release writes an apply_version without proof, so one witness is enough.
+        // No release writes an apply_version without proof, so one announcement is enough.
         auto apply = proven_ ? common.apply : std::uint8_t{1};
         for (auto const* const a : others) {
             apply = (std::max)(apply, (std::min)(a->writes.apply, own.apply));
             if (!proven_)
-                restrict_to(common, a->is_witness ? a->writes : a->reads);
+                restrict_to(common, a->has_proof ? a->writes : a->reads);
         }
         common.apply = apply;
         // perdure 0.2 reads numbered commands, so they are held back only with a reason.

@@ -113,7 +113,7 @@ public:
     }
     void step(time_point now)
     {
-        if (caught_up_at_ && (is_settled_ || now >= *caught_up_at_ + timeout_))
+        if (caught_up_at_ && (is_final_ || now >= *caught_up_at_ + timeout_))
             is_ready_ = true;
     }
 
@@ -128,7 +128,7 @@ public:
         return a;
     }
     /// Whether to send announce() to all members again. It returns true once for each reason.
-    bool take_news() noexcept { return std::exchange(has_news_, false); }
+    bool take_news() noexcept { return std::exchange(must_announce_, false); }
     /// The settings that the next configuration should have. Empty: no change is due.
     std::vector<std::byte> const& proposal() const noexcept { return proposal_; }
     /// A connection may be dead without notice, and its member may have another program by now. So
@@ -227,7 +227,7 @@ private:
 
         limits_ = recorded_ ? safe_for_both(own_.limits, recorded_->limits)
                             : safe_for_both(limits_, all.limits);
-        is_settled_ = proposal_.empty();
+        is_final_ = proposal_.empty();
         if (recorded_)
             use_recorded_versions();
         else
@@ -248,7 +248,7 @@ private:
         // An earlier configuration may lack members, so its announcements prove nothing.
         if (caught_up_at_ && all.has_all_programs) {
             auto const next = next_versions(all.programs, released_.proven());
-            has_news_ = has_news_ || !released_.proven() || *released_.proven() != next;
+            must_announce_ = must_announce_ || !released_.proven() || *released_.proven() != next;
             released_.prove(next);
         }
         released_members::evidence others;
@@ -258,7 +258,7 @@ private:
             else if (p != peers_.end())
                 others.has_0_2 = true;
         writable_ = released_.writable(own_.versions, others);
-        is_settled_ = is_settled_ && released_.suffices(others);
+        is_final_ = is_final_ && released_.suffices(others);
     }
 
     member_id self_;
@@ -276,9 +276,9 @@ private:
     std::vector<std::byte> proposal_;
     std::optional<command_forms> writable_; ///< Empty: this program's own.
     group_limits limits_ = own_.limits;
-    bool is_settled_ = false; ///< Waiting would not change `writable_` or `limits_`.
+    bool is_final_ = false; ///< Waiting would not change `writable_` or `limits_`.
     bool is_ready_ = false;
-    bool has_news_ = false;
+    bool must_announce_ = false;
 };
 
 /// Connects a negotiation with its replica. Call it before and after each of the replica's steps.
@@ -286,7 +286,7 @@ private:
 inline bool negotiate(settings_negotiation& n, replica& r, replica_options const& o, time_point now)
 {
     auto const& c = r.members();
-    // Before its first entry, a member that joins has made up a configuration.
+    // A joining member has a placeholder configuration until it applies its first entry.
     auto const index = r.point().index == 0 ? 0 : c.index;
     if (!n.knows(c.group, index)) {
         auto listed = c;
