@@ -501,7 +501,7 @@ struct negotiator : detail::settings_negotiation {
     }
     std::optional<group_settings> proposed() const
     {
-        return detail::decode_group_settings(proposal());
+        return detail::decode_group_settings(proposal().value_or(std::vector<std::byte>()));
     }
     command_forms written() const { return versions() ? *versions() : own().versions; }
 
@@ -530,17 +530,13 @@ TEST_CASE("settings: a version rises when all members read it, and falls when no
 
     one.hear(2, after);
     CHECK_FALSE(one.proposed()); // Member 3 is down.
-    one.on_message(3);
-    CHECK_FALSE(one.proposed()); // It runs perdure 0.2.
-    one.hear(3, detail::announcement{.reads = after.versions});
-    CHECK_FALSE(one.proposed()); // It runs perdure 0.3.
     one.hear(3, after);
     one.on_disconnected(2);
     CHECK_FALSE(one.proposed()); // Member 2 may come back with its old program.
     one.hear(2, after);
     CHECK(one.proposed() == after);
     CHECK(one.written().apply == 1); // Only the log counts.
-    one.commit(one.proposal());
+    one.commit(one.proposal().value());
     CHECK_FALSE(one.versions());
     CHECK_FALSE(one.proposed());
 
@@ -573,7 +569,7 @@ TEST_CASE("settings: one member tightens a limit, and only all relax it", "[repl
     REQUIRE(one.proposed());
     CHECK(one.proposed()->limits == safe);
     CHECK(one.limits() == low.limits);
-    one.commit(one.proposal());
+    one.commit(one.proposal().value());
     CHECK(one.limits() == safe);
     CHECK(one.sessions({}).keys_for == 40ms);
 
@@ -581,6 +577,33 @@ TEST_CASE("settings: one member tightens a limit, and only all relax it", "[repl
     CHECK_FALSE(one.proposed());
     one.hear(3, low);
     CHECK(one.proposed() == low);
+}
+
+TEST_CASE("settings: those in the log are stale once the group has gone back", "[replicated][core]")
+{
+    group_settings const first{}, second{.versions = {.apply = 2, .alternatives = 2}};
+    // perdure 0.3 has moved the group from the log's versions to those in its file.
+    bool const has_risen = GENERATE(true, false);
+    auto const& used = has_risen ? second.versions : first.versions;
+    auto const versions = detail::encode(used);
+    negotiator one(second);
+    one.released().read_file(
+        detail::encode_fields(crc32c(versions), std::span<std::byte const>(versions)));
+    one.commit(detail::encode(has_risen ? first : second));
+    one.hear(2, {.reads = used, .writes = used});
+    one.catch_up();
+    REQUIRE(one.is_ready());
+    CHECK(one.written() == used);
+    CHECK(one.released().take_file().empty());
+    REQUIRE(one.proposal());
+    CHECK(one.proposal().value().empty()); // As leader it would remove them.
+
+    one.hear(2, second);
+    CHECK(one.written() == used); // Member 3 may still run perdure 0.3.
+    one.hear(3, second);
+    CHECK(one.written() == second.versions);
+    CHECK(one.proposed().value_or(second) == second);
+    CHECK(one.proposal().has_value() == has_risen);
 }
 
 TEST_CASE("settings: a group with released members has none in its log", "[replicated][core]")
@@ -600,7 +623,7 @@ TEST_CASE("settings: a group with released members has none in its log", "[repli
         CHECK(one.announce().writes == used);
         CHECK(one.released().take_file().empty());
     }
-    SECTION("a new disk waits for a witness")
+    SECTION("a new disk waits for a member with proof")
     {
         file.back() ^= std::byte(1);
         one.released().read_file(file);

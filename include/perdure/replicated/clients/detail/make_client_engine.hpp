@@ -9,6 +9,7 @@
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/report.hpp> // Released programs get the reports and status from here.
 #include <perdure/error.hpp>
 #include <perdure/replicated/clients/client_options.hpp>
 #include <perdure/replicated/clients/detail/client_calls.hpp>
@@ -17,6 +18,8 @@
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/group/detail/link_share.hpp>
 #include <perdure/replicated/group/options.hpp>
+#include <perdure/replicated/group/report.hpp>
+#include <perdure/replicated/group/status.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/driver.hpp>

@@ -36,9 +36,12 @@ namespace perdure::detail {
  * Each record repeats its versions and limits, and `apply` depends only on the record. So all
  * members treat a command alike, even those of a release that skips the settings.
  *
+ * Such a release changes versions without the log. So once a member runs one, the settings in the
+ * log are stale: released_members decides instead, and the leader removes them.
+ *
  * Invariants:
  * 1. Versions rise, and limits relax, only while every member is connected and has announced so.
- * 2. With settings in the log, announcements do not change how this member writes.
+ * 2. While the settings in the log count, announcements do not change how this member writes.
  * 3. Once commands may be encoded, that stays so.
  */
 class settings_negotiation {
@@ -61,14 +64,11 @@ public:
     void on_configuration(configuration const& c)
     {
         configuration_ = std::pair(c.group, c.index);
-        if (c.index == 0)
-            released_.on_new_disk();
         members_.clear();
         for (auto const& m : c.members)
             members_.push_back(m.id);
-        recorded_ = decode_group_settings(c.settings);
-        if (recorded_)
-            released_.prove(recorded_->versions);
+        auto const before = std::exchange(recorded_, decode_group_settings(c.settings));
+        is_stale_ = is_stale_ && recorded_ == before;
         std::erase_if(peers_,
                       [&](auto const& p) { return !p.second.is_connected && !c.find(p.first); });
         update();
@@ -129,8 +129,9 @@ public:
     }
     /// Whether to send announce() to all members again. It returns true once for each reason.
     bool take_news() noexcept { return std::exchange(must_announce_, false); }
-    /// The settings that the next configuration should have. Empty: no change is due.
-    std::vector<std::byte> const& proposal() const noexcept { return proposal_; }
+    /// The settings that the next configuration should have, which may be none.
+    /// Nothing if no change is due.
+    std::optional<std::vector<std::byte>> const& proposal() const noexcept { return proposal_; }
     /// A connection may be dead without notice, and its member may have another program by now. So
     /// the leader waits until all connected members have answered a heartbeat from after this time.
     time_point announced_at() const noexcept { return announced_at_; }
@@ -182,6 +183,7 @@ private:
         group_limits limits;
         bool has_all_programs = true;
         bool has_all_limits = true;
+        bool has_released_member = false; ///< It may have disconnected since.
     };
 
     announcement const* connected(member_id who) const
@@ -209,6 +211,10 @@ private:
                 count(a->reads, a->limits ? &*a->limits : nullptr);
             else
                 all.has_all_programs = all.has_all_limits = false;
+        all.has_released_member = std::ranges::any_of(members_, [this](member_id id) {
+            auto const p = peers_.find(id);
+            return p != peers_.end() && !(p->second.last && p->second.last->limits);
+        });
         return all;
     }
 
@@ -217,18 +223,25 @@ private:
         if (members_.empty())
             return;
         auto const all = poll_members();
-        auto next = recorded_;
+        is_stale_ = recorded_ && (is_stale_ || all.has_released_member);
+        auto next = is_stale_ ? std::nullopt : recorded_;
         if (all.has_all_limits)
-            next = {next_versions(all.programs, released_.proven()), all.limits};
+            next = {next_versions(all.programs, next ? &next->versions : released_.proven()),
+                    all.limits};
         else if (next)
             next->limits = safe_for_both(next->limits, all.limits);
         BOOST_ASSERT(all.has_all_limits || !next || next->versions == recorded_->versions);
-        proposal_ = next == recorded_ ? std::vector<std::byte>() : encode(*next);
+        proposal_.reset();
+        if (next == recorded_)
+            is_stale_ = false;
+        else
+            proposal_ = next ? encode(*next) : std::vector<std::byte>();
 
-        limits_ = recorded_ ? safe_for_both(own_.limits, recorded_->limits)
-                            : safe_for_both(limits_, all.limits);
-        is_final_ = proposal_.empty();
-        if (recorded_)
+        bool const uses_log = recorded_ && !is_stale_;
+        limits_ = uses_log ? safe_for_both(own_.limits, recorded_->limits)
+                           : safe_for_both(limits_, all.limits);
+        is_final_ = !proposal_ || !next;
+        if (uses_log)
             use_recorded_versions();
         else
             use_released_versions(all);
@@ -238,6 +251,8 @@ private:
 
     void use_recorded_versions()
     {
+        if (caught_up_at_) // An earlier configuration may be older than the file.
+            released_.prove(recorded_->versions);
         writable_ = own_.versions;
         if (own_.versions != recorded_->versions)
             restrict_to(*writable_, recorded_->versions);
@@ -269,11 +284,12 @@ private:
     std::optional<std::pair<std::uint64_t, log_index>> configuration_; ///< Its group and index.
     std::vector<member_id> members_;
     std::optional<group_settings> recorded_;
+    bool is_stale_ = false; ///< A released member has taken part since `recorded_` was written.
     std::map<member_id, peer> peers_;
     time_point announced_at_ = (time_point::min)();
     std::optional<time_point> caught_up_at_;
 
-    std::vector<std::byte> proposal_;
+    std::optional<std::vector<std::byte>> proposal_;
     std::optional<command_forms> writable_; ///< Empty: this program's own.
     group_limits limits_ = own_.limits;
     bool is_final_ = false; ///< Waiting would not change `writable_` or `limits_`.
@@ -291,6 +307,8 @@ inline bool negotiate(settings_negotiation& n, replica& r, replica_options const
     if (!n.knows(c.group, index)) {
         auto listed = c;
         listed.index = index;
+        if (c.index == 0 && r.log().length() == 0)
+            n.released().on_new_disk();
         if (c.index == 0) {
             listed.members = o.members;
             std::ranges::sort(listed.members, {}, &configured_member::id);
@@ -301,15 +319,15 @@ inline bool negotiate(settings_negotiation& n, replica& r, replica_options const
         n.on_caught_up(now);
     n.step(now);
     if (c.index == 0)
-        replica_access::bootstrap_with(r, n.proposal());
-    if (n.proposal().empty() || !r.has_caught_up() || !r.lead().leading())
+        replica_access::bootstrap_with(r, n.proposal().value_or(std::vector<std::byte>()));
+    if (!n.proposal() || !r.has_caught_up() || !r.lead().leading())
         return false;
     bool const is_confirmed =
         std::ranges::all_of(r.others().reports(), [&n](member_report const& other) {
             return !n.is_connected(other.id) || other.asked >= n.announced_at();
         });
     return is_confirmed &&
-           replica_access::change_settings(r, n.proposal(), now) == change_outcome::begun;
+           replica_access::change_settings(r, *n.proposal(), now) == change_outcome::begun;
 }
 
 } // namespace perdure::detail
