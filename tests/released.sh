@@ -47,7 +47,7 @@ while read -r commit version; do
         status=1
     else
         result=0
-        python3 tests/released/check.py "$commit" "$version" "${options[@]}" </dev/null || result=$?
+        python3 -B tests/released/check.py "$commit" "$version" "${options[@]}" </dev/null || result=$?
         case $result in
             0) found=yes ;;
             5) ;; # This version has nothing of that name.

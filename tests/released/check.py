@@ -9,7 +9,8 @@ checkout are run by its own tests, and here only if --filter names them.
 Tools: the commit's tests of its tools, run on today's tools, so that flags and output stay.
 Data: each program of tests/released/data, built against the commit's headers, writes; built against today's, it reads. The other
 way round too, for those who go back a version: formats stay as the released commit wrote them. Programs named *_members run as three
-processes of both builds, which work together. A program whose line "Since" names a later release is left out.
+processes of both builds, which work together, and rolling_upgrade.py changes the builds of a running group. A program whose line "Since"
+names a later release is left out.
 
 Every run builds in empty directories. Only the compiler cache carries work from one commit, and from one run, to the next.
 """
@@ -27,6 +28,8 @@ import tempfile
 import time
 import xml.etree.ElementTree
 from collections.abc import Callable, Iterable
+
+import rolling_upgrade
 
 root = pathlib.Path(__file__).resolve().parents[2]
 quick = r"^data/|^example/1_tutorial/|/golden$"
@@ -259,15 +262,22 @@ def check_data(check: Check) -> Results:
     for directory in (by_released, by_today):
         if broken := build(directory, {"data"}):
             return {f"data/{name}": f"does not compile in {directory}\n{broken['data']}" for name in names}
-    return {f"data/{name}": exchange(name, by_released / "data", by_today / "data", check.work / "data" / name)
-            or exchange(name, by_today / "data", by_released / "data", check.work / "data-back" / name) for name in names}
+    old, new = by_released / "data", by_today / "data"
+    return {f"data/{name}": rolling_upgrade.upgrade(old, new, check.work / "data" / name, own_host()) if name == "rolling_upgrade"
+            else exchange(name, old, new, check.work / "data" / name) or exchange(name, new, old, check.work / "data-back" / name)
+            for name in names}
+
+
+def own_host() -> str:
+    """A loopback address whose ports are free."""
+    return f"127.{os.getpid() >> 16 & 255}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
 
 
 def exchange(name: str, writer: pathlib.Path, reader: pathlib.Path, data: pathlib.Path) -> str:
     """What goes wrong when one build of a program writes, and the other one reads."""
     if not name.endswith("_members"):
         return run_together([[writer, name, "write", data]]) or run_together([[reader, name, "read", data]])
-    host = f"127.{os.getpid() >> 16 & 255}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"  # So that ports are free.
+    host = own_host()
     return (run_together([[p, name, "write", data, str(n), host] for n, p in enumerate((writer, reader, reader), 1)])
             or run_together([[p, name, "read", data, str(n), host] for n, p in enumerate((reader, writer, writer), 1)]))
 
