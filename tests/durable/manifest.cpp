@@ -61,6 +61,18 @@ TEST_CASE("manifest: two copies share a mark only up to their fork", "[durable]"
     CHECK(kept.mark_at(20) == 0);
 }
 
+TEST_CASE("manifest: one that cannot be saved keeps the marks of the file", "[durable]")
+{
+    manifest stored;
+    stored.fork({1, 10});
+    stored.fork({5, 11}); // This opening has written no record.
+    auto unsaved = stored;
+    unsaved.fork({5, 12});
+    unsaved.keep_marks_of(stored);
+    CHECK(unsaved.mark_at(5) == 11);
+    CHECK(unsaved.mark_at(6) == 12);
+}
+
 TEST_CASE("manifest: damage is noticed, and any bytes are safe to read", "[durable][format]")
 {
     auto const good = manifest_format::encode(example());

@@ -58,7 +58,7 @@ OWN = [
         [("w.is_inherited && run.id() != journals_.alone()", "(BUG || w.is_inherited) && run.id() != journals_.alone()"),
          ("|| journals_.alone().empty()", "|| (!BUG && journals_.alone().empty())")]),
     Bug("pool-keeps-program", "pool", "A coroutine that waits for a task keeps a destroyed work pool alive.",
-        [("board_.reset();", "if (!BUG) SAME")]),
+        [("attempts_.clear(); // The next process", "if (!BUG) SAME")]),
     Bug("first-disk-lost", "operations", "A member that lists only itself founds a second group when it has lost its disk.",
         [("if (may_found_group_of(1))", "if (!BUG && may_found_group_of(1))")]),
     Bug("removes-itself", "operations", "A member that removes itself never hears that it has left.",

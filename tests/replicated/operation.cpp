@@ -517,6 +517,26 @@ TEST_CASE("operation: a member with a damaged tail does not vouch for what it dr
     CHECK(s.seen(3, 2).role == member_role::voter);
 }
 
+TEST_CASE("operation: a member does not vouch for a last page that it cannot read")
+{
+    site s(3);
+    auto const last_page = [&s] { return (s.log_end(2).second - 1) / 4096 * 4096; };
+    s.machines.isolate("3");
+    for (int i = 0; i != 50; ++i) // These fill the first page.
+        s.result(s.execute(1, 1));
+    auto const sum = s.result(s.execute(1, 1000));
+    s.crash(2);
+    s.machines.isolate("1");
+    s.machines.disk("2").spoil(s.log_end(2).first, last_page());
+    s.start(2);
+    s.pass(2s);
+    CHECK(*s.wait(s.query(3)).ec == errc::unavailable);
+    s.machines.heal();
+    s.pass(5s);
+    CHECK(s.result(s.query(2)) == sum);
+    CHECK(s.seen(3, 2).role == member_role::voter);
+}
+
 TEST_CASE("operation: a group continues if too few members have an intact tail")
 {
     auto const [count, damaged] =

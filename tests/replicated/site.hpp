@@ -151,8 +151,8 @@ struct site {
         return (*this)[by].status().members.at(id - 1);
     }
 
-    /// Flips a bit in the last write of a member's log.
-    void damage_tail(member_id id)
+    /// The newest segment of a member's log, and the offset at which its records end.
+    std::pair<std::string, std::size_t> log_end(member_id id)
     {
         auto& disk = machines.disk(name(id));
         std::pair<std::string, std::size_t> last;
@@ -165,7 +165,13 @@ struct site {
                 last = std::max(last, std::pair(path, used));
         }
         REQUIRE(last.second != 0);
-        disk.flip(last.first, last.second - 200);
+        return last;
+    }
+    /// Flips a bit in the last write of a member's log.
+    void damage_tail(member_id id)
+    {
+        auto const [path, end] = log_end(id);
+        machines.disk(name(id)).flip(path, end - 200);
     }
     /// Keeps a member's disk busy for about so many milliseconds.
     void occupy_disk(member_id id, int milliseconds, std::function<void()> const& then)

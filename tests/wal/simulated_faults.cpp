@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// A log on a simulated disk that is full. tests/search/log.cpp has the drawn faults.
+// A log on a simulated disk that is full or cannot be read. tests/search/log.cpp has the drawn faults.
 
 #include "support/catch.hpp"
 #include <perdure/simulation/cluster.hpp>
@@ -9,8 +9,11 @@
 #include <perdure/wal/basic_wal.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -117,4 +120,56 @@ TEST_CASE("wal: a log that waits for space gets what its own trim gives back", "
         cluster.run_for(2s);
     }
     CHECK(told > 1);
+}
+
+TEST_CASE("wal: salvage reports the records of any page that cannot be read", "[wal][sim]")
+{
+    auto const records = GENERATE(position{3}, position{20}, position{21}, position{27});
+    int losses = 0;
+    for (std::size_t spoiled = 0;; ++spoiled) {
+        CAPTURE(records, spoiled);
+        simulation::cluster cluster(1);
+        std::weak_ptr<log_type> process;
+        std::optional<perdure::recovery_report> report;
+        cluster.add("log", [&](simulation::world const& w) {
+            auto log = std::make_shared<log_type>(
+                w, perdure::wal_options{.directory = "log",
+                                        .segment_bytes = 16384,
+                                        .mode = perdure::recovery_mode::salvage});
+            process = log;
+            log->async_open([&](error_code, perdure::recovery_report const& r) { report = r; });
+            return log;
+        });
+        REQUIRE(cluster.run_until([&] { return report.has_value(); }, 1s));
+        for (position acknowledged = 0; acknowledged != records;) {
+            auto const before = acknowledged;
+            process.lock()->async_append(std::string(1000, 'x'),
+                                         [&](error_code, position at) { acknowledged = at; });
+            REQUIRE(cluster.run_until([&] { return acknowledged > before; }, 1s));
+        }
+        cluster.crash("log");
+
+        auto& disk = cluster.disk("log");
+        std::vector<std::pair<std::string, std::uint64_t>> pages;
+        for (auto const& path : disk.paths())
+            for (auto const at : disk.written_pages(path))
+                if (path.ends_with(".seg") && at != 0) // A header has its own rules.
+                    pages.emplace_back(path, at);
+        if (spoiled == pages.size())
+            break;
+        disk.spoil(pages[spoiled].first, pages[spoiled].second);
+        report.reset();
+        cluster.restart("log");
+        REQUIRE(cluster.run_until([&] { return report.has_value(); }, 1s));
+        INFO(*report);
+        position found = 0;
+        error_code ignored;
+        process.lock()->replay([&](position, std::span<std::byte const>) { ++found; }, ignored);
+        if (found != records) {
+            ++losses;
+            CHECK(report->outcome == perdure::recovery_outcome::damaged);
+            CHECK((!report->lost.empty() || report->recovered.empty()));
+        }
+    }
+    CHECK(losses != 0);
 }

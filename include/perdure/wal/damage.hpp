@@ -28,6 +28,7 @@ enum class wal_damage : std::uint8_t {
     shortened,      ///< A file is shorter than it was when it was put into use.
     missing,        ///< A segment is not there.
     packed,         ///< Packed records do not fit their group, or cannot be unpacked.
+    unreadable,     ///< The disk reports an error for bytes at the end, which may hold records.
 };
 
 /// In a few words, for people.
@@ -64,6 +65,8 @@ constexpr std::string_view to_string(wal_damage d) noexcept
         return "a segment is missing";
     case wal_damage::packed:
         return "packed records cannot be unpacked";
+    case wal_damage::unreadable:
+        return "the end of the log cannot be read";
     }
     return "unknown damage";
 }
@@ -83,6 +86,7 @@ inline error_code to_error(wal_damage d) noexcept
     case wal_damage::frame_header:
     case wal_damage::payload:
     case wal_damage::segment_header:
+    case wal_damage::unreadable:
         return errc::checksum_mismatch;
     case wal_damage::missing:
         return errc::segment_missing;

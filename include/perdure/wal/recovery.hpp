@@ -256,8 +256,22 @@ private:
         auto const verdict =
             detail::log_end<Source>(*source_, survey_, unpacker_).judge(head_, head_scan_);
         damage_at_ = head_scan_.end;
+        bool const clean = head_scan_.footer && head_scan_.footer->next_sequence == 0;
+        // Bytes that cannot be read look like no bytes, or like a torn write.
+        if (options_.mode == recovery_mode::salvage && survey_.io_error() && !clean &&
+            verdict.damage.proof == recovery_proof::none) {
+            error_code ec;
+            auto ignore = ignore_record;
+            search(path_.size() - 1, damage_at_.offset, nullptr, ignore, ec);
+            if (is_end_unreadable_ || verdict.damage.reason != wal_damage::none) {
+                is_end_unreadable_ = true;
+                blame({wal_damage::unreadable, recovery_proof::none, verdict.damage.sequence,
+                       verdict.damage.offset});
+                damage_step_ = path_.size() - 1;
+                return;
+            }
+        }
         if (verdict.damage.reason == wal_damage::none) {
-            bool const clean = head_scan_.footer && head_scan_.footer->next_sequence == 0;
             out_.report.outcome = clean ? recovery_outcome::clean : recovery_outcome::recovered;
             return;
         }
@@ -349,6 +363,11 @@ private:
             rewrite_last_ = (std::max)(known, found.sealed);
             out_.last = rewrite_last_;
             report.lost = found.readable.missing_from({expected, out_.last});
+            // Nothing says how many records an unreadable end had, so one position stands for them.
+            if (is_end_unreadable_) {
+                ++out_.last;
+                detail::add_range(report.lost, {out_.last, out_.last});
+            }
             salvage_ = true;
             salvage_step_ = damage_step_;
             salvage_offset_ = damage_at_.offset;
@@ -545,6 +564,7 @@ private:
                              std::max<std::uint64_t>(offset, wal_format::page_bytes),
                              (std::min)(end, survey_.data_end(i.file, offset)), unpacker_, found, ec, f);
             survey_.note(ec);
+            is_end_unreadable_ |= ec && has_head() && i.file.sequence >= head().file.sequence;
             if (options_.mode == recovery_mode::salvage)
                 ec = {};
         };
@@ -591,6 +611,7 @@ private:
     std::uint64_t rewrite_end_ = 0;
     position rewrite_last_ = 0;
     bool salvage_ = false;
+    bool is_end_unreadable_ = false; ///< A search of the newest segments has met an error.
     std::size_t salvage_step_ = 0;
     std::uint64_t salvage_offset_ = 0;
     std::uint64_t written_ms_ = 0;

@@ -13,6 +13,7 @@
 
 #include <boost/assert.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -71,6 +72,18 @@ struct manifest {
         if (history.size() >= marks_max)
             history.erase(history.begin());
         history.push_back(mark);
+    }
+
+    /// For a manifest that could not be saved after fork(). The file still has the marks that
+    /// fork() has dropped. A copy that lacked them would later take the file for another history.
+    void keep_marks_of(manifest const& stored)
+    {
+        if (stored.log != log || stored.history.empty() || history.empty())
+            return;
+        auto const id = history.back().id;
+        auto const first = (std::max)(history.back().first, stored.history.back().first + 1);
+        history = stored.history;
+        fork({first, id});
     }
 
     friend bool operator==(manifest const&, manifest const&) = default;

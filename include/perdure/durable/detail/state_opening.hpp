@@ -248,9 +248,12 @@ private:
         if (stored_.manifest == parts_.manifest &&
             (!commands_changed_ || parts_.manifest.commands.empty()))
             return settle_snapshots();
-        save_manifest([next = then("/manifest", [this] { settle_snapshots(); })](error_code ec) {
+        save_manifest([this,
+                       next = then("/manifest", [this] { settle_snapshots(); })](error_code ec) {
             // A state stays readable on a full disk. The runner tries again later.
             bool const full = ec == errc::no_space || ec == boost::system::errc::no_space_on_device;
+            if (full && stored_.manifest)
+                parts_.manifest.keep_marks_of(*stored_.manifest);
             next(full ? error_code() : ec);
         });
     }

@@ -66,6 +66,21 @@ bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
     return end > size;
 }
 
+/// Whether the log may have lost acknowledged records at its end, which the replay cannot see.
+template <class Files>
+bool has_damaged_tail(Files& files, std::string const& directory, recovery_report const& found,
+                      error_code& ec)
+{
+    if (found.outcome == recovery_outcome::damaged) // Lost positions leave a gap in the replay.
+        return found.lost.empty() && !found.recovered.empty();
+    if (found.outcome != recovery_outcome::torn_tail || found.reason == wal_damage::blank ||
+        found.reason == wal_damage::ends_inside)
+        return false;
+    auto file =
+        files.open(state_directory(directory).log() + '/' + found.segment, open_mode::read, ec);
+    return !ec && !is_torn_write(file, found.offset, ec);
+}
+
 /** Whether this opening, or an earlier one, has found a damaged tail, and the member has written
  *  nothing since. Run it before the log cuts the tail off, because it records the finding in the
  *  file `damaged-tail`.
@@ -83,12 +98,7 @@ bool note_damaged_tail(Files& files, std::string const& directory, recovery_repo
         return true;
     if (ec == boost::system::errc::no_such_file_or_directory)
         ec = {};
-    if (ec || found.outcome != recovery_outcome::torn_tail || found.reason == wal_damage::blank ||
-        found.reason == wal_damage::ends_inside)
-        return false;
-    auto file =
-        files.open(state_directory(directory).log() + '/' + found.segment, open_mode::read, ec);
-    if (ec || is_torn_write(file, found.offset, ec) || ec)
+    if (ec || !has_damaged_tail(files, directory, found, ec) || ec)
         return false;
     write_small_file(files, directory, name, note, ec);
     return true;
