@@ -165,11 +165,22 @@ TEST_CASE("wal: salvage reports the records of any page that cannot be read", "[
         position found = 0;
         error_code ignored;
         process.lock()->replay([&](position, std::span<std::byte const>) { ++found; }, ignored);
+        CHECK(process.lock()->is_open());
         if (found != records) {
             ++losses;
             CHECK(report->outcome == perdure::recovery_outcome::damaged);
             CHECK((!report->lost.empty() || report->recovered.empty()));
         }
+
+        // The page stays bad, and the next opening loses nothing more.
+        report.reset();
+        cluster.crash("log");
+        cluster.restart("log");
+        REQUIRE(cluster.run_until([&] { return report.has_value(); }, 1s));
+        position found_again = 0;
+        process.lock()->replay([&](position, std::span<std::byte const>) { ++found_again; },
+                               ignored);
+        CHECK(found_again == found);
     }
     CHECK(losses != 0);
 }

@@ -483,8 +483,18 @@ private:
             ec = {};
         }
         std::vector<std::byte> bytes(std::size_t{256} * 1024);
-        for (std::uint64_t at = 0; !ec;) {
-            auto const n = from.read_at(at, bytes, ec);
+        auto const size = ec ? 0 : from.size(ec);
+        for (std::uint64_t at = 0; at < size && !ec;) {
+            auto n = from.read_at(at, bytes, ec);
+            if (ec == boost::system::errc::io_error) {
+                auto const page = std::span(bytes).first(wal_format::page_bytes);
+                n = from.read_at(at, page, ec);
+            }
+            if (ec == boost::system::errc::io_error) { // This page is the damage, and stays blank.
+                ec = {};
+                at += wal_format::page_bytes;
+                continue;
+            }
             if (n == 0 || ec)
                 break;
             to.write_at(at, std::span(bytes).first(n), ec);
