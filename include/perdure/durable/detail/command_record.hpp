@@ -28,7 +28,7 @@
 
 namespace perdure::detail {
 
-/// What a program reads in the records of one state.
+/// The versions and features that a program reads in the records of one state.
 struct record_reader {
     std::uint16_t version = 1;
     std::uint8_t apply = 1;

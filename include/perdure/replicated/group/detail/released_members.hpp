@@ -70,7 +70,7 @@ public:
             a.writes.apply = 1;
     }
 
-    /// What the other members have said last.
+    /// The latest announcements of the other members.
     struct evidence {
         std::vector<announcement const*> announcements{};
         bool has_0_2 = false; ///< A member has sent a heartbeat without an announcement.
@@ -107,7 +107,7 @@ public:
     }
 
 private:
-    /// What perdure 0.2 reads, if it runs the same program.
+    /// The versions that perdure 0.2 reads, if it runs the same program.
     static command_forms oldest(command_forms f)
     {
         f.apply = 1;

@@ -177,7 +177,7 @@ private:
         std::optional<announcement> last; ///< Empty: it runs perdure 0.2.
         bool is_connected = false;
     };
-    /// What the connected members and this one have announced.
+    /// The announcements of the connected members and of this one, combined.
     struct poll {
         std::vector<command_forms const*> programs; ///< Without duplicates.
         group_limits limits;
