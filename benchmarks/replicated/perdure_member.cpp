@@ -5,6 +5,7 @@
  *
  *   ELECTION_MS   the election timeout
  *   FILE_THREADS  the groups write their files on a pool of so many threads
+ *   OWN_LOGS      each of several groups has its own log, instead of a shared one
  */
 
 #include "member.hpp"
@@ -66,6 +67,9 @@ public:
             options.members.push_back({id, "127.0.0.1:" + given_.ports[id - 1]});
         if (given_.groups > 1)
             options.connections = std::make_shared<perdure::shared_connections>();
+        if (given_.groups > 1 && !std::getenv("OWN_LOGS"))
+            options.log = std::make_shared<perdure::shared_log>(
+                perdure::wal_options{.directory = given_.directory + "/log"});
         if (auto const* const ms = std::getenv("ELECTION_MS"))
             options.consensus.election_timeout = std::chrono::milliseconds(std::stoi(ms));
         if (auto const* const threads = std::getenv("FILE_THREADS"))

@@ -108,6 +108,7 @@ nav:
       - Heartbeat trace: docs/formats/heartbeat_trace.md
       - Peer link: docs/formats/peer_link.md
       - Replicated group: docs/formats/replicated.md
+      - Shared log: docs/formats/shared_log.md
       - Admin: docs/formats/admin.md
       - Standby: docs/formats/standby.md
       - Repair: docs/formats/repair.md

@@ -24,6 +24,7 @@
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/group/replicated.hpp>
 #include <perdure/replicated/group/report.hpp>
+#include <perdure/replicated/group/shared_log.hpp>
 #include <perdure/replicated/group/status.hpp>
 #include <perdure/replicated/link/peer_link.hpp>
 #include <perdure/replicated/link/shared_connections.hpp>

@@ -55,6 +55,7 @@ inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
 {
     // Not drawn: directory, self, because each member has its own.
     // Not drawn: joins, because group_members sets it once the group exists.
+    // Not drawn: log, because tests/replicated/shared_log.cpp has its faults.
     r.draw("group", o.group, {"ledgers"});
     r.draw("listen", o.listen, {"0.0.0.0"});
     r.draw("patience", o.patience, {500ms, 2s}, 3);

@@ -177,19 +177,25 @@ private:
     static inline std::string const aside_suffix = ".corrupt";
 
     // Releases the lock. Objects can still be read.
-    friend void unlock(directory_backend& b) { b.lock_ = file(); }
+    friend void unlock(directory_backend& b)
+    {
+        b.lock_ = file();
+        b.taken_ = false;
+    }
+    // For an owner that guards the directory itself. Call it before open().
+    friend void skip_lock(directory_backend& b) { b.locks_ = false; }
 
     // Makes the directory, takes its lock and cleans it, once.
     void take(error_code& ec)
     {
         ec = {};
-        if (lock_.is_open())
+        if (taken_)
             return;
         files_.create_directories(directory_, ec);
         if (ec)
             return;
-        file lock = files_.open(directory_ + "/LOCK", open_mode::create, ec);
-        if (!ec)
+        file lock = locks_ ? files_.open(directory_ + "/LOCK", open_mode::create, ec) : file();
+        if (!ec && locks_)
             lock.lock(ec);
         if (ec)
             return;
@@ -204,13 +210,16 @@ private:
                 error_code ignored; // It only takes space.
                 files_.remove(directory_ + '/' + entry.name, ignored);
             }
+        taken_ = !ec;
         if (!ec)
             lock_ = std::move(lock);
     }
 
     Files files_;
     std::string directory_;
-    file lock_; // open once the directory may be changed
+    file lock_;
+    bool locks_ = true;
+    bool taken_ = false; // the directory may be changed
     bool opened_ = false;
     std::uint64_t last_temporary_ = 0;
 };

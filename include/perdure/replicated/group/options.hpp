@@ -8,6 +8,7 @@
 #include <perdure/durable/options.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/replica_options.hpp>
+#include <perdure/replicated/group/shared_log.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
 #include <perdure/replicated/link/shared_connections.hpp>
 #include <perdure/wal/format.hpp>
@@ -76,6 +77,9 @@ struct replicated_options {
     /// If true, callers that `remote_admin` admits may also read all data, with `perdure-ctl
     /// backup`.
     bool remote_backup = false;
+    /// Groups that share this object write to one log, and share its syncs. Empty: this member has
+    /// its own. A directory that has its own log keeps it in any case.
+    std::shared_ptr<shared_log> log{};
 };
 
 namespace detail {

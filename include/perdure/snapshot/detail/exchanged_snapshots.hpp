@@ -40,6 +40,13 @@ public:
     {
     }
 
+    /// For an owner that keeps other processes and objects out itself. Call it before any operation.
+    void do_without_lock() const
+    {
+        this->shared()->has_no_lock = true;
+        skip_lock(this->shared()->inventory().backend);
+    }
+
     /// A save of bytes that come encoded. `load` reads the snapshot on another thread before it counts; if it throws, there is none.
     std::shared_ptr<arriving> take(std::function<void(byte_source&)> load) const
     {

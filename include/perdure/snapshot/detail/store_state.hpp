@@ -59,6 +59,7 @@ public:
     std::optional<snapshot_choice<Backend>> choice; // Of the last load, until it is settled.
     bool shares_nothing = false; // In the next save. Only file jobs may tell the catalogue.
     bool has_log = false;        // Only then is `kept` maintained.
+    bool has_no_lock = false;    // Its owner guards the directory.
     positions kept;
 
     snapshot_inventory<Backend>& inventory() noexcept { return inventory_of(catalogue); }
@@ -71,6 +72,8 @@ public:
     /// Blocks. Waits for the lock if a destroyed store of this process may still have it.
     void open(std::uint64_t predecessors, error_code& ec)
     {
+        if (has_no_lock && predecessors != 0)
+            ending_stores::wait(predecessors);
         catalogue.open(ec);
         if (ec == errc::locked && predecessors != 0) {
             ending_stores::wait(predecessors);

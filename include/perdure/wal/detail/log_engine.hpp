@@ -28,6 +28,8 @@ struct record_visitor {
     virtual ~record_visitor() = default;
     /// Returns whether to continue.
     virtual bool visit(position, std::span<std::byte const>) = 0;
+    /// Whether a replay off the loop must read another piece.
+    virtual bool wants_more() const { return true; }
 };
 
 /// `F` may be a reference.

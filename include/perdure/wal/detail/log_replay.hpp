@@ -100,7 +100,7 @@ private:
         // Only the system's cache held those records. The next opening ends before them.
         if (ec == condition::corruption && unwritten_ && next_ > unwritten_->log().proven.last)
             ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
-        if (!more || ec)
+        if (!more || ec || !visitor_->wants_more())
             return finish(ec);
         log_->move_hold(hold_, next_);
         read();

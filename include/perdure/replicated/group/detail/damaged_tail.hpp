@@ -4,6 +4,8 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_DAMAGED_TAIL_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_DAMAGED_TAIL_HPP
 
+#include <perdure/bytes/codec.hpp>
+#include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/fields.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/error.hpp>
@@ -66,7 +68,8 @@ bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
     return end > size;
 }
 
-/// Whether the log may have lost acknowledged records at its end, which the replay cannot see.
+/// Whether the log in `directory` may have lost acknowledged records at its end, which the replay
+/// cannot see.
 template <class Files>
 bool has_damaged_tail(Files& files, std::string const& directory, recovery_report const& found,
                       error_code& ec)
@@ -76,8 +79,7 @@ bool has_damaged_tail(Files& files, std::string const& directory, recovery_repor
     if (found.outcome != recovery_outcome::torn_tail || found.reason == wal_damage::blank ||
         found.reason == wal_damage::ends_inside)
         return false;
-    auto file =
-        files.open(state_directory(directory).log() + '/' + found.segment, open_mode::read, ec);
+    auto file = files.open(directory + '/' + found.segment, open_mode::read, ec);
     return !ec && !is_torn_write(file, found.offset, ec);
 }
 
@@ -98,11 +100,53 @@ bool note_damaged_tail(Files& files, std::string const& directory, recovery_repo
         return true;
     if (ec == boost::system::errc::no_such_file_or_directory)
         ec = {};
-    if (ec || !has_damaged_tail(files, directory, found, ec) || ec)
+    if (ec || !has_damaged_tail(files, state_directory(directory).log(), found, ec) || ec)
         return false;
     write_small_file(files, directory, name, note, ec);
     return true;
 }
+
+/** The file `damaged-tail` of a shared log: the position at which it last dropped a damaged tail.
+ *
+ *  Any stream may have lost records there, and its member may open much later. So the file stays,
+ *  and stream_index works out which members have yet to learn of it.
+ */
+struct shared_tail_note {
+    position at = 0; ///< 0: there is no such file.
+    bool is_saved = true;
+
+    /// @param next  the position after the log's last record
+    template <class Files>
+    static shared_tail_note find(Files& files, std::string const& directory,
+                                 recovery_report const& found, position next, error_code& ec)
+    {
+        // The report of a log with losses says nothing about its tail.
+        if (found.outcome == recovery_outcome::damaged ||
+            has_damaged_tail(files, directory, found, ec) || ec)
+            return {next, false};
+        auto const bytes = read_small_file(files, directory + "/damaged-tail", ec);
+        if (ec == boost::system::errc::no_such_file_or_directory) {
+            ec = {};
+            return {};
+        }
+        shared_tail_note const stored{byte_reader(bytes).u64()};
+        // A power cut may have taken records that were read when the file was written.
+        return bytes == stored.encoded() && stored.at <= next ? stored
+                                                              : shared_tail_note{next, false};
+    }
+
+    /// Run it before the log cuts the tail off.
+    template <class Files>
+    void save(Files& files, std::string const& directory, error_code& ec) const
+    {
+        if (!is_saved)
+            write_small_file(files, directory, "damaged-tail", encoded(), ec);
+        else if (at != 0) // A process that was killed may not have synced its name.
+            files.sync_directory(directory, ec);
+    }
+
+    std::vector<std::byte> encoded() const { return encode_fields(at, crc32c(encode_fields(at))); }
+};
 
 } // namespace perdure::detail
 

@@ -10,6 +10,7 @@
 #include <perdure/replicated/group/detail/damaged_tail.hpp>
 #include <perdure/replicated/group/detail/founding_mark.hpp>
 #include <perdure/replicated/group/detail/group_runner.hpp>
+#include <perdure/replicated/group/detail/log_place.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
@@ -40,7 +41,7 @@ public:
                      auto& files, error_code& ec) { return read_small_file(files, path, ec); },
                  [this, &report, done](error_code, std::vector<std::byte> const& forms_file) {
                      core_.on_program(forms_in(parts_.codec.types), forms_file);
-                     open_log(report, done);
+                     choose_log(report, done);
                  });
     }
 
@@ -66,8 +67,14 @@ public:
                            std::move(replayed));
     }
 
-    error_code identify(std::optional<manifest> const&, manifest& m, durable_report&) override
+    error_code identify(std::optional<manifest> const& stored, manifest& m,
+                        durable_report& report) override
     {
+        // A shared log has no type for each member.
+        if (stored && !parts_.log->wal() && !stored->type.empty() && stored->type != m.type) {
+            report.detail = "it holds '" + stored->type + "', not '" + m.type + "'";
+            return errc::wrong_type;
+        }
         m.of = manifest::kind::member;
         m.log = parts_.log->id();
         return {};
@@ -87,7 +94,7 @@ public:
             [this, &report, done](error_code ec, bool is_damaged) {
                 if (ec)
                     return done(ec);
-                if (is_damaged)
+                if (is_damaged || parts_.log->has_damaged_tail())
                     core_.on_damaged_tail(parts_.replay.newest_members(), parts_.now());
                 parts_.log->begin_writing(report.log, done);
             });
@@ -180,6 +187,27 @@ private:
         parts_.world.async_file_job(
             std::move(job),
             asio::bind_executor(parts_.world.get_executor(), unless_stopped(std::move(f))));
+    }
+
+    /// A directory keeps the kind of log that it has. Only a new one follows the options.
+    void choose_log(durable_report& report, done_function const& done)
+    {
+        file_job([directory = parts_.options.directory](
+                     auto& files, error_code& ec) { return log_place::find(files, directory, ec); },
+                 [this, &report, done](error_code ec, log_place const& place) {
+                     if (ec && place.binding)
+                         report.detail = "the file 'log', which names its shared log, is unusable";
+                     if (!ec && place.binding && !parts_.options.log) {
+                         ec = errc::wrong_log;
+                         report.detail = "its records are in a shared log; set "
+                                         "replicated_options::log";
+                     }
+                     if (ec)
+                         return done(ec);
+                     if (parts_.options.log && !place.has_own_log)
+                         runner_->share_log(place);
+                     open_log(report, done);
+                 });
     }
 
     void open_log(durable_report& report, done_function const& done)

@@ -73,6 +73,15 @@ public:
         return std::make_unique<usual_snapshots<durable_codec>>(store_, parts_.codec);
     }
 
+    /// Replaces the member's own log, before it is opened. The shared log guards the directory, so
+    /// the snapshots need no lock, which would cost each group a file descriptor.
+    void share_log(log_place place)
+    {
+        parts_.log =
+            std::make_unique<log_share<World>>(parts_.world, parts_.options, std::move(place));
+        store_->do_without_lock();
+    }
+
     /// Connects the services to the state that runs on this member. @returns the state's group.
     std::shared_ptr<replicated_group> serve(std::weak_ptr<state_engine> const& state)
     {

@@ -13,6 +13,7 @@
 #include <perdure/replicated/group/detail/group_core.hpp>
 #include <perdure/replicated/group/detail/group_replay.hpp>
 #include <perdure/replicated/group/detail/link_share.hpp>
+#include <perdure/replicated/group/detail/log_share.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -25,15 +26,8 @@ namespace perdure::detail {
 /// The options of the log on a member's disk.
 inline wal_options member_log_options(replicated_options const& o)
 {
-    auto result = o.storage.log;
+    auto result = for_members(o.storage.log);
     result.directory = state_directory(o.directory).log();
-    // Salvage reports which records are lost, and the member fetches them from the others.
-    result.mode = recovery_mode::salvage;
-    result.verify_everything = true;
-    // After a snapshot the log may be written anew in one group.
-    result.waiting_bytes_max = wal_format::record_bytes_limit;
-    // Other members may accept longer commands than this one.
-    result.record_bytes_max = wal_format::record_bytes_limit;
     return result;
 }
 
@@ -49,6 +43,8 @@ struct member_parts {
           peers(make_group_peers(world, options, listener)),
           forms(std::make_shared<forms_file<World>>(world, options.directory))
     {
+        if (options.log)
+            log_share<World>::check(options);
     }
 
     /// Leases must expire while the machine is suspended.

@@ -1,0 +1,104 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_SHARED_LOG_HPP
+#define PERDURE_REPLICATED_GROUP_SHARED_LOG_HPP
+
+#include <perdure/detail/bad_value.hpp>
+#include <perdure/wal/options.hpp>
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure {
+
+namespace detail {
+
+template <class World>
+class log_share;
+
+/// The functions of shared_log, which its engine implements.
+class shared_log_engine {
+public:
+    virtual std::vector<std::string> unused() const = 0;
+    virtual bool forget(std::string const& group) = 0;
+
+protected:
+    ~shared_log_engine() = default;
+};
+
+} // namespace detail
+
+/** One write-ahead log for several groups of a process, so that their commands share each sync.
+ *
+ *      auto const one_log = std::make_shared<perdure::shared_log>(perdure::wal_options{.directory = "log"});
+ *      perdure::replicated<shard, change> first(io, {.directory = "0", .self = 1, .members = all, .group = "0", .log = one_log});
+ *      perdure::replicated<shard, change> second(io, {.directory = "1", .self = 1, .members = all, .group = "1", .log = one_log});
+ *
+ *  A member that starts with an empty directory is bound to this log for good, and keeps only its
+ *  snapshots in its directory. A directory that has its own log keeps it. Each member decides for
+ *  itself, so the other members of its group may have their own logs.
+ *
+ *  Groups open and close independently, and the log is open while any of them is. It keeps the
+ *  records of closed groups until you call forget(). It moves the records of slow groups forward,
+ *  so its size stays near twice the needed records plus four segments.
+ *
+ *  The groups must have names and run on one executor. Format: docs/formats/shared_log.md.
+ *
+ *  @par Failures       A failed write stops all its members, until each is opened again. A bound
+ *                      directory fails to open with errc::wrong_log if it gets no shared log or
+ *                      another one, and with errc::locked if it or a copy of it is open.
+ *  @par Thread safety  Distinct objects: safe. One object: use it and its groups on their executor.
+ */
+class shared_log {
+public:
+    /** Touches no file before its first group opens.
+     *
+     *  @param options  They replace `storage.log` of the members, which only get the log's events.
+     *                  Not used: mode, verify_everything, retention, type, waits_for_space, and the
+     *                  limits of records and waiting bytes.
+     *  @throws std::invalid_argument that names field, value and rule.
+     */
+    explicit shared_log(wal_options options) : options_(std::move(options))
+    {
+        validate(options_);
+        if (options_.read_only)
+            detail::throw_bad_value("wal_options::read_only", "true",
+                                    "members write to a shared log");
+    }
+
+    /// The names of the groups whose records no open member uses, sorted. Empty while no member has
+    /// the log open. Linear in the number of groups.
+    std::vector<std::string> unused() const
+    {
+        auto const engine = engine_.lock();
+        return engine ? engine->unused() : std::vector<std::string>();
+    }
+
+    /** Deletes the unused records of a group: those of a member that is closed for good, or of one
+     *  that you have replaced with an empty directory. The records of open members stay.
+     *
+     *  A member that is opened afterwards has lost its log. If the process crashes before the next
+     *  sync, unused() lists the group again.
+     *
+     *  @returns false, without effect, if unused() does not list the group.
+     */
+    bool forget(std::string const& group)
+    {
+        auto const engine = engine_.lock();
+        return engine && engine->forget(group);
+    }
+
+private:
+    template <class>
+    friend class detail::log_share;
+
+    wal_options options_;
+    std::weak_ptr<detail::shared_log_engine> engine_; ///< While a member uses it.
+};
+
+} // namespace perdure
+
+#endif
