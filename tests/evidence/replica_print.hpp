@@ -99,8 +99,8 @@ private:
             auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = v;
             io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
         } else if constexpr (std::is_same_v<T, follower_progress>) {
-            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n] = v;
-            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n);
+            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o] = v;
+            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o);
         } else if constexpr (requires { v.change, v.promised; }) { // What the outbox has saved.
             auto const& [a, b, c, d, e, f] = v;
             io(a, b, c, d, e, f);
@@ -194,13 +194,13 @@ using cf = detail::command_forwarder;
 template struct fields<cf, &cf::has_caught_up_, &cf::last_route_, &cf::relay_,
                        &cf::applied_at_tick_, &cf::stalled_ticks_>;
 using r = replica;
-template struct fields<r, &r::options_, &r::random_, &r::started_at_, &r::log_, &r::retention_,
-                       &r::outbox_, &r::effects_, &r::applied_, &r::quorum_, &r::is_member_,
-                       &r::was_just_removed_, &r::recent_commit_indexes_, &r::heartbeats_,
-                       &r::last_heartbeat_, &r::next_tick_, &r::ticks_, &r::election_,
-                       &r::no_campaign_before_, &r::role_, &r::transfer_deadline_,
-                       &r::transferred_by_, &r::follower_, &r::catch_up_, &r::discovery_,
-                       &r::first_settings_, &r::commands_, &r::forwarder_, &r::reads_>;
+template struct fields<
+    r, &r::options_, &r::random_, &r::started_at_, &r::log_, &r::retention_, &r::outbox_,
+    &r::effects_, &r::applied_, &r::quorum_, &r::is_member_, &r::was_just_removed_,
+    &r::recent_commit_indexes_, &r::heartbeats_, &r::last_heartbeat_, &r::next_tick_, &r::ticks_,
+    &r::election_, &r::no_campaign_before_, &r::role_, &r::commit_delay_, &r::transfer_deadline_,
+    &r::transferred_by_, &r::follower_, &r::catch_up_, &r::discovery_, &r::first_settings_,
+    &r::commands_, &r::forwarder_, &r::reads_>;
 
 } // namespace test::print
 

@@ -166,6 +166,98 @@ TEST_CASE("group core: a command commits only on the disks of a quorum", "[repli
     CHECK(caller.commands == outcomes{error_code()});
 }
 
+TEST_CASE("group core: the commit index waits for the next command, unless somebody needs it",
+          "[replicated][core]")
+{
+    group g;
+    auto& leader = g.leader();
+    auto& follower = g.follower();
+    auto const& log = leader.core.consensus().log();
+    // Commits a command, and stops the time right after the leader's step that has done that.
+    auto const commit = [&](member& caller) {
+        auto const before = log.chosen();
+        REQUIRE(!g.propose(caller));
+        while (log.chosen() == before)
+            g.run(1ms);
+        g.now -= 1ms;
+    };
+    auto const informed = [&] {
+        return std::ranges::count(leader.core.consensus().lead().followers(), log.chosen(),
+                                  &follower_progress::told);
+    };
+    auto const step = [&] { return leader.core.step(g.now, false).consensus; };
+
+    commit(leader);
+    REQUIRE(informed() == 0);
+    CHECK(step().empty());
+    SECTION("the next command carries it")
+    {
+        REQUIRE(!g.propose(leader));
+        CHECK(step().size() == 2);
+        CHECK(informed() == 2);
+        CHECK(leader.core.deadline() > g.now + 1ms);
+    }
+    SECTION("it leaves alone after a millisecond")
+    {
+        g.now += 500us;
+        CHECK(step().empty());
+        g.now += 500us;
+        CHECK(leader.core.deadline() == g.now);
+        step();
+        CHECK(informed() == 2);
+    }
+    SECTION("a follower has forwarded the command")
+    {
+        commit(follower);
+        CHECK(informed() == 1);
+        g.run(1ms);
+        CHECK(follower.commands == outcomes{error_code()});
+    }
+    SECTION("a follower reads")
+    {
+        follower.core.read(g.now);
+        for (auto const& m : follower.core.step(g.now, false).consensus) {
+            std::vector<std::byte> bytes;
+            encode_message(m.message, bytes);
+            g.at(m.to).core.receive(m.message.from, detail::group_message::kind::consensus, bytes,
+                                    g.now);
+        }
+        step();
+        CHECK(informed() == 2);
+    }
+    SECTION("the members change")
+    {
+        leader.core.change({.who = 4, .address = "four:1"}, g.now);
+        while (!leader.core.consensus().members().find(4))
+            g.run(1ms);
+        CHECK(informed() == 2);
+    }
+    SECTION("the leader hands over")
+    {
+        REQUIRE(leader.core.recovering_replica().hand_over(follower.options.self, g.now));
+        step();
+        CHECK(informed() == 2);
+    }
+    SECTION("the leader closes without a successor")
+    {
+        leader.core.close(g.now - election_timeout); // The time for a transfer is over.
+        CHECK(leader.core.step(g.now, false).closes);
+        CHECK(informed() == 2);
+    }
+}
+
+TEST_CASE("group core: steps take turns with two lists of messages", "[replicated][core]")
+{
+    group g;
+    auto& core = g.leader().core;
+    auto const list = [&] { return core.step(g.now, false).consensus.data(); };
+    auto const* const first = list();
+    auto const* const second = list();
+    CHECK(first != nullptr);
+    CHECK(second != nullptr);
+    CHECK(list() == first);
+}
+
 TEST_CASE("group core: requests end at their deadlines", "[replicated][core]")
 {
     group g;

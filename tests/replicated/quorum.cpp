@@ -5,7 +5,10 @@
 #include "support/thrown.hpp"
 #include <perdure/replicated/quorum.hpp>
 
+#include <algorithm>
 #include <bit>
+#include <cstddef>
+#include <functional>
 #include <stdexcept>
 #include <vector>
 
@@ -83,6 +86,20 @@ TEST_CASE("quorum: what can be made meets, and what need not meet cannot be made
                     CHECK(q.enough_acceptances(subset(x)) == (size >= a));
                 }
             }
+    }
+}
+
+TEST_CASE("quorum: the value that enough members have reached is that of a sorted list",
+          "[replicated][core]")
+{
+    for (int digits = 0; digits != 256; ++digits) {
+        std::vector const others{digits & 3, digits >> 2 & 3, digits >> 4 & 3};
+        auto sorted = others;
+        sorted.insert(sorted.end(), {digits >> 6, 0});
+        std::ranges::sort(sorted, std::greater{});
+        for (std::size_t enough = 1; enough <= sorted.size(); ++enough)
+            REQUIRE(detail::reached_by(enough, 0, digits >> 6, others, std::identity{}) ==
+                    sorted[enough - 1]);
     }
 }
 

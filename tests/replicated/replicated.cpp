@@ -476,6 +476,23 @@ TEST_CASE("replicated: a change of members that has completed counts, whoever is
     }
 }
 
+TEST_CASE("replicated: followers apply a lone command a millisecond after the leader",
+          "[replicated][sim]")
+{
+    simulation::options o;
+    o.network.delay_min = 100us;
+    o.network.delay_tail = 1us;
+    group g(1, 3, o);
+    auto const leader = g.leader();
+    for (long value = 1; value != 10; ++value) {
+        REQUIRE(g.add_at(leader, 1) == value);
+        g.machines.run_for(1200us);
+        for (member_id id = 1; id <= 3; ++id)
+            CHECK(g.at(id).state().value == value);
+        g.machines.run_for(10ms);
+    }
+}
+
 TEST_CASE("replicated: handing over delays commands by one round trip", "[replicated][sim]")
 {
     simulation::options o; // A message takes a millisecond, and disks hardly any time.

@@ -101,12 +101,20 @@ bool is_majority(configuration const& c, Predicate counts)
     return 2 * count_voters(c, counts) > count_voters(c, [](member_id) { return true; });
 }
 
+/// The number of voters that can both elect a leader and commit.
+inline std::size_t larger_quorum(configuration const& c)
+{
+    auto const majority = count_voters(c, [](member_id) { return true; }) / 2 + 1;
+    auto const [promises, acceptances] = c.sizes;
+    return (std::max)(promises != 0 ? promises : majority,
+                      acceptances != 0 ? acceptances : majority);
+}
+
 /// Whether those voters are enough both to elect a leader and to commit.
 template <class Predicate>
 bool is_quorum(configuration const& c, Predicate counts)
 {
-    auto const [promises, acceptances] = quorum_system(c.voters(), c.sizes).sizes();
-    return count_voters(c, counts) >= (std::max)(promises, acceptances);
+    return count_voters(c, counts) >= larger_quorum(c);
 }
 
 } // namespace detail

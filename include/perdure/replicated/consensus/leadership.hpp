@@ -21,7 +21,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <iterator>
 #include <optional>
 #include <utility>
@@ -49,6 +48,7 @@ struct follower_progress {
     log_index rewound = 0;
     unsigned quiet = 0;                 ///< Heartbeat intervals without progress.
     std::vector<log_index> under_way{}; ///< The messages in flight, each by its last index.
+    log_index awaited = 0; ///< The last command that it forwarded. Its caller waits for the commit.
 };
 
 /** The roles of candidate and leader (Paxos: the proposer), for one ballot.
@@ -244,15 +244,19 @@ public:
 
     /// Appends the queued commands, and replicates the log: sends each follower the entries that
     /// it lacks, and the commit index. `size` is the approximate size of a message. `most` limits
-    /// the messages in flight to one follower.
+    /// the messages in flight to one follower. With `defers_commit`, the commit index waits for the
+    /// next entries, unless the follower is known to need it.
     void bring_log(replicated_log& log, following const& teacher, outbox& out, std::size_t size,
-                   std::size_t most)
+                   std::size_t most, bool defers_commit = false)
     {
         if (may_append(log))
             for (auto& e : std::exchange(to_append_, {})) {
                 e.proposed = ballot_;
+                if (e.from.disk != log.disk())
+                    note_forwarded(e.from.disk, log.length() + 1);
                 log.append(std::move(e));
             }
+        defers_commit = defers_commit && transfer_target_ == 0;
         for (auto& f : followers_) {
             if (std::exchange(f.waits, false))
                 send_sync(f, log, teacher, out, size);
@@ -260,6 +264,8 @@ public:
                 restart_sync(f);
             if (f.synced)
                 send_accepts(f, log, out, size, is_stalled(f) ? 1 : most);
+            if (lacks_commit(f, log) && (!defers_commit || needs_commit(f)))
+                send_accept(f, {}, log, out);
             if (f.id == transfer_target_ && f.synced && f.through == log.length()) {
                 transfer_target_ = 0;
                 has_transferred_ = true;
@@ -267,6 +273,13 @@ public:
             }
         }
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+    }
+
+    /// Whether bring_log() has deferred the commit index for a follower.
+    bool owes_commit(replicated_log const& log) const
+    {
+        return std::ranges::any_of(
+            followers_, [&](follower_progress const& f) { return lacks_commit(f, log); });
     }
 
     /// Advances a follower's match index: its disk has the log up to the message's length. A
@@ -292,15 +305,9 @@ public:
     /// is the last index on this member's disk, or 0 if it does not vote.
     log_index choosable(std::size_t enough, log_index own) const
     {
-        std::vector<log_index> matches{own};
-        for (auto const& f : followers_)
-            if (f.votes && f.synced)
-                matches.push_back(f.through);
-        if (matches.size() < enough)
-            return 0;
-        auto const at = matches.begin() + static_cast<std::ptrdiff_t>(enough - 1);
-        std::nth_element(matches.begin(), at, matches.end(), std::greater<>{});
-        return *at;
+        return detail::reached_by(
+            enough, log_index{0}, own, followers_,
+            [](follower_progress const& f) { return f.votes && f.synced ? f.through : 0; });
     }
 
     /// Resends lost messages after one election timeout, two, four, and then every eight. Call it
@@ -411,20 +418,42 @@ private:
     static void send_accepts(follower_progress& f, replicated_log const& log, outbox& out,
                              std::size_t size, std::size_t in_flight_max)
     {
-        auto const has_room = [&] { return f.under_way.size() < in_flight_max; };
-        while ((f.next <= log.length() && has_room()) || f.told < log.chosen()) {
-            auto m = out.make(message_kind::accept, log);
-            m.first = f.next;
-            if (has_room())
-                m.entries = log.entries(f.next, log.length(), size);
-            if (!m.entries.empty()) {
-                f.next += m.entries.size();
-                f.under_way.push_back(f.next - 1);
-            }
-            BOOST_ASSERT(m.entries.empty() || f.next <= log.length() + 1);
-            f.told = m.chosen;
-            out.send(f.id, std::move(m));
+        while (f.next <= log.length() && f.under_way.size() < in_flight_max)
+            send_accept(f, log.entries(f.next, log.length(), size), log, out);
+    }
+
+    // Every accept carries the commit index, even one without entries.
+    static void send_accept(follower_progress& f, std::vector<log_entry> entries,
+                            replicated_log const& log, outbox& out)
+    {
+        auto m = out.make(message_kind::accept, log);
+        m.first = f.next;
+        m.entries = std::move(entries);
+        if (!m.entries.empty()) {
+            f.next += m.entries.size();
+            f.under_way.push_back(f.next - 1);
         }
+        BOOST_ASSERT(m.entries.empty() || f.next <= log.length() + 1);
+        f.told = m.chosen;
+        out.send(f.id, std::move(m));
+    }
+
+    static bool lacks_commit(follower_progress const& f, replicated_log const& log)
+    {
+        return f.synced && f.told < log.chosen();
+    }
+
+    // Callers at any member may wait for the entries of earlier leaders.
+    bool needs_commit(follower_progress const& f) const
+    {
+        return f.told < (std::max)(f.awaited, inherited_);
+    }
+
+    void note_forwarded(std::uint64_t disk, log_index at)
+    {
+        for (auto& f : followers_)
+            if (f.disk == disk)
+                f.awaited = at;
     }
 
     // Sends the log that this ballot began with. If the follower lacks many committed entries of

@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -78,6 +79,34 @@ inline configuration without_member(configuration c, member_id id)
     return c;
 }
 
+namespace detail {
+
+/// As tended(), but returns nothing if there is nothing to do.
+inline std::optional<configuration> next_promotion(configuration const& c, leadership const& lead,
+                                                   log_index chosen, pulse const& others,
+                                                   time_point now, std::chrono::nanoseconds timeout)
+{
+    for (auto const& m : c.members) {
+        auto const with = [&](std::uint64_t disk, member_role role) {
+            auto next = c;
+            *next.find(m.id) = {.id = m.id, .disk = disk, .role = role, .address = m.address};
+            return next;
+        };
+        auto const* const r = others.find(m.id);
+        auto const* const f = lead.find(m.id, m.disk);
+        if (r && r->disk != m.disk && r->asked >= now - timeout &&
+            (m.disk == 0 || r->known < now - 4 * timeout))
+            return with(r->disk, m.role == member_role::voter ? member_role::joining : m.role);
+        bool const has_caught_up =
+            m.id == lead.attempt().member || (f && f->synced && f->through >= chosen);
+        if (m.role == member_role::joining && has_caught_up)
+            return with(m.disk, member_role::voter);
+    }
+    return std::nullopt;
+}
+
+} // namespace detail
+
 /** Promotes learners and admits new disks: returns the next configuration, with one such change.
  *
  *  A member with a new disk replaces its old entry and joins anew, once the old disk has been
@@ -90,26 +119,7 @@ inline configuration without_member(configuration c, member_id id)
 inline configuration tended(configuration const& c, leadership const& lead, log_index chosen,
                             pulse const& others, time_point now, std::chrono::nanoseconds timeout)
 {
-    for (auto const& m : c.members) {
-        auto next = c;
-        auto& changed = *next.find(m.id);
-        auto const* const r = others.find(m.id);
-        auto const* const f = lead.find(m.id, m.disk);
-        if (r && r->disk != m.disk && r->asked >= now - timeout &&
-            (m.disk == 0 || r->known < now - 4 * timeout)) {
-            changed.disk = r->disk;
-            if (m.role == member_role::voter)
-                changed.role = member_role::joining;
-            return next;
-        }
-        bool const has_caught_up =
-            m.id == lead.attempt().member || (f && f->synced && f->through >= chosen);
-        if (m.role == member_role::joining && has_caught_up) {
-            changed.role = member_role::voter;
-            return next;
-        }
-    }
-    return c;
+    return detail::next_promotion(c, lead, chosen, others, now, timeout).value_or(c);
 }
 
 } // namespace perdure

@@ -15,8 +15,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <utility>
+#include <vector>
 
 namespace perdure {
 
@@ -74,9 +74,10 @@ public:
     void stored(on_disk written)
     {
         written_ = written;
-        for (; !in_flight_.empty() && written.covers(in_flight_.front().change);
-             in_flight_.pop_front())
-            stored_ = in_flight_.front();
+        auto at = in_flight_.begin();
+        for (; at != in_flight_.end() && written.covers(at->change); ++at)
+            stored_ = *at;
+        in_flight_.erase(in_flight_.begin(), at);
     }
     /// The highest promised ballot that is on disk.
     ballot stored_promise() const { return stored_.promised; }
@@ -95,8 +96,9 @@ public:
     replica_effects& next() { return next_; }
 
     /// Ends a step. `size` is the approximate size of a record. For `part`, see
-    /// replicated_log::take_records.
-    replica_effects finish(replicated_log& log, std::size_t size, std::size_t part = 0)
+    /// replicated_log::take_records. The next step reuses the memory of `spent`, an earlier result.
+    replica_effects finish(replicated_log& log, std::size_t size, std::size_t part = 0,
+                           replica_effects&& spent = {})
     {
         if (log.rewrites() && written_.covers(last_rewrite_) && !silent()) {
             log.rewrite_more();
@@ -112,14 +114,13 @@ public:
             in_flight_.push_back(
                 {change_, log.promised(), log.accepted(), log.length(), log.chosen(), log.boot()});
         }
-        for (; !held_.empty(); held_.pop_front()) {
-            auto* const m = held_.front().message(written_);
-            if (!m)
-                break;
-            next_.messages.push_back(std::move(*m));
-        }
+        auto held = held_.begin();
+        for (; held != held_.end() && held->message(written_); ++held)
+            next_.messages.push_back(std::move(*held->message(written_)));
+        held_.erase(held_.begin(), held);
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
-        return std::exchange(next_, {});
+        return std::exchange(
+            next_, {.messages = emptied(spent.messages), .commands = emptied(spent.commands)});
     }
 
 private:
@@ -132,6 +133,14 @@ private:
         log_index chosen = 0;
         std::uint32_t boot = 0;
     };
+
+    // Takes a list's memory, unless a burst has made it large.
+    template <class T>
+    static std::vector<T> emptied(std::vector<T>& list)
+    {
+        list.clear();
+        return list.capacity() * sizeof(T) <= 4096 ? std::move(list) : std::vector<T>();
+    }
 
     // The number of the first invariant that does not hold; 0 if all do.
     int check_invariants() const
@@ -156,9 +165,9 @@ private:
     std::uint64_t silent_until_ = 1;
     std::uint64_t last_rewrite_ = 0; // the last change that rewrote entries after a snapshot
     on_disk written_{};
-    std::deque<hard_state> in_flight_; // not on disk yet
-    hard_state stored_;                // the last one that is on disk
-    std::deque<after_write<outgoing_message>> held_;
+    std::vector<hard_state> in_flight_; // not on disk yet
+    hard_state stored_;                 // the last one that is on disk
+    std::vector<after_write<outgoing_message>> held_;
     replica_effects next_;
 };
 

@@ -9,12 +9,12 @@
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/message.hpp>
+#include <perdure/replicated/consensus/quorum.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <utility>
 #include <vector>
 
@@ -153,15 +153,10 @@ public:
     time_point answered(configuration const& members, std::size_t enough, ballot most,
                         time_point own) const
     {
-        std::vector<time_point> times{own};
-        for (auto const& r : reports_)
-            if (counts(r, members) && r.promised <= most)
-                times.push_back(r.asked);
-        if (times.size() < enough)
-            return (time_point::min)();
-        std::nth_element(times.begin(), times.begin() + static_cast<std::ptrdiff_t>(enough - 1),
-                         times.end(), std::greater<>{});
-        return times[enough - 1];
+        static constexpr auto never = (time_point::min)();
+        return detail::reached_by(enough, never, own, reports_, [&](member_report const& r) {
+            return (counts(r, members) && r.promised <= most) ? r.asked : never;
+        });
     }
 
     /// Whether the report comes from a voter that still has its configured disk.

@@ -123,6 +123,32 @@ private:
     quorum_sizes sizes_;
 };
 
+namespace detail {
+
+/// The highest value that `enough` members have reached, or `none`. `value_of` returns `none` for a
+/// member that does not count. Groups are small, so this compares all pairs and allocates nothing.
+template <class Value, class Members, class Function>
+Value reached_by(std::size_t enough, Value none, Value own, Members const& others,
+                 Function value_of)
+{
+    auto highest = none;
+    auto const consider = [&](Value candidate) {
+        if (candidate <= highest)
+            return;
+        std::size_t count = own >= candidate;
+        for (auto const& m : others)
+            count += value_of(m) >= candidate;
+        if (count >= enough)
+            highest = candidate;
+    };
+    consider(own);
+    for (auto const& m : others)
+        consider(value_of(m));
+    return highest;
+}
+
+} // namespace detail
+
 } // namespace perdure
 
 #endif

@@ -12,6 +12,7 @@
 #include <perdure/replicated/consensus/detail/campaign_timing.hpp>
 #include <perdure/replicated/consensus/detail/catch_up.hpp>
 #include <perdure/replicated/consensus/detail/command_forwarder.hpp>
+#include <perdure/replicated/consensus/detail/commit_delay.hpp>
 #include <perdure/replicated/consensus/detail/discovery.hpp>
 #include <perdure/replicated/consensus/detail/log_retention.hpp>
 #include <perdure/replicated/consensus/detail/member_view.hpp>
@@ -325,7 +326,7 @@ public:
             campaign_if_transferred(now); // The entries before the transfer are applied by now.
             forward_commands(now);
             if (role_.leading())
-                append_and_replicate();
+                append_and_replicate(now);
             if (std::exchange(was_just_removed_, false))
                 leave_group();
             if (reads_.wants_round())
@@ -334,7 +335,8 @@ public:
         follower_.reply(log_, outbox_);
         confirm_reads(now);
         outbox_.next().deadline = next_deadline(now);
-        effects_ = outbox_.finish(log_, options_.message_bytes, options_.rewrite_bytes);
+        effects_ = outbox_.finish(log_, options_.message_bytes, options_.rewrite_bytes,
+                                  std::move(effects_));
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return effects_;
     }
@@ -426,11 +428,12 @@ private:
         }
     }
 
-    void append_and_replicate()
+    void append_and_replicate(time_point now)
     {
         role_.drop_duplicates(applied_, log_);
         role_.bring_log(log_, follower_, outbox_, options_.message_bytes,
-                        options_.messages_under_way);
+                        options_.messages_under_way, commit_delay_.may_defer(now));
+        commit_delay_.update(role_.owes_commit(log_), now);
     }
 
     // Paxos phase 2a (Raft: AppendEntries). following::reply responds at the end of the step.
@@ -540,6 +543,7 @@ private:
         outbox_.join(applied_.members.group);
         quorum_.emplace(applied_.members.voters(), applied_.members.sizes);
         reads_.restart();
+        commit_delay_.hurry();
         if (!me().is_follower())
             role_.follow(applied_.members, options_.self);
         bool const is_member = applied_.members.find(options_.self, log_.disk()) != nullptr;
@@ -552,10 +556,11 @@ private:
         auto& oldest = recent_commit_indexes_[++ticks_ % recent_commit_indexes_.size()];
         auto const caught_up_at =
             (std::max)(std::exchange(oldest, log_.chosen()), applied_.members.index);
-        if (role_.settled(log_))
-            propose_configuration(tended(applied_.members, role_, caught_up_at, heartbeats_, now,
-                                         options_.election_timeout),
-                                  now);
+        if (!role_.settled(log_))
+            return;
+        if (auto next = detail::next_promotion(applied_.members, role_, caught_up_at, heartbeats_,
+                                               now, options_.election_timeout))
+            propose_configuration(std::move(*next), now);
     }
 
     // Handles this member's removal. Commands that were never sent have no effect. The outcome of
@@ -705,7 +710,7 @@ private:
         if (outbox_.next().commands.size() == applied_per_step || retention_.is_unfinished())
             return now;
         if (role_.leading())
-            return next_tick_;
+            return (std::min)(next_tick_, commit_delay_.deadline());
         auto const deadline = election_deadline();
         return deadline <= now ? next_tick_ : (std::min)(next_tick_, deadline);
     }
@@ -737,6 +742,7 @@ private:
             discovery_.called(m.group, now);
         catch_up_.on_heartbeat(me(), m, group_to_follow(now));
         detail::check_leader_reachable(me(), election_, now);
+        commit_delay_.hurry(); // The sender's reads will wait for the index in the response.
 
         auto const own = me().report(now);
         detail::heartbeat_response response{.round = request.round,
@@ -872,6 +878,7 @@ private:
     election election_;
     time_point no_campaign_before_ = (time_point::min)();
     leadership role_; // follower, candidate or leader
+    detail::commit_delay commit_delay_;
     time_point transfer_deadline_{};
     ballot transferred_by_{}; // the leader that has asked this member to campaign, in this step
     following follower_;

@@ -46,6 +46,7 @@ public:
         });
     }
 
+    bool is_set() const noexcept { return setting_->at != never; }
     /// Whether it rings no later than `at`. Ringing early and finding nothing to do costs less than setting it for every event.
     bool rings_by(time_point at) const noexcept { return setting_->at <= at; }
 

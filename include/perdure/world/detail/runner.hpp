@@ -66,6 +66,9 @@ protected:
         });
     }
 
+    /// Whether the step of a run_later() is still to come.
+    bool is_posted() const noexcept { return posted_; }
+
     /// Runs a step no later than `at`.
     void run_at(time_point at)
     {
@@ -74,6 +77,8 @@ protected:
         if (!alarm_->rings_by(at))
             alarm_->set(at, this->on_loop([this] { run(); }));
     }
+    /// Whether the step of a run_at() is still to come.
+    bool has_alarm() const noexcept { return alarm_ && alarm_->is_set(); }
     /// Cancels run_at(), so that its timer does not keep the loop running.
     void cancel_alarm()
     {

@@ -77,8 +77,7 @@ struct member_view {
                         time_point since = (time_point::min)()) const
     {
         constexpr ballot any_ballot{~std::uint64_t(0), 0};
-        auto const [promises, acceptances] = quorum_system(members.voters(), members.sizes).sizes();
-        return heartbeats.answered(members, (std::max)(promises, acceptances), any_ballot,
+        return heartbeats.answered(members, larger_quorum(members), any_ballot,
                                    is_voter_in(members) ? now : (time_point::min)()) >=
                (std::max)(since, now - options.election_timeout);
     }

@@ -9,6 +9,7 @@
 #include <perdure/time.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -31,6 +32,12 @@ struct replica_access {
     /// Before start(): bootstraps no group before this time. Meanwhile an existing group can
     /// contact its members that have lost their disks.
     static void delay_bootstrap(replica& r, time_point until) { r.discovery_.found_after(until); }
+
+    /// See commit_delay.
+    static void delay_commits(replica& r, std::chrono::nanoseconds limit)
+    {
+        r.commit_delay_.set_limit(limit);
+    }
 
     /// The configuration::settings that a group gets if this member bootstraps it.
     static void bootstrap_with(replica& r, std::vector<std::byte> const& settings)

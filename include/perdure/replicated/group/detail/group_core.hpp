@@ -8,6 +8,7 @@
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/message_codec.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/change_request.hpp>
@@ -65,6 +66,7 @@ public:
           shared_replica_(std::make_shared<replica>(options.consensus, random))
     {
         [[maybe_unused]] auto const ec = life_.begin_opening();
+        replica_access::delay_commits(replica_, std::chrono::milliseconds(1));
     }
     group_core(group_core const&) = delete;
     group_core& operator=(group_core const&) = delete;
@@ -263,6 +265,7 @@ public:
         BOOST_ASSERT(has_opened() && !life_.close_requested());
         [[maybe_unused]] auto const ec = life_.begin_closing();
         closing_since_ = now;
+        replica_access::delay_commits(replica_, {}); // There may be no later step.
     }
     /// The log is closed, or the owner is gone.
     void on_closed() noexcept { life_.closed(); }

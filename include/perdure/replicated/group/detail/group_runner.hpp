@@ -181,8 +181,21 @@ private:
             begin_closing();
         deliver(todo);
         if (core_.takes_part())
-            this->run_at(timer_time(parts_.world, core_.deadline()));
+            schedule_step(!todo.decided.empty());
         return was_running && !core_.takes_part(); // An effect has failed.
+    }
+
+    /// Setting a timer costs a system call. Callers that were just answered often give their next
+    /// commands at once, which makes the deadline obsolete. So a step after their handlers sets it.
+    void schedule_step(bool has_answered)
+    {
+        auto const deadline = core_.deadline();
+        if (this->has_alarm() && alarm_deadline_ <= deadline)
+            return;
+        if (has_answered || this->is_posted())
+            return run_later();
+        alarm_deadline_ = deadline;
+        this->run_at(timer_time(parts_.world, deadline));
     }
 
     void send(group_effects const& todo)
@@ -397,6 +410,7 @@ private:
     std::shared_ptr<admin_service> admin_;
     std::shared_ptr<client_service<World>> clients_;
 
+    time_point alarm_deadline_{};  ///< On the core's clock.
     typename World::timer linger_; ///< No alarm, because it also acts when it is cancelled.
     command_log::done_function closed_;
 };
