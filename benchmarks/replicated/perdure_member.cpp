@@ -4,7 +4,7 @@
 /* A member on perdure, for members.py. It has the default options, except for these variables:
  *
  *   ELECTION_MS   the election timeout
- *   FILE_THREADS  the groups write their files on a pool of so many threads
+ *   FILE_THREADS  the groups write their files on a pool of so many threads; 0: on the event loop
  *   OWN_LOGS      each of several groups has its own log, instead of a shared one
  */
 
@@ -12,6 +12,7 @@
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/world/system_world.hpp>
 
+#include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
@@ -72,15 +73,19 @@ public:
                 perdure::wal_options{.directory = given_.directory + "/log"});
         if (auto const* const ms = std::getenv("ELECTION_MS"))
             options.consensus.election_timeout = std::chrono::milliseconds(std::stoi(ms));
-        if (auto const* const threads = std::getenv("FILE_THREADS"))
-            pool_.emplace(std::stoul(threads));
+        asio::any_io_executor for_files;
+        if (auto const* const threads = std::getenv("FILE_THREADS")) {
+            for_files = io.get_executor();
+            if (auto const count = std::stoul(threads); count != 0)
+                for_files = pool_.emplace(count).get_executor();
+        }
 
         while (groups_.size() != given_.groups) {
             options.group = std::to_string(groups_.size());
             options.directory = given_.directory + "/" + options.group;
             groups_.push_back(
-                std::make_unique<group>(pool_ ? perdure::system_world(io, pool_->get_executor())
-                                              : perdure::system_world(io.get_executor()),
+                std::make_unique<group>(for_files ? perdure::system_world(io, for_files)
+                                                  : perdure::system_world(io.get_executor()),
                                         options));
             groups_.back()->async_open(
                 [](error_code ec, perdure::replicated_report const&) { check(ec, "opening"); });

@@ -1117,6 +1117,44 @@ TEST_CASE("peer_link: in the real world, by name", "[replicated][asio]")
                     std::invalid_argument);
 }
 
+TEST_CASE("peer_link: a lone message leaves at once, and those of a busy turn share a write",
+          "[replicated][asio]")
+{
+    asio::io_context io;
+    perdure::peer_link one(
+        io, {.self = 1, .listen = "127.0.0.1:0", .peers = {{2, ""}}, .silence_max = 1h});
+    one.open();
+    std::optional<perdure::peer_link> two;
+    two.emplace(io, perdure::peer_link_options{
+                        .self = 2, .peers = {{1, one.address()}}, .silence_max = 1h});
+    two->open();
+    while (!one.status()[0].connected)
+        io.run_one();
+    // Sends messages in one turn. For each: whether it has left when try_send returns.
+    auto const send = [&](std::size_t count) {
+        io.poll();
+        CHECK(two->status()[0].waiting_bytes == 0);
+        std::string left;
+        while (left.size() != count) {
+            REQUIRE(!two->try_send(1, "x"));
+            left += two->status()[0].waiting_bytes == 0 ? 'y' : 'n';
+        }
+        return left;
+    };
+    CHECK(send(1) == "y");
+    CHECK(send(3) == "ynn");
+    CHECK(send(3) == "nnn");
+    CHECK(send(1) == "n");
+    CHECK(send(2) == "yn");
+    two.reset(); // It writes what waits for the end of the turn.
+    while (one.status()[0].connected)
+        io.run_one();
+    int received = 0;
+    for (peer_message m; one.try_receive(m);)
+        ++received;
+    CHECK(received == 10);
+}
+
 TEST_CASE("peer_link: a star listens on IPv4 and IPv6", "[replicated][asio]")
 {
     asio::io_context io;

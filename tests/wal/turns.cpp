@@ -126,6 +126,26 @@ TEST_CASE("wal: the handlers of many appends are posted in batches", "[wal][asio
     CHECK((bound || theirs.executed() == 0));
 }
 
+TEST_CASE("wal: a log that has written everything posts nothing more", "[wal][asio]")
+{
+    boost::asio::io_context io;
+    simulation::disk disk;
+    counted_world const world(io, disk);
+    auto options = scripted_log<>::defaults();
+    options.idle_seal_after = {};
+    basic_wal<counted_world> log(world, options);
+    log.open();
+    io.poll();
+    std::size_t posts = 0;
+    log.async_append(record, [&](error_code ec, position) {
+        CHECK(!ec);
+        posts = world.counting.executed();
+    });
+    io.restart();
+    io.run();
+    CHECK(world.counting.executed() == posts);
+}
+
 TEST_CASE("wal: if a handler throws, the others are called when the loop runs on", "[wal][asio]")
 {
     scripted_log<> s;

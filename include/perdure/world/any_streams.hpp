@@ -19,6 +19,7 @@
 #include <boost/asio/ip/tcp.hpp>
 
 #include <array>
+#include <concepts>
 #include <cstddef>
 #include <memory>
 #include <span>
@@ -27,6 +28,8 @@
 #include <vector>
 
 namespace perdure {
+
+class system_stream;
 
 namespace detail {
 
@@ -63,6 +66,12 @@ struct stream_inside {
     virtual void connect(asio::ip::tcp::endpoint const&, world_completion) = 0;
     virtual void read_some(std::unique_ptr<read_operation>) = 0;
     virtual void write_some(std::unique_ptr<write_operation>) = 0;
+    /// Writes what the system takes without waiting. Precondition: no write is in flight.
+    /// @returns the number of bytes; always 0 for a stream that only writes asynchronously.
+    virtual std::size_t write_at_once(std::span<asio::const_buffer const>, error_code&)
+    {
+        return 0;
+    }
     virtual void shutdown(error_code&) = 0;
     virtual void cancel() = 0;
     virtual void close(error_code&) = 0;
@@ -153,6 +162,20 @@ struct result_operation final : Operation {
     Handler handler;
 };
 
+/// Calls stream_inside::write_at_once on a stream that has such a private function.
+struct stream_access {
+    template <class Stream>
+    static std::size_t write_at_once([[maybe_unused]] Stream& s,
+                                     [[maybe_unused]] std::span<asio::const_buffer const> from,
+                                     [[maybe_unused]] error_code& ec)
+    {
+        if constexpr (std::same_as<Stream, system_stream> || std::same_as<Stream, any_stream>)
+            return s.write_at_once(from, ec);
+        else
+            return 0;
+    }
+};
+
 template <class Stream>
 struct stream_adapter final : stream_inside {
     explicit stream_adapter(Stream s) : stream(std::move(s)) {}
@@ -176,6 +199,10 @@ struct stream_adapter final : stream_inside {
     {
         auto const buffers = o->buffers();
         stream.async_write_some(buffers, result_completion(std::move(o), as_it_is));
+    }
+    std::size_t write_at_once(std::span<asio::const_buffer const> from, error_code& ec) override
+    {
+        return stream_access::write_at_once(stream, from, ec);
     }
     void shutdown(error_code& ec) override { stream.shutdown(ec); }
     void cancel() override { stream.cancel(); }
@@ -334,6 +361,13 @@ public:
     }
 
 private:
+    friend detail::stream_access;
+
+    std::size_t write_at_once(std::span<asio::const_buffer const> from, error_code& ec)
+    {
+        return inside_->write_at_once(from, ec);
+    }
+
     template <class Operation, class Handler, class Buffers>
     std::unique_ptr<Operation> transfer(Handler handler, Buffers const& buffers) const
     {

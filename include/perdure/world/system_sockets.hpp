@@ -24,6 +24,8 @@ namespace perdure {
 
 namespace detail {
 
+struct stream_access;
+
 // Common to the sockets below: an Asio socket that may be destroyed before or after its context.
 template <class Socket>
 class system_socket {
@@ -239,6 +241,22 @@ public:
                 s.async_write_some(b, std::forward<decltype(handler)>(handler));
             }),
             token, buffers);
+    }
+
+private:
+    friend detail::stream_access;
+
+    std::size_t write_at_once(std::span<asio::const_buffer const> from, error_code& ec)
+    {
+        auto* const s = socket_or(ec);
+        if (s && !s->non_blocking())
+            s->non_blocking(true, ec);
+        if (ec)
+            return 0;
+        auto const n = s->write_some(from, ec);
+        if (ec == asio::error::would_block || ec == asio::error::interrupted)
+            ec = {};
+        return n;
     }
 };
 

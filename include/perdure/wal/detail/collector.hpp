@@ -177,6 +177,13 @@ public:
         return group_.size() >= much && next_thread() == nullptr;
     }
 
+    /// Whether appends wait for room, or for the end of a pause.
+    bool has_blocked() const
+    {
+        std::lock_guard lock(mutex_);
+        return !blocked_.empty();
+    }
+
     /// Whether as many wait as there were threads in the last group.
     bool others_are_in() const
     {

@@ -137,6 +137,15 @@ private:
         log_.watch.set();
     }
 
+    // Whether write() has something to do even if nothing was collected.
+    bool has_other_work()
+    {
+        if (log_.collector.has_blocked())
+            return true;
+        std::lock_guard lock(log_.mutex);
+        return log_.core.next(!log_.cuts.empty()) != task::none || log_.watch.is_outdated();
+    }
+
     // By the baton's holder, who keeps it if there was anything.
     bool write_group()
     {
@@ -201,7 +210,7 @@ private:
                 if (auto const to = news.count != 0 || news.ec ? listener_.lock() : nullptr)
                     to->written(news.ec, news.first, news.count);
                 if (!writes)
-                    give_back(true);
+                    give_back(has_other_work());
             });
     }
 

@@ -32,15 +32,21 @@ public:
     }
     void cancel() { timer_.cancel(); }
 
+    /// Under the log's lock: whether set() would change the timer.
+    bool is_outdated() const
+    {
+        auto const next = log_.core.next_deadline();
+        return next ? !due_ || *next < *due_ : due_ && !log_.core.is_working();
+    }
+
     /// A timer that is set too early finds nothing to do and is set anew, which costs less than setting it for every group.
     void set()
     {
         std::lock_guard lock(log_.mutex);
         posted_ = false;
-        auto const next = log_.core.next_deadline();
-        if (next ? due_ && *due_ <= *next : !due_ || log_.core.is_working())
+        if (!is_outdated())
             return;
-        due_ = next;
+        auto const next = due_ = log_.core.next_deadline();
         if (!next)
             return timer_.cancel(); // A pending timer would keep the loop running.
         timer_.expires_at(*next);

@@ -79,6 +79,8 @@ struct peer_connection {
     unsigned unused_tick = 0;            ///< When peer_engine::set_unused marked it; 0: it is used.
     bool reading = false;
     bool writing = false;
+    unsigned sent_in_turn = 0; ///< The messages that were queued in this turn of the loop.
+    bool is_busy = false;      ///< The last turn with messages had several.
 
     std::vector<std::byte> buffer{};
     std::size_t begin = 0; ///< The first unprocessed byte in `buffer`.

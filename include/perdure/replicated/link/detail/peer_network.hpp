@@ -63,6 +63,7 @@ class peer_network final : public peer_engine,
     using answer = peer_format::answer;
     using stage = peer_stage;
     using event = peer_link_event_kind;
+    using write_buffers = std::array<asio::const_buffer, 8>;
 
     static constexpr unsigned silent_ticks_max = 4;
     static constexpr unsigned unused_ticks_max = 10;
@@ -164,9 +165,13 @@ public:
         error_code ignored;
         acceptor_.close(ignored);
         tick_timer_.cancel();
-        for (auto const& c : connections())
+        for (auto const& c : connections()) {
+            if (c->sent_in_turn != 0)
+                write_at_once(*c);
             close_socket(*c);
+        }
         incoming_.clear();
+        in_turn_.clear();
         peers_.clear();
     }
 
@@ -193,7 +198,7 @@ public:
         if (!c->outbox.has_room(channel, message.size()))
             return errc::overloaded;
         c->outbox.put_message(channel, message);
-        write(c);
+        write_soon(c);
         return {};
     }
 
@@ -601,21 +606,76 @@ private:
         }
     }
 
+    /// The messages of one turn of the loop share a write. On a connection that usually gets only
+    /// one, the first does not wait for others.
+    void write_soon(connection_ptr const& c)
+    {
+        if (c->sent_in_turn++ != 0 || !c->stream.is_open()) // It closes when the loop shuts down.
+            return;
+        if (!c->is_busy)
+            flush(c);
+        in_turn_.push_back(c);
+        if (in_turn_.size() == 1)
+            run_on(executor_, [self = this->shared_from_this()] { self->end_turn(); });
+    }
+
+    void end_turn()
+    {
+        auto turn = std::move(in_turn_); // The listener may begin the next one.
+        in_turn_ = std::move(spare_turn_);
+        for (auto const& c : turn) {
+            c->is_busy = std::exchange(c->sent_in_turn, 0) > 1;
+            flush(c);
+        }
+        for (auto const& c : turn)
+            if (c->stage == stage::open && !c->writing)
+                listener_->peer_written(c->peer);
+        turn.clear();
+        spare_turn_ = std::move(turn);
+    }
+
+    /// As write(), but saves the asynchronous operation if the socket takes everything. The caller
+    /// must then notify the listener.
+    void flush(connection_ptr const& c)
+    {
+        if (auto const ec = write_at_once(*c)) {
+            c->writing = true; // It writes no more. The listener must not be called from send().
+            run_on(executor_, [self = this->shared_from_this(), c, ec] { self->drop(c, ec); });
+        } else if (c->outbox.waiting() != 0) {
+            write(c);
+        }
+    }
+
+    static error_code write_at_once(connection& c)
+    {
+        error_code ec;
+        if (c.writing || c.stage != stage::open || c.outbox.waiting() == 0)
+            return ec;
+        write_buffers buffers;
+        c.outbox.written(stream_access::write_at_once(c.stream, gather(c, buffers), ec));
+        return ec;
+    }
+
+    static std::span<asio::const_buffer const> gather(connection& c, write_buffers& to)
+    {
+        std::array<std::span<std::byte const>, std::tuple_size_v<write_buffers>> next;
+        auto const count = c.outbox.gather(next);
+        std::transform(next.begin(), next.begin() + count, to.begin(),
+                       [](auto part) { return asio::buffer(part.data(), part.size()); });
+        return std::span(to).first(count);
+    }
+
     void write(connection_ptr const& c)
     {
         if (c->writing || c->stage == stage::closed)
             return;
-        std::array<std::span<std::byte const>, 8> next;
-        std::array<asio::const_buffer, next.size()> buffers;
-        auto const count = c->outbox.gather(next);
-        if (count == 0)
+        write_buffers buffers;
+        auto const next = gather(*c, buffers);
+        if (next.empty())
             return on_flushed(c);
-        std::transform(next.begin(), next.begin() + count, buffers.begin(),
-                       [](auto part) { return asio::buffer(part.data(), part.size()); });
         c->writing = true;
         c->stream.async_write_some(
-            std::span(buffers).first(count),
-            [self = this->shared_from_this(), c](error_code ec, std::size_t n) {
+            next, [self = this->shared_from_this(), c](error_code ec, std::size_t n) {
                 BOOST_ASSERT(c->writing);
                 c->writing = false;
                 if (c->stage == stage::closed)
@@ -831,7 +891,9 @@ private:
     unsigned tick_ = 1;
 
     std::map<member_id, peer> peers_;
-    std::vector<connection_ptr> incoming_; ///< Incoming connections that are not established yet.
+    std::vector<connection_ptr> incoming_;   ///< Incoming connections that are not established yet.
+    std::vector<connection_ptr> in_turn_;    ///< Those that have got messages since end_turn().
+    std::vector<connection_ptr> spare_turn_; ///< Empty; it keeps memory for the next turn.
 };
 
 } // namespace perdure::detail
