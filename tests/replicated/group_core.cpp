@@ -90,7 +90,9 @@ public:
     {
         for (auto const end = now + time; now < end; now += 1ms) {
             for (auto const& [from, to, bytes] : std::exchange(network_, {}))
-                if (to <= members_.size() && !at(to).is_cut_off && at(to).reads_messages)
+                if (delays_changes && bytes[0] == std::byte{4})
+                    delayed_.push_back({from, to, bytes});
+                else if (to <= members_.size() && !at(to).is_cut_off && at(to).reads_messages)
                     at(to).core.receive(from, static_cast<detail::group_message::kind>(bytes[0]),
                                         std::span(bytes).subspan(1), now);
             for (auto& m : members_)
@@ -98,7 +100,16 @@ public:
         }
     }
 
+    void lose_messages() { network_.clear(); }
+    /// The change requests that were held back arrive.
+    void deliver_delayed()
+    {
+        REQUIRE(!delayed_.empty());
+        network_.insert(network_.end(), delayed_.begin(), delayed_.end());
+    }
+
     time_point now{1h};
+    bool delays_changes = false;
 
 private:
     struct packet {
@@ -145,7 +156,7 @@ private:
     }
 
     std::deque<member> members_;
-    std::vector<packet> network_;
+    std::vector<packet> network_, delayed_;
 };
 
 using outcomes = std::vector<error_code>;
@@ -375,4 +386,49 @@ TEST_CASE("group core: a waiting request does not undo a later change", "[replic
     CHECK(!g.leader().changes.at(remove));
     CHECK(g.follower().changes.at(add) == errc::timed_out);
     CHECK(!g.leader().core.consensus().members().find(4));
+}
+
+TEST_CASE("group core: a request that has timed out does not undo a later one",
+          "[replicated][core]")
+{
+    group g;
+    auto& leader = g.leader();
+    auto& caller = g.follower();
+    auto& kept = g.at(caller.options.self % 3 + 1);
+    change_request const remove{.what = change_request::kind::remove, .who = kept.options.self};
+    change_request const keep{.who = remove.who, .address = kept.options.members[remove.who - 1].address};
+    auto const keeps = [&](member& m) {
+        auto const number = m.core.change(keep, g.now);
+        g.run(patience + 1ms);
+        return !m.changes.at(number);
+    };
+
+    SECTION("its message arrives late")
+    {
+        g.delays_changes = true;
+        auto const removal = caller.core.change(remove, g.now);
+        g.run(patience + 1ms);
+        REQUIRE(caller.changes.at(removal) == errc::timed_out);
+        g.delays_changes = false;
+        CHECK(keeps(GENERATE(true, false) ? leader : caller));
+        g.deliver_delayed();
+        g.run(1s);
+        CHECK(leader.core.consensus().members().find(remove.who));
+    }
+    SECTION("its entry waits in the log of a leader that is cut off")
+    {
+        auto const removal = leader.core.change(remove, g.now);
+        for (int ms = 0; ms != 50 && !leader.core.consensus().log().changes_members(); ++ms)
+            g.run(1ms);
+        REQUIRE(leader.core.consensus().log().changes_members());
+        leader.is_cut_off = true;
+        g.lose_messages();
+        g.run(patience + 1ms);
+        REQUIRE(leader.changes.at(removal) == errc::timed_out);
+        CHECK(keeps(caller));
+        CHECK(caller.core.consensus().members().index >= leader.core.consensus().log().length());
+        leader.is_cut_off = false;
+        g.run(1s);
+        CHECK(leader.core.consensus().members().find(remove.who));
+    }
 }

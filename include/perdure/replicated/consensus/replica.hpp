@@ -499,14 +499,15 @@ private:
 
     // -- changes of members
 
-    change_outcome propose_configuration(configuration next, time_point now)
+    change_outcome propose_configuration(configuration next, time_point now,
+ bool may_be_equal = false)
     {
         if (!role_.settled(log_))
             return change_outcome::not_leading;
         // A change may be committed and not yet applied (etcd: `pendingConfIndex`).
         if (log_.changes_members() || has_unapplied_configuration())
             return change_outcome::under_way;
-        if (next == applied_.members || !may_follow(applied_.members, next))
+        if ((next == applied_.members && !may_be_equal) || !may_follow(applied_.members, next))
             return change_outcome::refused;
         if (!me().reaches_quorum(next, now))
             return change_outcome::out_of_touch;

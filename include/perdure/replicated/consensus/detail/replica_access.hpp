@@ -53,6 +53,12 @@ struct replica_access {
         return r.propose_configuration(std::move(next), now);
     }
 
+    /// Proposes the present configuration again, which gives it a new index.
+    static change_outcome renew_configuration(replica& r, time_point now)
+    {
+        return r.propose_configuration(r.members(), now, true);
+    }
+
     /// As replica::withdraw(), for a command that must not take effect much later. The member stops
     /// sending it once all commands in flight are withdrawn. Further commands wait for that.
     static bool expire(replica& r, std::uint64_t ticket)

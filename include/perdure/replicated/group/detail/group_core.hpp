@@ -278,7 +278,7 @@ public:
         if (takes_part()) {
             has_stepped_ = true;
             requests_.end_overdue(now, next_);
-            changes_.step(now, next_);
+            changes_.step(now, !changes_.empty() && settings_.is_released(replica_.leader(now)), next_);
             beginning_.begin_if_due(now);
             if (beginning_.begun()) {
                 step_replica(now, disk_is_full);

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_PENDING_CHANGES_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/change_request.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
@@ -28,6 +29,10 @@ namespace perdure::detail {
  *
  * A request begins with a read barrier, so that it is never judged by an outdated configuration.
  * Only the leader can carry it out, so other members forward it there again and again.
+ *
+ * A request that has timed out may still be in a message, or uncommitted in a log. It must not undo
+ * a later one. So each attempt names the only configuration that it may change, and a request
+ * succeeds only after a new configuration has committed, even if that has the same members.
  */
 class pending_changes {
 public:
@@ -57,10 +62,12 @@ public:
             all_, [&](pending const& p) { return p.barrier > before && p.barrier <= ticket; });
     }
 
-    void step(time_point now, group_effects& out)
+    /// @param leader_is_released  The leader runs perdure 0.2 or 0.3, which never commit the same
+    ///                            members again.
+    void step(time_point now, bool leader_is_released, group_effects& out)
     {
         for (auto p = all_.begin(); p != all_.end();) {
-            auto const outcome = advance(*p, now, out);
+            auto const outcome = advance(*p, now, leader_is_released, out);
             if (outcome)
                 out.changes.push_back({p->forwarded.number, *outcome});
             p = outcome ? all_.erase(p) : p + 1;
@@ -73,6 +80,10 @@ public:
         if (is_outdated(c))
             return true; // Its sender notices that.
         auto const* const m = replica_.members().find(c.who);
+        if (c.based_on != 0 && changes_members(c) && is_in_effect(c, now)) {
+            replica_access::renew_configuration(replica_, now);
+            return true;
+        }
         switch (c.what) {
         case change_request::kind::add:
             return awaits_vote(c) || is_in_effect(c, now) ||
@@ -110,10 +121,17 @@ private:
         group_message::forwarded_change forwarded{};
         std::uint64_t barrier = 0; ///< The ticket of its read.
         time_point began{}, deadline{}, next_try{};
+        std::optional<log_index> at_barrier{}; ///< The configuration that its read has found.
+        log_index last_based_on = 0;           ///< The configuration of its last attempt.
         bool is_sent = false; ///< The leader may have begun it.
         /// The configuration has shown it. A repetition could now undo a later change.
         bool has_begun = false;
     };
+
+    static bool changes_members(change_request const& c)
+    {
+        return c.what != change_request::kind::hand_over;
+    }
 
     bool is_outdated(change_request const& c) const
     {
@@ -143,14 +161,19 @@ private:
     }
 
     /// @returns the outcome, if the request has one by now.
-    std::optional<error_code> advance(pending& p, time_point now, group_effects& out)
+    std::optional<error_code> advance(pending& p, time_point now, bool leader_is_released, group_effects& out)
     {
         auto const& request = p.forwarded.request;
         bool const is_late = now >= p.deadline;
         bool const is_current = p.barrier <= confirmed_;
-        if (is_current && is_in_effect(request, now)) {
-            p.has_begun = request.what != change_request::kind::hand_over;
-            if (request.what == change_request::kind::hand_over ||
+        auto const configuration = replica_.members().index;
+        if (is_current && !p.at_barrier)
+            p.at_barrier = configuration;
+        bool const is_fenced = configuration != p.at_barrier || !changes_members(request) ||
+                               leader_is_released || p.has_begun;
+        if (is_current && is_fenced && is_in_effect(request, now)) {
+            p.has_begun = changes_members(request);
+            if (!changes_members(request) ||
                 (is_stored_by_quorum() && (is_late || others_know_members(now))))
                 return error_code();
             return is_late ? std::optional<error_code>(errc::timed_out) : std::nullopt;
@@ -165,7 +188,7 @@ private:
             return explained(errc::timed_out, "member " + std::to_string(request.who) +
                                                   ", which a later request has changed again");
         auto const leader = replica_.leader(now);
-        if (!is_current || leader == 0 || now < p.next_try)
+        if (!is_current || leader == 0 || (now < p.next_try && configuration == p.last_based_on))
             return std::nullopt;
         if (auto const* const holder = holder_of_address(request); holder && !p.is_sent) {
             auto const* const r = replica_.others().find(holder->id);
@@ -179,9 +202,13 @@ private:
         }
         p.next_try = now + retry_interval_;
         p.is_sent = true;
+        p.last_based_on = configuration;
+        auto attempt = p.forwarded;
+        if (changes_members(request))
+            attempt.request.based_on = configuration;
         if (leader != self_)
-            out.control.push_back({leader, group_message::encode(p.forwarded)});
-        else if (!propose(request, now))
+            out.control.push_back({leader, group_message::encode(attempt)});
+        else if (!propose(attempt.request, now))
             return refusal_of(request);
         return std::nullopt;
     }

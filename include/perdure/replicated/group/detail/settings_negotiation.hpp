@@ -171,6 +171,12 @@ public:
         auto const* const a = connected(who);
         return a && a->limits;
     }
+    /// Whether a member ran perdure 0.2 or 0.3 when it was last connected.
+    bool is_released(member_id who) const
+    {
+        auto const p = peers_.find(who);
+        return p != peers_.end() && !(p->second.last && p->second.last->limits);
+    }
 
 private:
     struct peer {
@@ -211,10 +217,7 @@ private:
                 count(a->reads, a->limits ? &*a->limits : nullptr);
             else
                 all.has_all_programs = all.has_all_limits = false;
-        all.has_released_member = std::ranges::any_of(members_, [this](member_id id) {
-            auto const p = peers_.find(id);
-            return p != peers_.end() && !(p->second.last && p->second.last->limits);
-        });
+        all.has_released_member = std::ranges::any_of(members_, [this](member_id id) { return is_released(id); });
         return all;
     }
 
