@@ -131,6 +131,8 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
     case 9:
         check(in, or_error(group::decode_groups),
               [](group::group_list const& l) { return group::encode(l); });
+        check(in, or_error(group::decode_process_response),
+              [](group::process_response const& r) { return group::encode(r); });
         break;
     case 10:
         check(in, or_error(client::decode_welcome), without_client_kind);

@@ -47,7 +47,9 @@ struct member {
     detail::group_core core{options, 1000 * std::uint64_t{options.self}};
 
     bool is_cut_off = false, disk_stalls = false, disk_is_full = false;
-    position written = 0, appended = 0;
+    position written = 0, syncing = 0, appended = 0;
+    std::chrono::milliseconds sync_time{0};
+    time_point synced_at{};
     std::size_t messages_sent = 0;
     bool reads_messages = true, has_closed = false;
     std::vector<error_code> commands; ///< The outcomes of its own.
@@ -126,10 +128,14 @@ private:
 
     void step(member& m)
     {
-        if (!m.disk_stalls && m.written != m.appended) {
-            m.core.on_written({}, m.written + 1, static_cast<std::size_t>(m.appended - m.written),
+        if (m.syncing == m.written) {
+            m.syncing = m.appended;
+            m.synced_at = now + m.sync_time;
+        }
+        if (!m.disk_stalls && m.written != m.syncing && now >= m.synced_at) {
+            m.core.on_written({}, m.written + 1, static_cast<std::size_t>(m.syncing - m.written),
                               now);
-            m.written = m.appended;
+            m.written = m.syncing;
         }
         auto const& todo = m.core.step(now, m.disk_is_full);
         for (auto const& c : todo.control)
@@ -396,7 +402,8 @@ TEST_CASE("group core: a request that has timed out does not undo a later one",
     auto& caller = g.follower();
     auto& kept = g.at(caller.options.self % 3 + 1);
     change_request const remove{.what = change_request::kind::remove, .who = kept.options.self};
-    change_request const keep{.who = remove.who, .address = kept.options.members[remove.who - 1].address};
+    change_request const keep{.who = remove.who,
+                              .address = kept.options.members[remove.who - 1].address};
     auto const keeps = [&](member& m) {
         auto const number = m.core.change(keep, g.now);
         g.run(patience + 1ms);
@@ -431,4 +438,21 @@ TEST_CASE("group core: a request that has timed out does not undo a later one",
         g.run(1s);
         CHECK(leader.core.consensus().members().find(remove.who));
     }
+}
+
+TEST_CASE("group core: disks that are slower than the timeout elect a leader", "[replicated][core]")
+{
+    group g;
+    auto& lost = g.leader();
+    auto& slow = g.follower();
+    auto& other = g.at(slow.options.self % 3 + 1);
+    slow.sync_time = 3 * election_timeout;
+    other.sync_time = GENERATE(0, 3, 8) * election_timeout;
+    lost.is_cut_off = true;
+    g.run(150 * election_timeout);
+    auto const elected = slow.core.consensus().log().accepted();
+    CHECK(elected.member != lost.options.self);
+    g.run(30 * election_timeout);
+    CHECK(slow.core.consensus().log().promised() == elected);
+    CHECK(other.core.consensus().log().promised() == elected);
 }

@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/replicated/link/detail/process_heartbeats.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_connections.hpp>
 #include <perdure/simulation/cluster.hpp>
@@ -17,6 +18,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <random>
 #include <set>
 #include <stdexcept>
 #include <string>
@@ -105,6 +107,21 @@ public:
         at(id, s)->async_execute(n, [&](error_code ec, std::size_t c) { count = ec ? 0 : c; });
         REQUIRE(machines.run_until([&] { return count.has_value(); }, 20s));
         return *count;
+    }
+
+    /// The leader that all these members name; 0 if there is none.
+    member_id leader(std::size_t s, std::vector<member_id> const& ids = {1, 2, 3})
+    {
+        auto const named = at(ids[0], s)->status().leader;
+        auto const agrees = [&](member_id id) { return at(id, s)->status().leader == named; };
+        return std::ranges::all_of(ids, agrees) ? named : 0;
+    }
+    /// The handlers that all machines run in the next ten seconds.
+    std::uint64_t work()
+    {
+        auto const before = machines.counters()[simulation::event::handler_ran];
+        machines.run_for(10s);
+        return machines.counters()[simulation::event::handler_ran] - before;
     }
 
     /// Each counts at both its ends, however many groups hear of it.
@@ -213,4 +230,148 @@ TEST_CASE("shared connections: groups may outlive their loop", "[replicated][sim
     CHECK(!groups[0].address().empty());
     CHECK(groups[0].address() == groups[1].address());
     io.reset();
+}
+
+TEST_CASE("shared connections: idle groups cost no more than one, and keep their status",
+          "[replicated][sim]")
+{
+    sharded c(1);
+    for (std::size_t s = 0; s != shards; ++s)
+        REQUIRE(c.add(2, s) == 1);
+    c.machines.run_for(3s);
+    auto const of_all = c.work();
+    for (member_id id = 1; id <= 3; ++id) {
+        auto const status = c.at(id, 0)->status();
+        CHECK(status.leader != 0);
+        CHECK(status.age >= 0s);
+        CHECK(status.age < 100ms);
+        for (auto const& m : status.members)
+            CHECK((m.reachable && m.caught_up && m.can_stop && m.lag == 0));
+    }
+
+    // A command after the rest needs no election, and no heartbeat interval.
+    auto const leader = c.leader(1);
+    auto const before = c.machines.now();
+    CHECK(c.add(leader % 3 + 1, 1) == 2);
+    CHECK(c.machines.now() - before < 30ms);
+    c.machines.run_for(1s);
+    CHECK(c.leader(1) == leader);
+
+    for (std::size_t s = 1; s != shards; ++s)
+        for (member_id id = 1; id <= 3; ++id)
+            c.close(id, s);
+    c.machines.run_for(3s);
+    CHECK(of_all < c.work() * 11 / 10);
+}
+
+TEST_CASE("shared connections: idle groups replace a leader, and bring a member up to date",
+          "[replicated][sim]")
+{
+    sharded c(1);
+    c.machines.run_for(3s);
+    auto const healthy = c.work();
+    auto const lost = c.leader(0);
+    REQUIRE(lost != 0);
+    std::vector<member_id> const others{lost % 3 + 1, (lost + 1) % 3 + 1};
+    auto const name = sharded::name(lost);
+    auto const fault = GENERATE(as<std::string>(), "kill", "freeze", "isolate");
+    CAPTURE(fault);
+    if (fault == "kill")
+        c.machines.kill(name);
+    else if (fault == "freeze")
+        c.machines.freeze(name);
+    else
+        c.machines.isolate(name);
+
+    c.machines.run_for(fault == "kill" ? 100ms : 600ms); // status() wakes no group.
+    for (std::size_t s = 0; s != shards; ++s) {
+        CHECK(c.leader(s, others) != 0);
+        CHECK(c.leader(s, others) != lost);
+    }
+    if (fault == "isolate")
+        CHECK(c.at(lost, 0)->status().leader == 0);
+    REQUIRE(c.add(others[0], 0) == 1);
+    c.machines.run_for(5s);
+    CHECK(!c.at(others[0], 0)->status().members[lost - 1].reachable);
+    if (fault != "isolate") // Members without a quorum stay awake.
+        CHECK(c.work() < healthy / 2);
+
+    if (fault == "kill")
+        c.machines.restart(name);
+    else if (fault == "freeze")
+        c.machines.thaw(name);
+    c.machines.heal();
+    c.machines.run_for(10s);
+    CHECK(c.at(lost, 0)->state().all.size() == 1);
+    CHECK(c.work() < healthy * 11 / 10);
+    CHECK(c.complaints.empty());
+}
+
+TEST_CASE("shared connections: the age of an idle member bounds its staleness", "[replicated][sim]")
+{
+    auto const seed = GENERATE(1U, 2U);
+    CAPTURE(seed);
+    sharded c(seed);
+    std::mt19937 random(seed);
+    auto const any_member = [&] { return static_cast<member_id>(random() % 3 + 1); };
+    std::vector<std::pair<simulation::duration, std::size_t>> acknowledged; // The time and count.
+    for (int round = 0; round != 25; ++round) {
+        c.machines.heal();
+        c.machines.run_for(2s);
+        auto const cut = any_member(), caller = any_member();
+        for (member_id id = 1; id <= 3; ++id)
+            if (id != cut && random() % 2 == 0)
+                c.machines.block(sharded::name(id), sharded::name(cut));
+        c.at(caller, 0)->async_execute(0, [&](error_code ec, std::size_t count) {
+            if (!ec)
+                acknowledged.emplace_back(c.machines.now(), count);
+        });
+        for (int i = 0; i != 20; ++i) {
+            c.machines.run_for(25ms);
+            auto const& member = *c.at(cut, 0);
+            if (!acknowledged.empty() &&
+                acknowledged.back().first < c.machines.now() - member.status().age)
+                REQUIRE(member.state().all.size() >= acknowledged.back().second);
+        }
+    }
+    CHECK(acknowledged.size() > 15);
+    c.machines.heal();
+    c.machines.run_for(10s); // No handler outlives `acknowledged`.
+}
+
+TEST_CASE("shared connections: the timeout grows with a standing delay", "[replicated][core]")
+{
+    detail::process_heartbeats h;
+    h.serve(1s);
+    h.serve(400ms);
+    REQUIRE(h.interval() == 100ms);
+    time_point now{1h};
+    auto const beat = [&](std::chrono::nanoseconds round_trip, std::chrono::nanoseconds late = 0s) {
+        now += h.interval();
+        h.on_response(2, now - round_trip, now);
+        return h.tick(now, late);
+    };
+
+    for (int i = 0; i != 5; ++i)
+        CHECK(beat(90ms).empty());
+    CHECK(h.backoff() == 0s); // A distant peer is no overload.
+    h.on_response(2, now - 1s, now);
+    beat(90ms);
+    CHECK(h.backoff() == 0s); // Nor is one late response.
+    beat(190ms);
+    CHECK(h.backoff() == 1s);
+    beat(90ms);
+    CHECK(h.backoff() == 950ms);
+    beat(90ms, 1h);
+    CHECK(h.backoff() == 4 * 950ms);
+    h.on_heartbeat(1h);
+    CHECK(h.backoff() == 16 * 400ms);
+
+    while (h.backoff() != 0s)
+        beat(90ms);
+    CHECK(h.is_responsive(2));
+    CHECK(h.tick(now + 100ms, 0s).empty());
+    CHECK(h.tick(now + 200ms, 0s) == std::vector<member_id>{2});
+    CHECK(h.tick(now + 300ms, 0s).empty());
+    CHECK(!h.is_responsive(2));
 }

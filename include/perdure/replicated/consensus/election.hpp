@@ -14,6 +14,10 @@
 
 namespace perdure {
 
+namespace detail {
+struct replica_access;
+} // namespace detail
+
 /** The election timer: decides when a member may campaign.
  *
  *  A member does not campaign while any member knows of a leader that is in contact with a quorum.
@@ -116,6 +120,8 @@ public:
     bool free_for(member_id who, time_point now) const { return now >= free_at(who, {}); }
 
 private:
+    friend detail::replica_access;
+
     void draw_jitter()
     {
         random_ ^= random_ << 13; // xorshift

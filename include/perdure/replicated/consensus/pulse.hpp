@@ -20,6 +20,10 @@
 
 namespace perdure {
 
+namespace detail {
+struct replica_access;
+} // namespace detail
+
 /// Another member's latest heartbeat response.
 struct member_report {
     /// The member's id.
@@ -167,6 +171,8 @@ public:
     }
 
 private:
+    friend detail::replica_access;
+
     member_report* report(member_id id)
     {
         return const_cast<member_report*>(static_cast<pulse const&>(*this).find(id));

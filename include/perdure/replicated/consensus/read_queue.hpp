@@ -135,6 +135,8 @@ public:
         requested_ = confirmed_;
     }
 
+    /// Whether all reads are confirmed.
+    bool empty() const { return confirmed_ == last_ticket_; }
     /// The last confirmed ticket. Reads up to it may be answered from the state.
     std::uint64_t done() const { return confirmed_; }
     /// The bound on staleness: the state holds everything that was acknowledged before this time.

@@ -442,6 +442,9 @@ private:
         if (!is_from_member(m) || !has_highest_ballot(m) || m.first == 0)
             return;
         promise(m.attempt, now);
+        // After a slow election the timer has expired, and heartbeats have not renewed it yet.
+        if (log_.accepted() != m.attempt && !election_.led(now))
+            no_campaign_before_ = (std::max)(no_campaign_before_, now + options_.election_timeout);
         follower_.accept(m, log_);
     }
 
@@ -500,7 +503,7 @@ private:
     // -- changes of members
 
     change_outcome propose_configuration(configuration next, time_point now,
- bool may_be_equal = false)
+                                         bool may_be_equal = false)
     {
         if (!role_.settled(log_))
             return change_outcome::not_leading;

@@ -38,6 +38,14 @@ inline time_point lease_expiry(member_view const& me, member_id candidate, ballo
     return (std::max)(expiry, me.started_at + lease_with_drift(me.options));
 }
 
+/// The extra wait while elections keep failing. Disks that are slower than the
+/// timeout would otherwise never finish one, because the next campaign always came first.
+inline std::chrono::nanoseconds election_backoff(member_view const& me)
+{
+    auto const failed = me.log.promised().round - me.log.accepted().round;
+    return me.options.election_timeout * ((1 << (std::clamp<std::uint64_t>(failed, 1, 7) - 1)) - 1);
+}
+
 /// The time from which this member may campaign, unless it hears of a leader.
 inline time_point election_deadline(member_view const& me)
 {
@@ -54,7 +62,7 @@ inline time_point election_deadline(member_view const& me)
         return r.chosen > me.log.length();
     });
     auto const delay = lags ? me.options.election_timeout / 2 : std::chrono::nanoseconds(0);
-    return (std::max)(expiry, me.election_timer.due() + delay);
+    return (std::max)(expiry, me.election_timer.due() + delay + election_backoff(me));
 }
 
 /// Starts the election early if a quorum cannot connect to the leader. Those members campaign in

@@ -25,6 +25,7 @@ class discovery {
 public:
     explicit discovery(std::chrono::nanoseconds timeout) : timeout_(timeout) {}
 
+    void set_timeout(std::chrono::nanoseconds timeout) { timeout_ = timeout; }
     /// The listed members get one election timeout to answer, before a caller alone counts.
     void start(time_point now) { listens_until_ = now + timeout_; }
     /// No group is founded before this time, so that an existing one can call.

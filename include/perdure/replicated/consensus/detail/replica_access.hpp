@@ -69,6 +69,40 @@ struct replica_access {
         return false;
     }
 
+    // -- for a member whose process sends the heartbeats; see quiescence
+
+    /// The options, with the present election timeout.
+    static replica_options const& options(replica const& r) { return r.options_; }
+    static void set_election_timeout(replica& r, std::chrono::nanoseconds timeout)
+    {
+        r.options_.election_timeout = timeout;
+        r.election_.timeout_ = timeout;
+        r.discovery_.set_timeout(timeout);
+    }
+    /// The next step sends heartbeats.
+    static void tick_now(replica& r) { r.next_tick_ = (time_point::min)(); }
+    /// That member's last heartbeat response was still true at this time. It confirms no read.
+    static void repeat_response(replica& r, member_id id, time_point at)
+    {
+        if (auto* const report = r.heartbeats_.report(id); report && at > report->asked)
+            report->asked = report->known = at;
+        if (id == r.election_.leader().member)
+            r.election_.seen(r.election_.leader(), at);
+    }
+    /// A leader counts the responses anew.
+    static void renew_leader(replica& r, time_point now)
+    {
+        if (r.role_.leading())
+            r.note_quorum_contact(now);
+    }
+    /// Whether the member has work in flight that it repeats or gives up as time passes.
+    static bool needs_ticks(replica const& r)
+    {
+        return !r.commands_.empty() || !r.reads_.empty() || r.role_.heir() != 0 ||
+               r.outbox_.silent() || r.retention_.waits_for_member() ||
+               r.retention_.is_unfinished();
+    }
+
     /// While the member has no group: a group that has sent it heartbeats lately, or 0.
     static std::uint64_t contacted_by_group(replica const& r, time_point now)
     {

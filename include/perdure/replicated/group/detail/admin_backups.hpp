@@ -85,6 +85,7 @@ public:
     {
         std::erase_if(held_, [now](auto const& h) { return now - h.second->used > unused_max; });
     }
+    bool holds_files() const noexcept { return !held_.empty(); }
 
 private:
     static constexpr std::size_t callers_max = 4;

@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/membership.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/admin_message.hpp>
@@ -51,8 +52,7 @@ public:
         : replica_(r),
           voters_(voters),
           is_enabled_(o.remote_admin),
-          allows_backups_(o.remote_backup),
-          heartbeat_timeout_(o.consensus.election_timeout)
+          allows_backups_(o.remote_backup)
     {
     }
 
@@ -119,6 +119,8 @@ public:
         --running_;
     }
 
+    bool is_busy() const noexcept { return !waiting_.empty() || running_ != 0; }
+
 private:
     struct waiting_request {
         verdict pending;
@@ -150,8 +152,8 @@ private:
             ++running_;
             return true;
         }
-        if (now < w.began + heartbeat_timeout_)
-            return false;
+        if (now < w.began + replica_access::options(replica_).election_timeout)
+            return false; // The voters get that long to answer.
         v.result = outcome::refused;
         v.reason = "too few voters would work without member " + std::to_string(r.who) + ": " +
                    voters_.why_no_quorum(after, without, now, w.began);
@@ -161,7 +163,6 @@ private:
     replica const& replica_;
     working_voters const& voters_;
     bool is_enabled_, allows_backups_;
-    std::chrono::nanoseconds heartbeat_timeout_; ///< The time that voters get to answer.
     std::vector<waiting_request> waiting_;
     std::size_t running_ = 0;
 };

@@ -57,6 +57,8 @@ public:
         for (auto const& v : core_.step(now))
             carry_out(v);
     }
+    /// Whether step() still has something to do.
+    bool is_busy() const noexcept { return core_.is_busy() || backups_->holds_files(); }
 
 private:
     using outcome = admin_message::outcome;

@@ -20,6 +20,7 @@
 #include <perdure/replicated/group/detail/peer_identities.hpp>
 #include <perdure/replicated/group/detail/pending_changes.hpp>
 #include <perdure/replicated/group/detail/pending_requests.hpp>
+#include <perdure/replicated/group/detail/quiescence.hpp>
 #include <perdure/replicated/group/detail/replica_writer.hpp>
 #include <perdure/replicated/group/detail/result_exchange.hpp>
 #include <perdure/replicated/group/detail/settings_negotiation.hpp>
@@ -104,8 +105,12 @@ public:
         beginning_.open(now, incomplete);
         snapshots_.on_loaded();
     }
-    /// The connections are open.
-    void on_listening() noexcept { life_.opened(); }
+    /// The connections are open. @param heartbeats  see peer_engine::share_heartbeats
+    void on_listening(std::shared_ptr<process_heartbeats const> heartbeats = nullptr)
+    {
+        quiescence_.rely_on(std::move(heartbeats));
+        life_.opened();
+    }
 
     // -- the program and the operator
 
@@ -174,6 +179,7 @@ public:
     {
         if (!takes_part())
             return true;
+        refresh(now);
         if (what == kind::announcement)
             identities_.set_group(from, group_message::decode_group(body));
         if (what == kind::consensus)
@@ -197,19 +203,38 @@ public:
     void on_connected(member_id peer, time_point now)
     {
         announce(peer);
-        if (beginning_.begun())
-            replica_.reachable(peer, true, now);
+        refresh(now);
+        quiescence_.on_connected(peer);
+        if (!beginning_.begun())
+            return;
+        replica_.reachable(peer, true, now);
+        // An empty member listens only briefly for its group, however long the timeout is now.
+        if (election_timeout() != options_.consensus.election_timeout)
+            replica_access::tick_now(replica_);
     }
-    void on_unreachable(member_id peer, time_point now)
+    /// @returns whether that is news. Each failed attempt to connect reports it again.
+    bool on_unreachable(member_id peer, time_point now)
     {
-        if (beginning_.begun())
-            replica_.reachable(peer, false, now);
+        auto const* const known = replica_.others().find(peer);
+        if (!beginning_.begun() || !known || !known->reachable)
+            return false;
+        refresh(now);
+        replica_.reachable(peer, false, now);
+        return true;
     }
-    void on_disconnected(member_id peer)
+    void on_disconnected(member_id peer, time_point now)
     {
         settings_.on_disconnected(peer);
         identities_.disconnected(peer);
+        quiescence_.on_disconnected(peer, now);
     }
+    /// See peer_listener::peer_idle.
+    void on_idle(member_id peer, idle_point at, time_point now)
+    {
+        quiescence_.on_idle(peer, at, now);
+    }
+    /// Call it before the observers, because an idle member takes no steps.
+    void refresh(time_point now) { quiescence_.refresh(now); }
 
     // -- the disk and the state
 
@@ -277,8 +302,10 @@ public:
     {
         if (takes_part()) {
             has_stepped_ = true;
+            refresh(now);
             requests_.end_overdue(now, next_);
-            changes_.step(now, !changes_.empty() && settings_.is_released(replica_.leader(now)), next_);
+            changes_.step(now, !changes_.empty() && settings_.is_released(replica_.leader(now)),
+                          next_);
             beginning_.begin_if_due(now);
             if (beginning_.begun()) {
                 step_replica(now, disk_is_full);
@@ -295,11 +322,13 @@ public:
         return effects_;
     }
     /// The time of the next step. Call it once the effects are done, because results count too.
-    time_point deadline() const
+    /// @param has_services  The runner has work in flight that needs regular steps.
+    time_point deadline(bool has_services = false) const
     {
         if (!takes_part())
             return (time_point::max)();
-        auto const until = requests_.next_deadline(effects_.deadline);
+        auto const until = requests_.next_deadline(
+            is_quiescent_ && !has_services ? (time_point::max)() : effects_.deadline);
         return beginning_.begun() ? (std::min)(until, results_.next_report()) : until;
     }
 
@@ -313,6 +342,8 @@ public:
         return (life_.is(phase::open) || life_.is(phase::closing)) && !life_.failure() &&
                !has_left_;
     }
+    /// Whether it has no deadlines of its own, so that each event of the network needs a step.
+    bool is_quiescent() const noexcept { return is_quiescent_; }
     replica const& consensus() const noexcept { return replica_; }
     /// For services that may outlive this object.
     std::shared_ptr<replica const> shared_consensus() const noexcept { return shared_replica_; }
@@ -325,10 +356,12 @@ public:
     replicated_status status(time_point now) const
     {
         bool const has_failed = life_.failure() && !life_.is(phase::closed);
-        auto s = status_of(replica_, options_.consensus, now,
+        auto s = status_of(replica_, replica_access::options(replica_), now,
                            has_failed     ? "stopped: " + life_.failure().message()
                            : takes_part() ? beginning_.why_it_waits()
                                           : "not open");
+        if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
+            s.age = now - as_of;
         for (auto& m : s.members) {
             if (auto const d = results_.differing().find(m.id); d != results_.differing().end())
                 m.differs = d->second;
@@ -352,9 +385,10 @@ private:
         return effects_.closes && takes_part() ? 3 : 0;
     }
 
+    /// It exceeds that of the options under overload; see process_heartbeats.
     std::chrono::nanoseconds election_timeout() const
     {
-        return options_.consensus.election_timeout;
+        return replica_access::options(replica_).election_timeout;
     }
 
     settings_negotiation negotiation_for(command_forms reads) const
@@ -399,7 +433,14 @@ private:
             for (auto const& other : replica_.others().reports())
                 announce(other.id);
         results_.step(now, next_);
+        is_quiescent_ = quiescence_.step(now, next_) && next_.deadline > now && !has_own_work();
         stop_if_log_diverges();
+    }
+
+    bool has_own_work() const
+    {
+        return !life_.is(phase::open) || !changes_.empty() || !settings_.is_ready() ||
+               (settings_.proposal() && replica_.lead().leading());
     }
 
     void stop_if_log_diverges()
@@ -477,9 +518,10 @@ private:
     replica_writer writer_{replica_};
     snapshot_points snapshots_{replica_};
     pending_requests requests_{replica_};
-    pending_changes changes_{replica_, options_.self, election_timeout()};
+    pending_changes changes_{replica_, options_.self};
     result_exchange results_{options_.self, replica_};
-    working_voters voters_{replica_, options_.consensus};
+    working_voters voters_{replica_};
+    quiescence quiescence_{replica_, options_.consensus.election_timeout};
     peer_identities identities_;
     settings_negotiation settings_ = negotiation_for({});
     std::optional<time_point>
@@ -487,6 +529,7 @@ private:
 
     life_cycle life_;
     bool has_stepped_ = false;
+    bool is_quiescent_ = false;
     bool is_congested_ = false; ///< It reads no messages until the disk answers.
     bool closes_soon_ = false;
     bool has_left_ = false; ///< The effect `closes` was given out.

@@ -8,6 +8,7 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/message.hpp>
 #include <perdure/replicated/consensus/replica_effects.hpp>
+#include <perdure/replicated/link/detail/process_heartbeats.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/position.hpp>
 
@@ -49,6 +50,7 @@ struct group_effects {
     std::vector<control_message> control;
     std::span<outgoing_message const> consensus;
     std::optional<message> broadcast; ///< For every connected peer, even one that is no member.
+    std::optional<idle_point> idle;   ///< See peer_engine::set_idle.
 
     // -- the disk
 
@@ -88,6 +90,7 @@ struct group_effects {
         control.clear();
         consensus = {};
         broadcast.reset();
+        idle.reset();
         records.clear();
         forms_file.clear();
         reading.reset();

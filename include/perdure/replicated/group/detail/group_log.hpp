@@ -166,7 +166,11 @@ public:
 
     /// Empty, because snapshots belong to the group, not to one member's log.
     wal_format::log_id id() const override { return {}; }
-    committed_log* committed() noexcept override { return core_.takes_part() ? &feed_ : nullptr; }
+    committed_log* committed() noexcept override
+    {
+        core_.refresh(parts_.now());
+        return core_.takes_part() ? &feed_ : nullptr;
+    }
     wal_counters counters() const override { return parts_.log->counters(); }
     latency_histogram sync_times() const override { return parts_.log->sync_times(); }
     bool is_full() const override { return parts_.disk_is_full(); }

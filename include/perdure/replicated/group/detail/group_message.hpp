@@ -10,6 +10,7 @@
 #include <perdure/replicated/consensus/message.hpp>
 #include <perdure/replicated/group/detail/change_request.hpp>
 #include <perdure/replicated/group/result_comparison.hpp>
+#include <perdure/replicated/link/detail/process_heartbeats.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -136,6 +137,44 @@ inline std::optional<group_list> decode_groups(std::span<std::byte const> bytes)
             return std::nullopt;
     }
     return in.ok() ? std::optional(std::move(all)) : std::nullopt;
+}
+
+/// On shared connections, the heartbeat of a process: see process_heartbeats.
+struct process_heartbeat {
+    std::int64_t sent_at = 0; ///< Nanoseconds of the sender's clock.
+    std::int64_t backoff = 0; ///< Nanoseconds.
+    static void fields(auto& io, auto& h) { io(h.sent_at, h.backoff); }
+};
+
+struct process_response {
+    struct change {
+        std::uint32_t group = 0; ///< The number that the receiver has given it.
+        idle_point at{};
+        static void fields(auto& io, auto& c) { io(c.group, c.at); }
+    };
+    std::int64_t sent_at = 0;      ///< Copied from the heartbeat.
+    std::vector<change> changes{}; ///< All since the last response.
+};
+
+inline std::vector<std::byte> encode(process_response const& r)
+{
+    auto bytes = encode_fields(r.sent_at, static_cast<std::uint32_t>(r.changes.size()));
+    byte_writer out(bytes);
+    for (auto const& c : r.changes)
+        field_writer<byte_writer>{out}(c);
+    return bytes;
+}
+
+/// Nothing if it is malformed.
+inline std::optional<process_response> decode_process_response(std::span<std::byte const> bytes)
+{
+    byte_reader in(bytes);
+    process_response r;
+    std::uint32_t count = 0;
+    field_reader{in}(r.sent_at, count);
+    while (in.ok() && r.changes.size() != count)
+        field_reader{in}(r.changes.emplace_back());
+    return in.ok() ? std::optional(std::move(r)) : std::nullopt;
 }
 
 inline std::vector<std::byte> begin(kind k)

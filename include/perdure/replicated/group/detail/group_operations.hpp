@@ -84,12 +84,14 @@ public:
 
     leader_watch& leaders() override
     {
+        parts_.core.refresh(parts_.now());
         update_leader(parts_.now());
         return leaders_;
     }
 
     replicated_status status() const override
     {
+        parts_.core.refresh(parts_.now());
         auto s = parts_.core.status(parts_.now());
         if (parts_.owner)
             s.applied = parts_.owner->shown();

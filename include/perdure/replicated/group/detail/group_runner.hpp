@@ -105,7 +105,7 @@ public:
             return ec;
         if (auto const* const tail = core_.beginning().tail())
             connect_members(peers_, tail->members(), parts_.options);
-        core_.on_listening();
+        core_.on_listening(peers_.share_heartbeats(parts_.options.consensus.election_timeout));
         return {};
     }
 
@@ -159,6 +159,7 @@ private:
             return false;
         auto const now = parts_.now();
         if (core_.takes_part()) {
+            core_.refresh(now);
             exchange_->expire(now);
             admin_->step(now);
         }
@@ -189,7 +190,7 @@ private:
     /// commands at once, which makes the deadline obsolete. So a step after their handlers sets it.
     void schedule_step(bool has_answered)
     {
-        auto const deadline = core_.deadline();
+        auto const deadline = core_.deadline(exchange_->is_busy() || admin_->is_busy());
         if (this->has_alarm() && alarm_deadline_ <= deadline)
             return;
         if (has_answered || this->is_posted())
@@ -200,6 +201,8 @@ private:
 
     void send(group_effects const& todo)
     {
+        if (todo.idle)
+            peers_.set_idle(*todo.idle);
         for (auto const& m : todo.control)
             peers_.send(m.to, 0, m.bytes);
         for (auto const& m : todo.consensus)
@@ -371,6 +374,7 @@ private:
         if (all.empty() || !core_.takes_part())
             return;
         auto const what = static_cast<kind>(all.front());
+        core_.refresh(parts_.now());
         if (what == kind::admin_request)
             admin_->received(from, rights == peer_rights::client, all.subspan(1), parts_.now());
         else if (client_message::is_from_client(what))
@@ -387,15 +391,28 @@ private:
     void peer_disconnected(member_id who) override
     {
         sender_.forget(who);
-        core_.on_disconnected(who);
+        core_.on_disconnected(who, parts_.now());
         clients_->disconnected(who);
+        wake();
     }
     void peer_unreachable(member_id who) override
     {
-        core_.on_unreachable(who, parts_.now());
-        run_later();
+        if (core_.on_unreachable(who, parts_.now()))
+            run_later();
+    }
+    void peer_silent(member_id) override { wake(); }
+    void peer_idle(member_id who, idle_point at) override
+    {
+        core_.on_idle(who, at, parts_.now());
+        wake();
     }
     void peer_written(member_id who) override { clients_->written(who); }
+    /// For events that an active member notices at its next tick.
+    void wake()
+    {
+        if (core_.is_quiescent())
+            run_later();
+    }
 
     member_parts<World> parts_;
     group_core& core_ = parts_.core;

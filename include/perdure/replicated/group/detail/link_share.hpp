@@ -16,6 +16,7 @@
 #include <boost/asio/error.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -140,6 +141,17 @@ public:
     {
         if (std::exchange(group_->identity, identity) != identity && link_)
             link_->list_changed();
+    }
+
+    std::shared_ptr<process_heartbeats const>
+    share_heartbeats(std::chrono::nanoseconds election_timeout) override
+    {
+        return link_ ? link_->share_heartbeats(*group_, election_timeout) : nullptr;
+    }
+    void set_idle(idle_point at) override
+    {
+        if (link_)
+            link_->set_idle(*group_, at);
     }
 
     void put_peer(member_address const& m, std::string const& alternative) override

@@ -36,10 +36,7 @@ namespace perdure::detail {
  */
 class pending_changes {
 public:
-    pending_changes(replica& r, member_id self, std::chrono::nanoseconds retry_interval)
-        : replica_(r), self_(self), retry_interval_(retry_interval)
-    {
-    }
+    pending_changes(replica& r, member_id self) : replica_(r), self_(self) {}
 
     bool empty() const { return all_.empty(); }
 
@@ -123,10 +120,15 @@ private:
         time_point began{}, deadline{}, next_try{};
         std::optional<log_index> at_barrier{}; ///< The configuration that its read has found.
         log_index last_based_on = 0;           ///< The configuration of its last attempt.
-        bool is_sent = false; ///< The leader may have begun it.
+        bool is_sent = false;                  ///< The leader may have begun it.
         /// The configuration has shown it. A repetition could now undo a later change.
         bool has_begun = false;
     };
+
+    std::chrono::nanoseconds retry_interval() const
+    {
+        return replica_access::options(replica_).election_timeout;
+    }
 
     static bool changes_members(change_request const& c)
     {
@@ -161,7 +163,8 @@ private:
     }
 
     /// @returns the outcome, if the request has one by now.
-    std::optional<error_code> advance(pending& p, time_point now, bool leader_is_released, group_effects& out)
+    std::optional<error_code> advance(pending& p, time_point now, bool leader_is_released,
+                                      group_effects& out)
     {
         auto const& request = p.forwarded.request;
         bool const is_late = now >= p.deadline;
@@ -197,10 +200,10 @@ private:
                                  "the address " + request.address + ", at which member " +
                                      std::to_string(holder->id) +
                                      " answers; give each member its own");
-            if (now < p.began + retry_interval_)
+            if (now < p.began + retry_interval())
                 return std::nullopt; // It is too early to conclude that the holder is gone.
         }
-        p.next_try = now + retry_interval_;
+        p.next_try = now + retry_interval();
         p.is_sent = true;
         p.last_based_on = configuration;
         auto attempt = p.forwarded;
@@ -258,14 +261,13 @@ private:
     bool others_know_members(time_point now) const
     {
         return std::ranges::all_of(replica_.others().reports(), [&](member_report const& r) {
-            return r.asked < now - retry_interval_ || r.stored >= replica_.members().index ||
+            return r.asked < now - retry_interval() || r.stored >= replica_.members().index ||
                    !pulse::counts(r, replica_.members());
         });
     }
 
     replica& replica_;
     member_id self_;
-    std::chrono::nanoseconds retry_interval_;
     std::vector<pending> all_;
     std::uint64_t last_number_ = 0;
     std::uint64_t confirmed_ = 0; ///< The ticket of the last read that is done.

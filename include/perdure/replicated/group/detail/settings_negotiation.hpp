@@ -217,7 +217,8 @@ private:
                 count(a->reads, a->limits ? &*a->limits : nullptr);
             else
                 all.has_all_programs = all.has_all_limits = false;
-        all.has_released_member = std::ranges::any_of(members_, [this](member_id id) { return is_released(id); });
+        all.has_released_member =
+            std::ranges::any_of(members_, [this](member_id id) { return is_released(id); });
         return all;
     }
 

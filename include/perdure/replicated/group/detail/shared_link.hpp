@@ -10,11 +10,14 @@
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/link/detail/make_peer_engine.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
+#include <perdure/replicated/link/detail/process_heartbeats.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
+#include <perdure/world/detail/alarm.hpp>
 
 #include <boost/asio/error.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -40,8 +43,11 @@ struct linked_group {
     std::uint32_t number = 0;
     std::uint64_t identity = 0; ///< See peer_engine::set_identity.
 
+    bool is_member = false; ///< It shares the heartbeats, which a client does not.
+    idle_point idle{};      ///< See peer_engine::set_idle.
     struct numbers {
         std::uint32_t local, remote;
+        idle_point reported{}; ///< The value of `idle` that the peer has.
     };
     std::map<member_id, numbers> connected{}; ///< As reported to the listener.
 };
@@ -57,9 +63,13 @@ struct linked_group {
  * The groups' identities precede each list, under a number that older releases skip. A group with
  * another identity counts as missing from the list.
  *
+ * Two more such numbers carry the process_heartbeats and their responses.
+ *
  * Invariants:
  * 1. A group listens only while it is open, under its own number.
  * 2. Numbers only grow, so none is used twice.
+ * 3. A response to a heartbeat follows or carries all changes of this side's groups, and counts only
+ *    after the other side's groups have heard of them.
  */
 template <class World>
 class shared_link final : private peer_listener,
@@ -68,8 +78,11 @@ public:
     using group_ptr = std::shared_ptr<linked_group>;
     static constexpr std::uint32_t header_bytes = 4;
     static constexpr std::uint32_t identities_number = 0xffff'ffff;
+    static constexpr std::uint32_t heartbeat_number = 0xffff'fffe;
+    static constexpr std::uint32_t response_number = 0xffff'fffd;
 
-    shared_link(World const& world, peer_link_options options) : sync_timer_(world)
+    shared_link(World const& world, peer_link_options options)
+        : world_(world), sync_timer_(world), heartbeat_alarm_(world)
     {
         options.on_event = [this](peer_link_event const& e) {
             for_each_group([&e](linked_group& g) {
@@ -110,6 +123,7 @@ public:
         g->connected.clear();
         if (groups_.empty()) {
             last_ = g;
+            heartbeat_alarm_.cancel();
             return closes ? engine_->close() : engine_->stop();
         }
         left_.push_back(g);
@@ -152,6 +166,24 @@ public:
             add(*g);
         addresses.resize(2);
         engine_->put_peer({id, addresses[0]}, addresses[1]);
+        if (auto const p = peers_.find(id); p != peers_.end() && !p->second.has_members)
+            schedule_sync();
+    }
+
+    std::shared_ptr<process_heartbeats const>
+    share_heartbeats(linked_group& g, std::chrono::nanoseconds election_timeout)
+    {
+        g.is_member = true; // The sync that its opening has scheduled sees this.
+        heartbeats_->serve(election_timeout);
+        schedule_heartbeat();
+        return heartbeats_;
+    }
+    void set_idle(linked_group& g, idle_point at)
+    {
+        g.idle = at;
+        for (auto const& [id, numbers] : g.connected)
+            if (auto const p = peers_.find(id); p != peers_.end())
+                p->second.idle_changes.insert(numbers.local);
     }
 
     /// The groups' logs are spread over channels, so that a long entry delays only some groups.
@@ -189,6 +221,9 @@ private:
         std::map<std::uint32_t, std::uint64_t> identities{}; ///< By the number of its group.
         /// The numbers of our groups that found its send queue full. Only they get peer_written().
         std::set<std::uint32_t> blocked{};
+        bool has_members = false; ///< It has members of our groups, so it gets heartbeats.
+        /// The numbers of our groups whose idle point it may lack.
+        std::set<std::uint32_t> idle_changes{};
     };
 
     // The number of the first invariant that does not hold; 0 if all do.
@@ -254,7 +289,11 @@ private:
         if (!p.groups)
             return;
         engine_->set_unused(id, may_be_wrong_process(id, p));
-        for_each_group([&](linked_group& g) { sync_group(g, id, p); });
+        p.has_members = false;
+        for_each_group([&](linked_group& g) {
+            sync_group(g, id, p);
+            p.has_members = p.has_members || (g.is_member && g.peers.contains(id));
+        });
     }
     /// @returns false if the send queue is full.
     bool send_identities(member_id to)
@@ -291,7 +330,7 @@ private:
         }
         return is_expected && !p.groups->empty();
     }
-    static void sync_group(linked_group& g, member_id id, peer const& p)
+    static void sync_group(linked_group& g, member_id id, peer& p)
     {
         auto const remote = remote_number(g, p);
         auto const known = g.connected.find(id);
@@ -304,10 +343,88 @@ private:
             return;
         if (remote != 0) {
             g.connected[id] = {g.number, remote};
+            if (g.idle)
+                p.idle_changes.insert(g.number);
             g.listener->peer_connected(id, p.boot + remote);
         } else if (g.peers.contains(id)) {
             g.listener->peer_unreachable(id);
         }
+    }
+
+    // -- heartbeats between processes
+
+    void schedule_heartbeat()
+    {
+        auto const due = world_.now() + heartbeats_->interval();
+        if (!is_closed() && !heartbeat_alarm_.rings_by(due))
+            heartbeat_alarm_.set(due, [this, due] { send_heartbeats(world_.now() - due); });
+    }
+
+    void send_heartbeats(std::chrono::nanoseconds late)
+    {
+        auto const self = this->shared_from_this();
+        auto const now = world_.now_with_suspend();
+        auto const silent = heartbeats_->tick(now, late);
+        auto const message = encode_fields(
+            heartbeat_number, group_message::process_heartbeat{now.time_since_epoch().count(),
+                                                               heartbeats_->backoff().count()});
+        for (auto const& [id, p] : peers_)
+            if (p.has_members)
+                engine_->send(id, 0, message);
+        schedule_heartbeat();
+        for (auto const id : silent)
+            for_each_group([id](linked_group& g) {
+                if (g.connected.contains(id))
+                    g.listener->peer_silent(id);
+            });
+    }
+
+    void on_heartbeat(member_id from, std::span<std::byte const> bytes)
+    {
+        auto const heartbeat = decode_fields<group_message::process_heartbeat>(bytes);
+        if (!heartbeat)
+            return;
+        heartbeats_->on_heartbeat(std::chrono::nanoseconds(heartbeat->backoff));
+        auto& p = peers_.at(from);
+        if (!p.has_our_list)
+            sync_peer(from);
+        if (!p.has_our_list)
+            return;
+        group_message::process_response response{.sent_at = heartbeat->sent_at};
+        std::vector<std::pair<linked_group::numbers*, idle_point>> reported;
+        for (auto const number : p.idle_changes) {
+            auto const g = listening_.find(number);
+            if (g == listening_.end())
+                continue;
+            auto const& group = g->second;
+            if (auto const c = group->connected.find(from);
+                c != group->connected.end() && c->second.reported != group->idle) {
+                response.changes.push_back({c->second.remote, group->idle});
+                reported.emplace_back(&c->second, group->idle);
+            }
+        }
+        if (engine_->send(from, 0,
+                          encode_fields(response_number, std::span<std::byte const>(
+                                                             group_message::encode(response)))))
+            return; // The next response carries the changes.
+        p.idle_changes.clear();
+        for (auto const& [numbers, at] : reported)
+            numbers->reported = at;
+    }
+
+    void on_response(member_id from, std::span<std::byte const> bytes)
+    {
+        auto const response = group_message::decode_process_response(bytes);
+        if (!response)
+            return;
+        if (is_sync_scheduled_)
+            sync_peer(from); // A group with a new number has missed changes.
+        for (auto const& [number, at] : response->changes)
+            if (auto const g = listening_.find(number);
+                g != listening_.end() && g->second->connected.contains(from))
+                g->second->listener->peer_idle(from, at);
+        heartbeats_->on_response(from, time_point(std::chrono::nanoseconds(response->sent_at)),
+                                 world_.now_with_suspend());
     }
 
     /// Calls `f` for each group. It works on a copy, because a listener may open, close and destroy
@@ -332,11 +449,13 @@ private:
     }
     void peer_disconnected(member_id id) override
     {
+        auto const heartbeats = heartbeats_; // A listener may destroy this object.
         peers_.erase(id);
         for_each_group([id](linked_group& g) {
             if (g.connected.erase(id) != 0)
                 g.listener->peer_disconnected(id);
         });
+        heartbeats->on_disconnected(id); // The groups have read its last response by now.
     }
     void peer_unreachable(member_id id) override
     {
@@ -372,6 +491,10 @@ private:
             return read_list(from, message.subspan(header_bytes));
         if (number == identities_number)
             return read_identities(from, in);
+        if (number == heartbeat_number && rights == peer_rights::member)
+            return on_heartbeat(from, message.subspan(header_bytes));
+        if (number == response_number && rights == peer_rights::member)
+            return on_response(from, message.subspan(header_bytes));
         auto const to = listening_.find(number);
         if (to == listening_.end())
             return; // It was sent before the group closed.
@@ -412,9 +535,12 @@ private:
             last_->listener->peers_closed();
     }
 
+    World world_;
     std::shared_ptr<peer_engine> engine_;
     typename World::timer sync_timer_;
     bool is_sync_scheduled_ = false;
+    alarm<World> heartbeat_alarm_;
+    std::shared_ptr<process_heartbeats> heartbeats_ = std::make_shared<process_heartbeats>();
     std::map<std::string, group_ptr> groups_;      ///< The open groups.
     std::map<std::uint32_t, group_ptr> listening_; ///< The listening groups, by number.
     std::uint32_t last_number_ = 0;

@@ -73,6 +73,12 @@ public:
         }
     }
 
+    /// Whether expire() still has something to end.
+    bool is_busy() const noexcept
+    {
+        return from_ != 0 || served_ || opening_ || waiting_.first != 0;
+    }
+
     // -- fetching
 
     void fetch(member_id from, log_index reaching)

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_WORKING_VOTERS_HPP
 
 #include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/consensus/replica_options.hpp>
 #include <perdure/time.hpp>
@@ -22,7 +23,7 @@ namespace perdure::detail {
  */
 class working_voters {
 public:
-    working_voters(replica const& r, replica_options const& o) : replica_(r), options_(o) {}
+    explicit working_voters(replica const& r) : replica_(r), options_(replica_access::options(r)) {}
 
     /// Call it at least with every heartbeat. @param is_full  this member's disk is full.
     void update(time_point now, bool is_full)

@@ -6,10 +6,12 @@
 
 #include <perdure/replicated/link/detail/channel_progress.hpp>
 #include <perdure/replicated/link/detail/peer_rights.hpp>
+#include <perdure/replicated/link/detail/process_heartbeats.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -45,6 +47,10 @@ public:
     virtual void messages_end() {}
     /// A write has completed, so the send queue may have room again.
     virtual void peer_written(member_id) {}
+    /// On shared connections: the peer's member has changed its peer_engine::set_idle().
+    virtual void peer_idle(member_id, idle_point) {}
+    /// On shared connections: the peer's process no longer responds to heartbeats.
+    virtual void peer_silent(member_id) {}
     /// close() has finished.
     virtual void peers_closed() {}
 
@@ -95,6 +101,15 @@ public:
      *  process with that id may then replace it. Otherwise it is soon closed and dialled again.
      */
     virtual void set_unused(member_id, bool) {}
+
+    /// Starts the heartbeats of shared connections, after open(). Null for other connections.
+    virtual std::shared_ptr<process_heartbeats const>
+    share_heartbeats(std::chrono::nanoseconds /*election_timeout*/)
+    {
+        return nullptr;
+    }
+    /// Each later response to such a heartbeat carries this point, or implies that it is unchanged.
+    virtual void set_idle(idle_point) {}
 
     /// Adds a peer or changes its addresses. If `alternative` is not empty, attempts alternate.
     virtual void put_peer(member_address const&, std::string const& alternative = {}) = 0;
