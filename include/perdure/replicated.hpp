@@ -21,6 +21,7 @@
 #include <perdure/replicated/coordination/coordination.hpp>
 #include <perdure/replicated/coordination/coordination_lease.hpp>
 #include <perdure/replicated/coordination/coordination_state.hpp>
+#include <perdure/replicated/group/memory_budget.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/group/replicated.hpp>
 #include <perdure/replicated/group/report.hpp>

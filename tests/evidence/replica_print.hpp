@@ -187,7 +187,8 @@ template struct fields<dc, &dc::timeout_, &dc::listens_until_, &dc::founds_from_
 template struct fields<read_queue, &read_queue::rounds_, &read_queue::last_ticket_,
                        &read_queue::requested_, &read_queue::confirmed_, &read_queue::as_of_>;
 using lr = detail::log_retention;
-template struct fields<lr, &lr::previous_snapshot_, &lr::waits_for_member_, &lr::is_unfinished_>;
+template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::waits_for_member_,
+                       &lr::is_unfinished_>;
 using cu = detail::catch_up;
 template struct fields<cu, &cu::applied_at_tick_, &cu::unknown_peer_>;
 using cf = detail::command_forwarder;

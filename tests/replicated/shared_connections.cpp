@@ -45,14 +45,17 @@ using shard = basic_replicated<numbers, long, simulation::world>;
 /// Three machines, each with a member of all groups.
 class sharded {
 public:
-    explicit sharded(std::uint64_t seed) : machines(seed)
+    /// @param budget  the bytes of each process's memory_budget; 0: none
+    explicit sharded(std::uint64_t seed, std::size_t budget = 0) : machines(seed)
     {
         for (member_id id = 1; id <= 3; ++id)
             listed_.push_back({id, machines.address(name(id)).to_string() + ":7000"});
         for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id](simulation::world const& w) {
+            machines.add(name(id), [this, id, budget](simulation::world const& w) {
                 auto p = std::make_shared<process>(process{w});
                 processes_[id] = p;
+                if (budget != 0)
+                    p->memory = std::make_shared<memory_budget>(budget);
                 for (std::size_t s = 0; s != shards; ++s)
                     open(id, s);
                 return p;
@@ -74,14 +77,18 @@ public:
                              .group = "shard " + std::to_string(s),
                              .patience = 5s,
                              .connections = processes_.at(id).lock()->port};
-        o.storage.snapshot_every_bytes = 2000;
-        o.consensus.bytes_kept = 500;
+        o.memory = processes_.at(id).lock()->memory;
+        if (!o.memory) {
+            o.storage.snapshot_every_bytes = 2000;
+            o.consensus.bytes_kept = 500;
+        }
         o.network.on_event = [this, id](peer_link_event const& e) {
             if (e.kind == peer_link_event_kind::connected)
                 connections.emplace(id, e.peer, machines.now());
         };
         return o;
     }
+    std::size_t memory(member_id id) { return processes_.at(id).lock()->memory->used(); }
     simulation::world world_of(member_id id) { return processes_.at(id).lock()->world; }
 
     void open(member_id id, std::size_t s)
@@ -132,6 +139,7 @@ private:
     struct process {
         simulation::world world;
         std::shared_ptr<shared_connections> port = std::make_shared<shared_connections>();
+        std::shared_ptr<memory_budget> memory{};
         std::array<std::shared_ptr<shard>, shards> groups{};
     };
     std::vector<member_address> listed_;
@@ -374,4 +382,53 @@ TEST_CASE("shared connections: the timeout grows with a standing delay", "[repli
     CHECK(h.tick(now + 200ms, 0s) == std::vector<member_id>{2});
     CHECK(h.tick(now + 300ms, 0s).empty());
     CHECK(!h.is_responsive(2));
+}
+
+TEST_CASE("memory budget: the logs of idle groups make room for an active one", "[replicated][sim]")
+{
+    constexpr std::size_t budget = 8000;
+    sharded c(1, budget);
+    std::size_t peak = 0;
+    for (std::size_t s = 0; s != shards; ++s) {
+        for (std::size_t count = 1; count != 150; ++count) {
+            REQUIRE(c.add(1, s) == count);
+            c.machines.run_for(5ms);
+            peak = std::max({peak, c.memory(1), c.memory(2), c.memory(3)});
+        }
+        c.machines.run_for(1s);
+    }
+    CHECK(peak > budget * 3 / 4);
+    CHECK(peak <= budget);
+
+    c.machines.crash("b"); // Its snapshots have the entries that it has dropped.
+    c.machines.restart("b");
+    c.machines.run_for(2s);
+    for (std::size_t s = 0; s != shards; ++s) {
+        CHECK(c.add(2, s) == 150);
+        c.close(2, s);
+    }
+    CHECK(c.memory(2) == 0);
+    CHECK(c.complaints.empty());
+}
+
+TEST_CASE("memory budget: a group that cannot commit does not block the others",
+          "[replicated][sim]")
+{
+    CHECK_THROWS_WITH(memory_budget(4095), Catch::Contains("at least 4096"));
+    constexpr std::size_t budget = 8000;
+    sharded c(1, budget);
+    c.close(2, 0);
+    c.close(3, 0);
+    c.machines.run_for(1s);
+    auto const before = c.memory(1);
+    std::map<error_code, int> outcomes;
+    for (int i = 0; i != 1000; ++i)
+        c.at(1, 0)->async_execute(0, [&](error_code ec, std::size_t) { ++outcomes[ec]; });
+    c.machines.run_for(1s);
+    CHECK(c.memory(1) - before > budget / 5);
+    CHECK(c.memory(1) - before <= budget / 4);
+    CHECK(c.add(1, 1) == 1);
+    c.machines.run_for(10s);
+    CHECK(outcomes[errc::overloaded] > 500);
+    CHECK(outcomes[errc::overloaded] + outcomes[errc::unavailable] == 1000);
 }

@@ -63,6 +63,8 @@ inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
     r.draw("stops_when_different", o.stops_when_different, {true}, 2);
     if (!o.group.empty() && r.has("connections", 3))
         o.connections = std::make_shared<perdure::shared_connections>();
+    if (r.has("memory", 0.5))
+        o.memory = std::make_shared<perdure::memory_budget>(4096);
     draw(r, c, o.consensus);
     if (auto const n = o.members.size(); n > 2 && r.has("consensus.sizes", 0.3))
         o.consensus.sizes = {.promises = n - n / 2 + 1, .acceptances = n / 2};

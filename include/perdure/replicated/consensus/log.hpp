@@ -93,6 +93,11 @@ public:
     /// Whether the log has no holes, which are entries that the disk lost.
     bool whole() const { return last_lost_ == 0; }
 
+    /// The bytes that the entries take in memory; see replica_options::bytes_kept.
+    std::size_t memory() const
+    {
+        return static_cast<std::size_t>(detail::memory_of_entries(entries_.size(), bytes_));
+    }
     /// Whether there are changes to write.
     bool changed() const { return changed_; }
 
@@ -222,8 +227,7 @@ public:
     void release(std::size_t bytes, log_index last = ~log_index(0))
     {
         static_assert(sizeof(log_entry) + detail::entry_overhead <= detail::memory_per_entry);
-        while (base_ < (std::min)(snapshot_, last) &&
-               detail::memory_of_entries(entries_.size(), bytes_) > bytes)
+        while (base_ < (std::min)(snapshot_, last) && memory() > bytes)
             drop_oldest();
     }
 

@@ -8,6 +8,7 @@
 #include <perdure/durable/options.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/replica_options.hpp>
+#include <perdure/replicated/group/memory_budget.hpp>
 #include <perdure/replicated/group/shared_log.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
 #include <perdure/replicated/link/shared_connections.hpp>
@@ -80,6 +81,9 @@ struct replicated_options {
     /// Groups that share this object write to one log, and share its syncs. Empty: this member has
     /// its own. A directory that has its own log keeps it in any case.
     std::shared_ptr<shared_log> log{};
+    /// Groups that share this object have one limit for their commands in memory. Empty: only the
+    /// limits of `consensus` and `storage` apply.
+    std::shared_ptr<memory_budget> memory{};
 };
 
 namespace detail {

@@ -19,12 +19,20 @@ namespace perdure::detail {
  * needs the entries after the one that it fetches. Without them it would fetch snapshots as long as
  * the load lasts, so they stay too, up to `bytes_waiting_max`.
  *
+ * Under a memory_budget, all entries go that no active member lacks.
+ *
  * One call frees a limited number of entries, so that it does not stall the event loop.
  */
 class log_retention {
 public:
     /// Call it before the log continues from a new snapshot.
     void before_snapshot(replicated_log const& log) { previous_snapshot_ = log.snapshot(); }
+    /// Drops the present entries as soon as a snapshot covers them, whatever `bytes_kept` says.
+    void reclaim(replicated_log const& log)
+    {
+        reclaims_until_ = log.length();
+        is_unfinished_ = true;
+    }
     /// Whether the last compact() kept entries for a member that catches up.
     bool waits_for_member() const { return waits_for_member_; }
 
@@ -42,6 +50,13 @@ public:
         auto const limit = log.base() + entries_per_call;
         log.release(me.options.bytes_kept, (std::min)(last, limit));
         log.release((std::max)(me.options.bytes_kept, me.options.bytes_waiting_max), limit);
+        if (log.base() < reclaims_until_) {
+            for (auto const& r : me.heartbeats.reports())
+                if (r.round != 0 && me.is_active(r, last_heartbeat))
+                    last = (std::min)(last, r.chosen);
+            log.release(0, (std::min)(last, limit));
+            waits_for_member_ = log.base() < log.snapshot();
+        }
         is_unfinished_ = log.base() == limit;
     }
 
@@ -49,6 +64,7 @@ private:
     static constexpr log_index entries_per_call = 16384;
 
     log_index previous_snapshot_ = 0;
+    log_index reclaims_until_ = 0;
     bool waits_for_member_ = false;
     bool is_unfinished_ = false;
 };

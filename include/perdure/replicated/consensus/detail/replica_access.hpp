@@ -69,6 +69,11 @@ struct replica_access {
         return false;
     }
 
+    /// See log_retention::reclaim.
+    static void reclaim_log(replica& r) { r.retention_.reclaim(r.log_); }
+    /// The size of this member's commands that are not applied yet.
+    static std::size_t waiting_bytes(replica const& r) { return r.commands_.bytes(); }
+
     // -- for a member whose process sends the heartbeats; see quiescence
 
     /// The options, with the present election timeout.

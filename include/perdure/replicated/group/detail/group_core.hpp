@@ -254,7 +254,24 @@ public:
     /// Until its first step the state lacks the log's entries, so a snapshot gains nothing.
     bool may_save() const noexcept { return takes_part() && has_stepped_; }
     /// See snapshot_points::begin_saving.
-    std::vector<std::byte> begin_saving() { return snapshots_.begin_saving(); }
+    std::vector<std::byte> begin_saving()
+    {
+        wants_snapshot_ = false;
+        return snapshots_.begin_saving();
+    }
+    /// The memory_budget asks for the log's memory.
+    void reclaim_log()
+    {
+        replica_access::reclaim_log(replica_);
+        wants_snapshot_ = replica_.point().index > replica_.log().snapshot();
+    }
+    /// Whether only a snapshot can free that memory, and none has begun since.
+    bool wants_snapshot() const noexcept { return wants_snapshot_ && takes_part(); }
+    /// The size of this member's commands that are not applied yet.
+    std::size_t waiting_bytes() const
+    {
+        return replica_access::waiting_bytes(replica_) + requests_.deferred_bytes();
+    }
     /// See snapshot_points::on_saved.
     void on_saved(std::span<log_index const> kept)
     {
@@ -439,8 +456,8 @@ private:
 
     bool has_own_work() const
     {
-        return !life_.is(phase::open) || !changes_.empty() || !settings_.is_ready() ||
-               (settings_.proposal() && replica_.lead().leading());
+        return !life_.is(phase::open) || !changes_.empty() || wants_snapshot_ ||
+               !settings_.is_ready() || (settings_.proposal() && replica_.lead().leading());
     }
 
     void stop_if_log_diverges()
@@ -530,6 +547,7 @@ private:
     life_cycle life_;
     bool has_stepped_ = false;
     bool is_quiescent_ = false;
+    bool wants_snapshot_ = false;
     bool is_congested_ = false; ///< It reads no messages until the disk answers.
     bool closes_soon_ = false;
     bool has_left_ = false; ///< The effect `closes` was given out.

@@ -126,9 +126,11 @@ public:
     }
     void propose(std::span<std::byte const> record, error_code& ec) override
     {
-        core_.propose(record, parts_.now(), ec);
-        if (!ec)
-            runner_->run_later();
+        if (runner_->memory().admits(record.size()))
+            core_.propose(record, parts_.now(), ec);
+        else
+            ec = errc::overloaded;
+        runner_->run_later(); // The step also corrects the budget, if the core has refused.
     }
     bool waits_for_others() const override { return true; }
     /// The command takes effect on the other members, so its outcome is unknown here.

@@ -15,6 +15,7 @@
 #include <perdure/replicated/group/detail/group_operations.hpp>
 #include <perdure/replicated/group/detail/member_links.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
+#include <perdure/replicated/group/detail/memory_share.hpp>
 #include <perdure/replicated/group/detail/snapshot_exchange.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/snapshot/detail/exchanged_snapshots.hpp>
@@ -63,6 +64,7 @@ public:
     }
 
     member_parts<World>& parts() noexcept { return parts_; }
+    memory_share& memory() noexcept { return memory_; }
     bool has_ended() const noexcept { return core_.life().is(life_cycle::phase::closed); }
     /// Inputs of one turn of the loop share a step.
     using base::run;
@@ -180,7 +182,10 @@ private:
             stop(*todo.failed);
         if (todo.closes)
             begin_closing();
+        memory_.update(core_.consensus().log().memory(), core_.waiting_bytes());
         deliver(todo);
+        if (core_.wants_snapshot())
+            parts_.owner->save(true);
         if (core_.takes_part())
             schedule_step(!todo.decided.empty());
         return was_running && !core_.takes_part(); // An effect has failed.
@@ -270,6 +275,7 @@ private:
     void end_services(error_code why)
     {
         this->cancel_alarm();
+        memory_.leave();
         parts_.forms->stop();
         if (exchange_)
             exchange_->stop_fetching();
@@ -418,6 +424,10 @@ private:
     group_core& core_ = parts_.core;
     peer_engine& peers_ = *parts_.peers;
     member_sender sender_{peers_};
+    memory_share memory_{parts_.options.memory, this->executor_, [this] {
+                             core_.reclaim_log();
+                             run_later();
+                         }};
     std::vector<bytes> records_; ///< Keeps its memory from one write to the next.
     group_operations<World> operations_{parts_, [this] { run_later(); }};
 

@@ -57,6 +57,7 @@ public:
         deferred_bytes_ += bytes;
     }
     std::size_t deferred() const noexcept { return deferred_.size(); }
+    std::size_t deferred_bytes() const noexcept { return deferred_bytes_; }
     /// Removes the oldest deferred command. @returns its deadline.
     time_point take_deferred()
     {
