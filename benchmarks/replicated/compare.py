@@ -48,8 +48,7 @@ MANY_GROUPS = {
     "floor": (1, [Contender("floor")]),
 }
 IDLE = {
-    "perdure, default election timeout": Contender("perdure"),
-    "perdure, election timeout 1 s": PERDURE,
+    "perdure, default options": Contender("perdure"),
     "dragonboat, election timeout 1 s": Contender("dragonboat", "WORKERS=1 QUIESCE=1 GOMAXPROCS=1"),
 }
 # Go collects garbage as by default here, which needs less memory.
@@ -157,12 +156,23 @@ class Comparison:
         for name, contender in IDLE.items():
             with started(contender, 1000, 256, self.directory) as members:
                 if wait_until(lambda: members.status().with_leader == members.groups, 30, 1):
-                    time.sleep(25 if "QUIESCE" in contender.settings else 3)  # dragonboat rests after 20 seconds.
+                    time.sleep(25 if "QUIESCE" in contender.settings else 10)  # dragonboat rests after 20 seconds.
                 before = members.processor_seconds()
-                time.sleep(3)
-                share = (members.processor_seconds() - before) / 3 / len(members.processes)
+                time.sleep(10)
+                share = (members.processor_seconds() - before) / 10 / len(members.processes)
                 print_row(name, str(members.status().with_leader), 100 * share, str(members.descriptors()), members.disk_mb(),
                           members.memory_mb("VmRSS"))
+
+    def failover(self) -> None:
+        print_header("the leader of 1 000 idle groups is killed", "seconds until all have committed, median of 5", "worst")
+        took = [retried(self.one_failover) for _ in range(5)]
+        print_row("perdure, default options", statistics.median(took), max(took))
+
+    def one_failover(self) -> float:
+        with started(Contender("perdure"), 1000, 256, self.directory) as members:
+            members.let_first_lead()
+            time.sleep(10)  # The groups fall silent, and their timeouts return to normal.
+            return members.fail_over()
 
     def memory(self) -> None:
         print_header("peak MB of a member, 1 024 in flight", *MEMORY)
@@ -172,7 +182,8 @@ class Comparison:
 
 
 def main() -> None:
-    tables = {"one": Comparison.one_group, "many": Comparison.many_groups, "idle": Comparison.idle, "memory": Comparison.memory}
+    tables = {"one": Comparison.one_group, "many": Comparison.many_groups, "idle": Comparison.idle, "failover": Comparison.failover,
+              "memory": Comparison.memory}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", choices=tables, help="print just this table")
     parser.add_argument("--turns", type=int, default=21, help="of the tables one and many (21)")

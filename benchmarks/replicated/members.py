@@ -93,6 +93,14 @@ class Members:
             raise Disturbed(f"a follower of {self.name} did not apply every command")
         return Run(1e6 * (self.processor_seconds() - before) / count, count / took, 1e6 * latency)
 
+    def fail_over(self) -> float:
+        """Kills the leader of all groups. Returns the seconds until each group has committed a command of another member."""
+        self.processes[0].kill()
+        began = time.monotonic()
+        if int(self.ask(f"run {self.groups} 100 {self.groups}", member=1)[0]) != self.groups:
+            raise Disturbed(f"a group of {self.name} did not commit")
+        return time.monotonic() - began
+
     def processor_seconds(self) -> float:
         """In user and kernel mode, of all threads. The clock's id is the one that clock_getcpuclockid computes on Linux."""
         return sum(time.clock_gettime(~process.pid << 3 | 2) for process in self.processes)
