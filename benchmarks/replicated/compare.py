@@ -32,18 +32,22 @@ def tuned_go(program: str, settings: str = "") -> list[Contender]:
 
 # All libraries have an election timeout of one second, so that a busy machine does not replace the leader.
 PERDURE = Contender("perdure", "ELECTION_MS=1000")
+ON_THE_LOOP = Contender("perdure", "ELECTION_MS=1000 FILE_THREADS=0")  # The event loop itself waits for the disk.
 ONE_GROUP = {
     "perdure": [PERDURE],
+    "perdure, sync on the loop": [ON_THE_LOOP],
     "dragonboat": tuned_go("dragonboat", "LOG=tan WORKERS=1"),
     "hashicorp/raft": tuned_go("hashicorp"),
     "floor": [Contender("floor")],
 }
+OURS = {"perdure": "perdure", "on the loop": "perdure, sync on the loop"}  # By their names in the ratios.
 PEERS = ("dragonboat", "hashicorp/raft")
 # Each row has a number of groups. hashicorp/raft has no support for many groups, and the floor is that of one.
 MANY_GROUPS = {
     "perdure, 1 group": (1, [PERDURE]),
     "perdure, 64 groups": (64, [PERDURE]),
     "perdure, 64 groups, 16 file threads": (64, [Contender("perdure", "ELECTION_MS=1000 FILE_THREADS=16")]),
+    "perdure, 64 groups, sync on the loop": (64, [ON_THE_LOOP]),
     "dragonboat, 64 groups": (64, tuned_go("dragonboat", "WORKERS=1")),
     "floor": (1, [Contender("floor")]),
 }
@@ -131,18 +135,20 @@ class Comparison:
             return members.memory_mb("VmHWM")
 
     def one_group(self) -> None:
-        print_header("one group: bytes", "in flight", "measure", *ONE_GROUP, "perdure / better peer (quartiles)", "perdure / floor")
+        print_header("one group: bytes", "in flight", "measure", *ONE_GROUP,
+                     *(f"{ours} / {other}" for ours in OURS for other in ("better peer (quartiles)", "floor")))
         entries = [(contender, 1) for settings in ONE_GROUP.values() for contender in settings]
         for command_bytes, in_flight in (256, [1, 64, 1024]), (65536, [64]):
             runs = retried(lambda: self.in_turns(entries, command_bytes, in_flight))
             for n in in_flight:
                 for m in MEASURES:
                     best = {name: m.best(runs[contender, 1, n] for contender in settings) for name, settings in ONE_GROUP.items()}
-                    ours, peer = best["perdure"], m.best(best[name] for name in PEERS)
-                    low, middle, high = statistics.quantiles((m.of(a) / m.of(b) for a, b in zip(ours, peer)), method="inclusive")
-                    to_floor = statistics.median(m.of(a) / m.of(b) for a, b in zip(ours, best["floor"]))
-                    print_row(str(command_bytes), str(n), m.name, *map(m.median, best.values()),
-                              f"{middle:.2f} ({low:.2f} to {high:.2f})", f"{to_floor:.2f}")
+                    peer, ratios = m.best(best[name] for name in PEERS), []
+                    for ours in (best[name] for name in OURS.values()):
+                        low, middle, high = statistics.quantiles((m.of(a) / m.of(b) for a, b in zip(ours, peer)), method="inclusive")
+                        to_floor = statistics.median(m.of(a) / m.of(b) for a, b in zip(ours, best["floor"]))
+                        ratios += [f"{middle:.2f} ({low:.2f} to {high:.2f})", f"{to_floor:.2f}"]
+                    print_row(str(command_bytes), str(n), m.name, *map(m.median, best.values()), *ratios)
 
     def many_groups(self) -> None:
         print_header("256 bytes, 64 in flight in all", *(m.name for m in MEASURES))

@@ -140,7 +140,7 @@ private:
 
 int main(int, char** argv)
 {
-    asio::io_context io;
+    asio::io_context io(1); // One thread runs it.
     auto const work = asio::make_work_guard(io);
     member self(io, benchmark::member_arguments(argv));
     std::jthread const orders([&] {

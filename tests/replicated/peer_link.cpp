@@ -1141,10 +1141,13 @@ TEST_CASE("peer_link: a lone message leaves at once, and those of a busy turn sh
         }
         return left;
     };
-    CHECK(send(1) == "y");
     CHECK(send(3) == "ynn");
     CHECK(send(3) == "nnn");
     CHECK(send(1) == "n");
+    CHECK(send(1) == "y");
+    REQUIRE(!one.try_send(2, "answer"));
+    for (peer_message m; !two->try_receive(m);)
+        io.run_one();
     CHECK(send(2) == "yn");
     two.reset(); // It writes what waits for the end of the turn.
     while (one.status()[0].connected)

@@ -134,6 +134,35 @@ TEST_CASE("wal: a thread appends and waits, without the loop", "[wal][asio]")
     CHECK(read_all(f.log) == expected);
 }
 
+TEST_CASE("wal: a log whose World has no other thread writes and syncs in one turn", "[wal][asio]")
+{
+    temporary_directory const directory;
+    asio::io_context io;
+    wal_options o{.directory = directory / "log", .segment_bytes = 8192, .waiting_bytes_max = 4096};
+    o.idle_seal_after = {};
+    auto const faults = std::make_shared<call_faults>();
+    test_wal log(basic_system_world<faulty_calls>(io, io.get_executor(), faulty_calls({faults})), o);
+    log.open();
+    io.run();
+    io.restart();
+    told t;
+    auto const append = [&](std::string const& text) {
+        log.async_append(as_bytes(text), [&t, text](error_code ec, position p) {
+            CHECK(!ec);
+            t.add(p, text);
+        });
+    };
+    append("first");
+    CHECK(log.durable_position() == 0);
+    io.run_one();
+    CHECK(log.durable_position() == 1);
+    for (int i = 0; i != 100; ++i) // Most wait for room, and they fill several segments.
+        append(std::to_string(i) + std::string(300, '.'));
+    io.run();
+    CHECK(log.durable_position() == 101);
+    t.check(log);
+}
+
 TEST_CASE("wal: the device begins with a large group before all of it is written", "[wal][asio]")
 {
     std::string const text(30'000, 't');

@@ -93,6 +93,8 @@ struct world_inside {
     virtual void run_file_job(world_operation&, world_completion) const = 0;
     virtual std::unique_ptr<timer_inside> make_timer() const = 0;
     virtual bool lets_threads_wait() const = 0;
+    /// Whether file jobs block the World's own executor, so that a driver may as well call them.
+    virtual bool blocks_loop() const { return false; }
     /// The same World with independent file jobs; null if the World does not support that.
     virtual std::shared_ptr<world_inside const> apart() const = 0;
 };
@@ -297,6 +299,8 @@ public:
     };
 
 private:
+    friend bool runs_files_on_loop(any_world const& w) { return w.inside_->blocks_loop(); }
+
     void start(detail::world_operation* o, executor_type const& e, asio::cancellation_slot s) const
     {
         inside_->run_file_job(*o, {o, e, s});

@@ -73,6 +73,9 @@ public:
     /** File jobs run on `blocking`, one at a time.
      *
      *  If `blocking` drops its work, jobs that have not started complete with operation_aborted.
+     *
+     *  `blocking` may be `executor` itself. The loop then waits for the disk, and in return a write
+     *  wakes no other thread.
      */
     basic_system_world(executor_type executor, executor_type blocking, Calls calls = Calls())
         : executor_(std::move(executor)),
@@ -145,6 +148,11 @@ public:
     }
 
 private:
+    friend bool runs_files_on_loop(basic_system_world const& w) noexcept
+    {
+        return w.lane_->runs_on(w.executor_);
+    }
+
     detail::flusher& service() const
     {
         if (!executor_)

@@ -47,7 +47,11 @@ class log_pump {
     using outcome = log_core::outcome;
 
 public:
-    explicit log_pump(Log& log) : log_(log), pause_(log.world()) {}
+    explicit log_pump(Log& log) : log_(log), pause_(log.world())
+    {
+        if (runs_files_on_loop(log.world()))
+            files_on_loop_.emplace(log.world().blocking_files());
+    }
 
     void listen(std::weak_ptr<log_listener> l) { listener_ = std::move(l); }
 
@@ -123,7 +127,7 @@ private:
     {
         if (!log_.collector.begin_pump())
             return; // Whoever writes comes back here.
-        if (write_group())
+        if (files_on_loop_ ? write_group_here() : write_group())
             return;
         {
             std::lock_guard lock(log_.mutex);
@@ -154,6 +158,19 @@ private:
             return false;
         submit(std::move(*next));
         admit();
+        return true;
+    }
+
+    // The same if a file job would block the loop anyway. This saves two turns.
+    bool write_group_here()
+    {
+        auto next = take_group();
+        if (!next)
+            return false;
+        admit();
+        error_code ec;
+        auto r = (*next)(*files_on_loop_, ec);
+        end_job(ec, std::move(r));
         return true;
     }
 
@@ -200,18 +217,23 @@ private:
     {
         log_.world().file_job(
             std::move(j), [this, alive = log_.shared_from_this()](error_code ec, write_result r) {
-                if (auto again = written(ec, std::move(r)))
-                    return submit(std::move(*again));
-                if (full_)
-                    return wait_for_space();
-                auto const news = std::exchange(news_, {});
-                bool const writes = log_.collector.has_much() && write_group();
-                // What is appended in answer to it shares the next sync.
-                if (auto const to = news.count != 0 || news.ec ? listener_.lock() : nullptr)
-                    to->written(news.ec, news.first, news.count);
-                if (!writes)
-                    give_back(has_other_work());
+                end_job(ec, std::move(r));
             });
+    }
+
+    void end_job(error_code const& ec, write_result r)
+    {
+        if (auto again = written(ec, std::move(r)))
+            return submit(std::move(*again));
+        if (full_)
+            return wait_for_space();
+        auto const news = std::exchange(news_, {});
+        bool const writes = log_.collector.has_much() && write_group();
+        // What is appended in answer to it shares the next sync.
+        if (auto const to = news.count != 0 || news.ec ? listener_.lock() : nullptr)
+            to->written(news.ec, news.first, news.count);
+        if (!writes)
+            give_back(has_other_work());
     }
 
     // Returns what is to be written next of the same group. Else whoever waits for it is told.
@@ -390,6 +412,7 @@ private:
 
     Log& log_;
     any_world::timer pause_;
+    std::optional<any_files> files_on_loop_; // Empty if file jobs run elsewhere.
     std::weak_ptr<log_listener> listener_;
     group_news news_; // By the baton's holder.
     bool may_count_ = false; // The same; see write_result.

@@ -75,6 +75,8 @@ public:
     explicit lane(asio::any_io_executor blocking) : blocking_(std::move(blocking)) {}
     ~lane() { stop(); }
 
+    bool runs_on(asio::any_io_executor const& e) const noexcept { return blocking_ == e; }
+
     /// A number by which a job can be cancelled. Taken first, because a submitted job may complete
     /// at once.
     std::uint64_t next_number() noexcept { return ++last_number_; }

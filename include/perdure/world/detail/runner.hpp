@@ -10,7 +10,6 @@
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
-#include <exception>
 #include <optional>
 #include <utility>
 
@@ -36,13 +35,11 @@ protected:
         if (running_)
             return;
         auto const self = this->shared_from_this();
-        turn const this_turn(*this);
-        while (!self->has_ended()) {
+        turn this_turn(*this);
+        while (!self->has_ended() && (wants_step_ || !calls_.empty())) {
             if (std::exchange(wants_step_, false)) {
                 if (self->step())
                     wants_step_ = true;
-            } else if (calls_.empty()) {
-                return;
             } else {
                 auto f = std::move(calls_.front());
                 calls_.pop_front();
@@ -50,6 +47,7 @@ protected:
             }
         }
         calls_.clear();
+        this_turn.finish();
     }
 
     /// Like run(), but in a later turn of the loop. Initiating functions must use this one, if their
@@ -100,13 +98,14 @@ private:
         ~turn()
         {
             runner_.running_ = false;
-            if (exceptions_ != std::uncaught_exceptions())
+            if (!is_finished_)
                 runner_.run_later();
         }
+        void finish() noexcept { is_finished_ = true; }
 
     private:
         runner& runner_;
-        int exceptions_ = std::uncaught_exceptions();
+        bool is_finished_ = false;
     };
 
     fifo<plain_function> calls_;

@@ -111,6 +111,13 @@ struct world_adapter final : world_inside {
             return nullptr;
     }
     bool lets_threads_wait() const override { return blocks_threads<World>; }
+    bool blocks_loop() const override
+    {
+        if constexpr (requires { runs_files_on_loop(world); })
+            return runs_files_on_loop(world);
+        else
+            return false;
+    }
     std::shared_ptr<world_inside const> apart() const override
     {
         if constexpr (Files && blocks_threads<World> &&

@@ -79,8 +79,9 @@ struct peer_connection {
     unsigned unused_tick = 0;            ///< When peer_engine::set_unused marked it; 0: it is used.
     bool reading = false;
     bool writing = false;
-    unsigned sent_in_turn = 0; ///< The messages that were queued in this turn of the loop.
-    bool is_busy = false;      ///< The last turn with messages had several.
+    bool holds_messages = false; ///< New messages wait for the end of the loop's turn.
+    unsigned held = 0;           ///< The number of those that wait.
+    bool is_busy = false;        ///< Several had to wait the last time.
 
     std::vector<std::byte> buffer{};
     std::size_t begin = 0; ///< The first unprocessed byte in `buffer`.

@@ -166,7 +166,7 @@ public:
         acceptor_.close(ignored);
         tick_timer_.cancel();
         for (auto const& c : connections()) {
-            if (c->sent_in_turn != 0)
+            if (c->held != 0)
                 write_at_once(*c);
             close_socket(*c);
         }
@@ -544,6 +544,7 @@ private:
                 if (ec)
                     return self->drop(c, ec);
                 c->end += n;
+                c->holds_messages = c->is_busy || c->held != 0;
                 if (c->stage == stage::open)
                     c->active_tick = self->tick_;
                 self->process_input(c);
@@ -606,14 +607,14 @@ private:
         }
     }
 
-    /// The messages of one turn of the loop share a write. On a connection that usually gets only
-    /// one, the first does not wait for others.
+    /// The messages of one turn of the loop share a write. On a quiet connection the first one does
+    /// not wait for others, so a lone request or reply costs no further turn.
     void write_soon(connection_ptr const& c)
     {
-        if (c->sent_in_turn++ != 0 || !c->stream.is_open()) // It closes when the loop shuts down.
+        if (!std::exchange(c->holds_messages, true))
+            return flush(c);
+        if (c->held++ != 0 || !c->stream.is_open()) // It closes when the loop shuts down.
             return;
-        if (!c->is_busy)
-            flush(c);
         in_turn_.push_back(c);
         if (in_turn_.size() == 1)
             run_on(executor_, [self = this->shared_from_this()] { self->end_turn(); });
@@ -624,7 +625,7 @@ private:
         auto turn = std::move(in_turn_); // The listener may begin the next one.
         in_turn_ = std::move(spare_turn_);
         for (auto const& c : turn) {
-            c->is_busy = std::exchange(c->sent_in_turn, 0) > 1;
+            c->holds_messages = c->is_busy = std::exchange(c->held, 0) > 1;
             flush(c);
         }
         for (auto const& c : turn)
@@ -634,8 +635,8 @@ private:
         spare_turn_ = std::move(turn);
     }
 
-    /// As write(), but saves the asynchronous operation if the socket takes everything. The caller
-    /// must then notify the listener.
+    /// As write(), but saves the asynchronous operation if the socket takes everything. It then does
+    /// not notify the listener.
     void flush(connection_ptr const& c)
     {
         if (auto const ec = write_at_once(*c)) {
@@ -892,7 +893,7 @@ private:
 
     std::map<member_id, peer> peers_;
     std::vector<connection_ptr> incoming_;   ///< Incoming connections that are not established yet.
-    std::vector<connection_ptr> in_turn_;    ///< Those that have got messages since end_turn().
+    std::vector<connection_ptr> in_turn_;    ///< Those that hold messages until end_turn().
     std::vector<connection_ptr> spare_turn_; ///< Empty; it keeps memory for the next turn.
 };
 
