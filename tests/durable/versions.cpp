@@ -247,7 +247,11 @@ TEST_CASE("durable: the record of a command is as its page says, and other bytes
         auto other = plain;
         other[at] = std::byte(at == 2 ? 0 : 9);
         CHECK(!perdure::decode_durable_record(other));
+        CHECK(!perdure::detail::record_decoder()(other));
     }
+    perdure::detail::record_decoder decode; // One record must leave nothing in the next.
+    for (auto const& record : {plain, bounded, plain})
+        CHECK(perdure::encode_durable_record(*decode(record)) == record);
 }
 
 namespace {

@@ -86,6 +86,7 @@ private:
     void add(replica_options const&) {}
     void add(quorum_system const&) {}
     void add(replica_effects const&) {}
+    void add(detail::byte_arena const&) {}
 
     // A structured binding names all members of a struct, or does not compile.
     template <class T>
@@ -158,10 +159,11 @@ using held = after_write<outgoing_message>;
 template struct fields<held, &held::message_, &held::change_>;
 using rl = replicated_log;
 template struct fields<rl, &rl::disk_, &rl::boot_, &rl::promised_, &rl::accepted_, &rl::chosen_,
-                       &rl::base_, &rl::base_ballot_, &rl::entries_, &rl::bytes_, &rl::last_lost_,
-                       &rl::snapshot_, &rl::snapshot_ballot_, &rl::first_unwritten_, &rl::changed_,
-                       &rl::begins_anew_, &rl::rewrites_at_once_, &rl::rewritten_,
-                       &rl::rewrite_until_, &rl::part_is_due_, &rl::trim_is_due_, &rl::has_gap_>;
+                       &rl::base_, &rl::base_ballot_, &rl::memory_, &rl::entries_, &rl::bytes_,
+                       &rl::last_lost_, &rl::snapshot_, &rl::snapshot_ballot_,
+                       &rl::first_unwritten_, &rl::changed_, &rl::begins_anew_,
+                       &rl::rewrites_at_once_, &rl::rewritten_, &rl::rewrite_until_,
+                       &rl::part_is_due_, &rl::trim_is_due_, &rl::has_gap_>;
 template struct fields<outbox, &outbox::self_, &outbox::group_, &outbox::change_,
                        &outbox::silent_until_, &outbox::last_rewrite_, &outbox::written_,
                        &outbox::in_flight_, &outbox::stored_, &outbox::held_, &outbox::next_>;
@@ -201,7 +203,7 @@ template struct fields<
     &r::recent_commit_indexes_, &r::heartbeats_, &r::last_heartbeat_, &r::next_tick_, &r::ticks_,
     &r::election_, &r::no_campaign_before_, &r::role_, &r::commit_delay_, &r::transfer_deadline_,
     &r::transferred_by_, &r::follower_, &r::catch_up_, &r::discovery_, &r::first_settings_,
-    &r::commands_, &r::forwarder_, &r::reads_>;
+    &r::command_memory_, &r::commands_, &r::forwarder_, &r::reads_>;
 
 } // namespace test::print
 

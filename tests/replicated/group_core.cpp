@@ -5,6 +5,7 @@
 
 #include "support/catch.hpp"
 #include <perdure/replicated/group/detail/group_core.hpp>
+#include <perdure/replicated/group/detail/member_links.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -297,6 +298,41 @@ TEST_CASE("group core: requests end at their deadlines", "[replicated][core]")
     CHECK(caller.commands == outcomes{errc::timed_out, errc::unavailable});
     CHECK(caller.overdue_reads == overdue);
     CHECK(caller.changes.at(change) == errc::timed_out);
+}
+
+TEST_CASE("member sender: members that share an encoding get their own messages, in order",
+          "[replicated][core]")
+{
+    using bytes = std::vector<std::byte>;
+    struct peers {
+        std::map<member_id, std::vector<bytes>> got;
+        std::vector<member_id> order;
+
+        static detail::channel_progress progress(member_id, std::uint8_t) { return {}; }
+        error_code send(member_id to, std::uint8_t, std::span<std::byte const> message)
+        {
+            got[to].emplace_back(message.begin() + 1, message.end());
+            order.push_back(to);
+            return {};
+        }
+    } network;
+    auto const accept = [](log_index first, std::size_t count, log_index chosen = 0) {
+        message m{.kind = message_kind::accept, .chosen = chosen, .first = first};
+        for (auto i = first; i != first + count; ++i)
+            m.entries.push_back({.bytes = shared_bytes(bytes(100 * i, static_cast<std::byte>(i)))});
+        return m;
+    };
+    std::vector<outgoing_message> const all{
+        {2, accept(3, 2)}, {2, accept(5, 2)},    {3, accept(1, 2)}, {3, accept(3, 2)},
+        {4, accept(3, 1)}, {5, accept(3, 2, 1)}, {6, accept(3, 2)}, {6, accept(5, 2)}};
+    detail::member_sender<peers> sender(network);
+    sender.send(all);
+
+    std::map<member_id, std::vector<bytes>> expected;
+    for (auto const& [to, m] : all)
+        encode_message(m, expected[to].emplace_back());
+    CHECK(network.got == expected);
+    CHECK(network.order == std::vector<member_id>{2, 6, 2, 6, 3, 3, 4, 5});
 }
 
 TEST_CASE("group core: records that pile up stop the reading of messages", "[replicated][core]")

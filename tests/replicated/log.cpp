@@ -4,15 +4,20 @@
 #include "support/catch.hpp"
 #include "support/seeds.hpp"
 #include <perdure/replicated/configuration.hpp>
+#include <perdure/replicated/consensus/detail/byte_arena.hpp>
+#include <perdure/replicated/consensus/detail/planned_records.hpp>
 #include <perdure/replicated/log.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/message_codec.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <random>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 using namespace perdure;
@@ -414,4 +419,101 @@ TEST_CASE("replicated: bytes of records, messages and points are read back, and 
     nobody.members.erase(nobody.members.begin());
     decode_configuration(encode(nobody), ec);
     CHECK(ec == errc::malformed);
+}
+
+TEST_CASE("the log keeps no message alive, and needs none", "[replicated][core]")
+{
+    std::vector<std::byte> received;
+    encode_message({.kind = message_kind::accept,
+                    .from = 1,
+                    .disk = 7,
+                    .entries = {entry(1, "one"), entry(1, ""), entry(1, "three")}},
+                   received);
+    error_code ec;
+    auto const m = detail::decode_received(received, ec);
+    REQUIRE(!ec);
+    replicated_log log;
+    REQUIRE(log.extend(1, m.entries));
+    std::ranges::fill(received, std::byte{});
+    CHECK(as_text(log[1].bytes.view()) == "one");
+    CHECK(log[2].bytes.size() == 0);
+    CHECK(as_text(log[3].bytes.view()) == "three");
+
+    // A replica keeps the entries of other kinds as they are.
+    received.clear();
+    encode_message({.kind = message_kind::submit, .from = 1, .disk = 7, .entries = {entry(0)}},
+                   received);
+    auto const submitted = detail::decode_received(received, ec);
+    REQUIRE(!ec);
+    std::ranges::fill(received, std::byte{});
+    CHECK(as_text(submitted.entries.at(0).bytes.view()) == "x");
+}
+
+TEST_CASE("planned records have the bytes of those that are encoded at once", "[replicated][core]")
+{
+    replicated_log log;
+    log.begin(9);
+    for (std::size_t step = 0; step != 40; ++step) {
+        for (std::size_t i = 0; i != step % 7; ++i)
+            log.append(entry(1, std::string(step * i, 'c')));
+        if (step % 10 == 9)
+            log.go_on_from(log.length() - 12, {1, 1});
+        else if (log.rewrites())
+            log.rewrite_more();
+        auto same = log;
+        records expected, made;
+        detail::planned_records planned;
+        CHECK(planned.take(log, 200, 100) == same.take_records(200, expected, 100));
+        for (std::size_t i = 0; i != planned.size(); ++i)
+            planned.encode(i, made.emplace_back(planned.bytes_of(i)).data());
+        CHECK(made == expected);
+    }
+}
+
+TEST_CASE("an arena takes little more memory than its copies, and gives it back",
+          "[replicated][core]")
+{
+    auto const [size_min, size_max] = GENERATE(table<std::size_t, std::size_t>(
+        {{100, 100}, {0, 2'000}, {3'000, 40'000}, {65'548, 65'548}, {100'000, 300'000}}));
+    CAPTURE(size_min, size_max);
+    std::mt19937 random(1);
+    detail::byte_arena arena;
+    std::deque<std::pair<shared_bytes, char>> live;
+    std::size_t bytes = 0;
+    std::size_t const most = 100 * size_max + 100'000;
+    auto const drop_down_to = [&](std::size_t left) {
+        bool intact = true;
+        for (; bytes > left; live.pop_front()) {
+            auto const& [copy, letter] = live.front();
+            intact = intact && as_text(copy.view()) == std::string(copy.size(), letter);
+            bytes -= copy.size();
+        }
+        CHECK(intact);
+    };
+    for (int round = 0; round != 4; ++round) { // Each ends as with a snapshot.
+        std::size_t peak = 0;
+        while (bytes < most) {
+            auto const letter = static_cast<char>(random());
+            std::string const text(size_min + random() % (size_max - size_min + 1), letter);
+            live.emplace_back(arena.copy(as_bytes(text)), letter);
+            bytes += text.size();
+            peak = std::max(peak, arena.memory());
+        }
+        CHECK(peak <= most / 10 * 14);
+        drop_down_to(most / 5);
+        arena.shrink();
+        CHECK(arena.memory() >= most); // It is busy, so it keeps its blocks.
+    }
+
+    auto other = arena; // It must not write into the blocks of the first.
+    auto const first = arena.copy(as_bytes("first"));
+    CHECK(as_text(other.copy(as_bytes("other")).view()) == "other");
+    CHECK(as_text(first.view()) == "first");
+
+    drop_down_to(0);
+    for (int i = 0; i != 1000; ++i)
+        arena.shrink();
+    CHECK(arena.memory() <= most / 5); // The block of `first`.
+    arena = {};
+    CHECK(as_text(first.view()) == "first");
 }

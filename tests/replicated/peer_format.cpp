@@ -391,3 +391,29 @@ TEST_CASE("peer format: memory grows with the bytes that arrive", "[replicated][
     in.release();
     CHECK(in.held() == 0);
 }
+
+TEST_CASE("peer format: a long message reuses the memory of the last, until a heartbeat",
+          "[replicated][core]")
+{
+    peer_inbox in(1 << 20);
+    std::span<std::byte const> message;
+    error_code ec;
+    auto const take = [&](format::kind k, bytes const& payload) {
+        return in.take({static_cast<std::uint8_t>(k), 0, payload}, message, ec);
+    };
+    auto const held_after_first_frame = [&] {
+        bytes first(4 + 10);
+        store_little(first.data(), std::uint32_t{50'010});
+        take(format::kind::first, first);
+        auto const held = in.held();
+        REQUIRE(take(format::kind::more, pattern(50'000, 1)));
+        CHECK(std::ranges::equal(message.subspan(10), pattern(50'000, 1)));
+        in.release();
+        CHECK(in.held() == 0);
+        return held;
+    };
+    CHECK(held_after_first_frame() <= 40);
+    CHECK(held_after_first_frame() == 50'010);
+    take(format::kind::heartbeat, {});
+    CHECK(held_after_first_frame() <= 40);
+}

@@ -86,9 +86,10 @@ struct archive_command_codec {
     {
         try {
             if constexpr (detail::byte_command<Command>) {
-                if (written != version())
-                    return std::nullopt;
-                return detail::read_byte_command<Command>(bytes);
+                std::optional<Command> read;
+                if (written == version())
+                    detail::read_byte_command(bytes, read);
+                return read;
             } else {
                 auto read = [bytes](auto& value) {
                     memory_source source(bytes);

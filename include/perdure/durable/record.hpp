@@ -104,6 +104,12 @@ inline void assign_record_header(std::vector<std::byte>& bytes, durable_record c
     bytes.resize(w.size());
 }
 
+/// Whether a well-formed record has an idempotency key.
+inline bool has_idempotency_key(std::span<std::byte const> record) noexcept
+{
+    return !record.empty() && (record[0] == std::byte{13} || record[0] == std::byte{14});
+}
+
 } // namespace detail
 
 /// The record's bytes.
@@ -170,6 +176,32 @@ inline std::optional<durable_record> decode_durable_record(std::span<std::byte c
     result.command = r.bytes(r.remaining());
     return result;
 }
+
+namespace detail {
+
+/// As decode_durable_record(). It sets only the fields that change from one usual command to the
+/// next, because making and copying a whole record would take longer than applying many commands.
+class record_decoder {
+public:
+    /// Null if the bytes are no record. Valid until the next call.
+    durable_record const* operator()(std::span<std::byte const> bytes)
+    {
+        auto const head = bytes.size() < 4 ? 0 : load_little<std::uint32_t>(bytes.data());
+        if ((head & 0xffff) != 1 || head >> 16 == 0) {
+            other_ = decode_durable_record(bytes);
+            return other_ ? &*other_ : nullptr;
+        }
+        usual_.version = static_cast<std::uint16_t>(head >> 16);
+        usual_.command = bytes.subspan(4);
+        return &usual_;
+    }
+
+private:
+    durable_record usual_;
+    std::optional<durable_record> other_;
+};
+
+} // namespace detail
 
 } // namespace perdure
 

@@ -14,6 +14,10 @@
 
 namespace perdure {
 
+namespace detail {
+class log_collector;
+} // namespace detail
+
 /** Encodes records into one group of a log, up to its seal.
  *
  *  begin(); then add_link(), add_gap() and add_record() in any number; then finish(). The records
@@ -175,6 +179,18 @@ public:
     bool empty() const noexcept { return size_ == 0; }
 
 private:
+    friend detail::log_collector;
+
+    // As add_record(), for a record that `encode(std::byte*)` writes in its place.
+    void emplace_record(std::size_t size, auto const& encode)
+    {
+        auto* const payload = begin_frame(size);
+        encode(payload);
+        end_frame(wal_format::frame_type::record, next_++, payload, size,
+                  wal_format::payload_checksum(checksum_, {payload, size}));
+        ++records_;
+    }
+
     void add(wal_format::frame_type type, position at, std::span<std::byte const> payload)
     {
         add(type, at, payload, wal_format::payload_checksum(checksum_, payload));
@@ -183,23 +199,41 @@ private:
     void add(wal_format::frame_type type, position at, std::span<std::byte const> payload,
              std::uint32_t checksum)
     {
+        auto* const to = begin_frame(payload.size());
+        end_frame(type, at, to, payload.size(), checksum);
+        if (!payload.empty())
+            std::memcpy(to, payload.data(), payload.size());
+    }
+
+    // Returns the place of the payload.
+    std::byte* begin_frame(std::size_t size)
+    {
         BOOST_ASSERT(!sealed_);
+        auto const frame_size = wal_format::frame_bytes + wal_format::padded(size);
+        auto* const to = grow(frame_size);
+        // The padding first: header and payload overwrite what is not padding.
+        store_little(to + frame_size - 8, std::uint64_t{0});
+        return to + wal_format::frame_bytes;
+    }
+
+    void end_frame(wal_format::frame_type type, position at, std::byte* payload, std::size_t size,
+                   std::uint32_t checksum)
+    {
         wal_format::frame_header const h{
-            static_cast<std::uint32_t>(payload.size()), type, at, epoch_, checksum, count_++};
-        auto* const to = grow(h.frame_size());
-        encode(h, to);
-        headers_crc_ = wal_format::chain_header(headers_crc_, to);
-        if (payload.empty())
-            return;
-        // The padding first: the payload overwrites what is not padding.
-        store_little(to + h.frame_size() - 8, std::uint64_t{0});
-        std::memcpy(to + wal_format::frame_bytes, payload.data(), payload.size());
+            static_cast<std::uint32_t>(size), type, at, epoch_, checksum, count_++};
+        encode(h, payload - wal_format::frame_bytes);
+        headers_crc_ = wal_format::chain_header(headers_crc_, payload - wal_format::frame_bytes);
+    }
+
+    void make_room(std::size_t n)
+    {
+        if (capacity_ - size_ < n)
+            enlarge((std::max)(2 * capacity_, padded_capacity(size_ + n)));
     }
 
     std::byte* grow(std::size_t n)
     {
-        if (capacity_ - size_ < n)
-            enlarge((std::max)(2 * capacity_, padded_capacity(size_ + n)));
+        make_room(n);
         BOOST_ASSERT(data_ && size_ + n <= capacity_);
         fetch_ahead(n);
         return data_.get() + std::exchange(size_, size_ + n);

@@ -170,8 +170,11 @@ public:
                       std::string& reason, error_code& ec)
     {
         error_code result;
-        apply_record(command, at, bytes, result, reason, ec);
-        if (!ec && broken_) {
+        char const* unreadable = "";
+        apply_record(command, at, bytes, result, unreadable, ec);
+        if (ec) {
+            reason = unreadable;
+        } else if (broken_) {
             ec = code_of(thrown_, errc::apply_threw);
             reason = "made the state's apply throw: " + text_of(thrown_);
         }
@@ -185,20 +188,24 @@ public:
      *  unchanged.
      */
     void apply_record(any_command& command, position at, std::span<std::byte const> bytes,
-                      error_code& ec, std::string& reason, error_code& refused)
+                      error_code& ec, char const*& reason, error_code& refused)
     {
-        durable_record record;
-        char const* text = "";
-        decode_command(types_, command, bytes, record, text, refused);
-        if (refused) {
-            reason = text;
+        auto const* const record = decode_(bytes);
+        decode_command(types_, command, record, reason, refused);
+        if (refused)
             return;
-        }
         reached_ = at;
-        // A client numbers its commands for each state.
-        if (record.from && command.state)
-            record.from->client ^=
-                (crc32c(as_bytes(command.state->first)) + std::uint64_t(1)) * 0x9e3779b97f4a7c15;
+        if (!record->from || !command.state)
+            return apply_decoded(command, *record, ec);
+        auto numbered = *record; // A client numbers its commands for each state.
+        numbered.from->client ^=
+            (crc32c(as_bytes(command.state->first)) + std::uint64_t(1)) * 0x9e3779b97f4a7c15;
+        apply_decoded(command, numbered, ec);
+    }
+
+private:
+    void apply_decoded(any_command& command, durable_record const& record, error_code& ec)
+    {
         bool const known = whole();
         if (known || !command.state) {
             guarded(command, record, ec);
@@ -210,10 +217,9 @@ public:
         if (!ec && !known)
             ec = errc::result_forgotten; // The result may reflect the command's own earlier effect.
         if (!broken_)
-            skip(at);
+            skip(reached_);
     }
 
-private:
     any_state& changed_by(any_command const& command)
     {
         BOOST_ASSERT(!coming_ || !whole());
@@ -359,6 +365,7 @@ private:
     /// While the state may hold later records: the position at which it is whole.
     position complete_ = 0;
     client_sessions sessions_when_complete_;
+    record_decoder decode_;
     bool broken_ = false;
     std::exception_ptr thrown_;
 };

@@ -34,17 +34,20 @@ void append_byte_command(std::vector<std::byte>& record, Command const& command)
     record.insert(record.end(), bytes, bytes + command.size());
 }
 
-/// Nothing if the count is not that of the bytes after it.
+/// Reads into `to`, and reuses its memory unless that is far too large. Leaves it empty if the count
+/// is not that of the bytes after it.
 template <byte_command Command>
-std::optional<Command> read_byte_command(std::span<std::byte const> encoded)
+void read_byte_command(std::span<std::byte const> encoded, std::optional<Command>& to)
 {
     byte_reader reader(encoded);
     auto const count = reader.u64();
     if (!reader.ok() || count != reader.remaining())
-        return std::nullopt;
+        return to.reset();
     auto const rest = encoded.subspan(sizeof count);
     auto const* const bytes = reinterpret_cast<typename Command::value_type const*>(rest.data());
-    return std::optional<Command>(std::in_place, bytes, bytes + rest.size());
+    if (!to || to->capacity() > 2 * rest.size() + 4096)
+        to.emplace();
+    to->assign(bytes, bytes + rest.size());
 }
 
 } // namespace perdure::detail

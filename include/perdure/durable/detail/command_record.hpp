@@ -116,23 +116,22 @@ std::vector<std::byte> encode_command(Types const& types, any_command const& com
     return record;
 }
 
-/** Has `command` become that of a record, and gives what stands before it. If the bytes are none for this program, `ec` says so. It is a command
- *  of the state that the record names: see other_commands.
+/** Decodes the command of a record, which is null if it was malformed. `command` must be one of the
+ *  state that the record names: see other_commands.
  *
- *  `reason` says it for people, to be put behind "record 17 of the log".
+ *  If this program cannot read it, `ec` is set, and `reason` continues "record 17 of the log".
  */
 template <class Types>
-void decode_command(Types const& types, any_command& command, std::span<std::byte const> bytes,
-                    durable_record& record, char const*& reason, error_code& ec)
+void decode_command(Types const& types, any_command& command, durable_record const* found,
+                    char const*& reason, error_code& ec)
 {
     auto const refuse = [&](errc why, char const* text) {
         ec = why;
         reason = text;
     };
-    auto const found = decode_durable_record(bytes);
     if (!found)
         return refuse(errc::cannot_decode, "was not written by a durable state");
-    record = *found;
+    auto const& record = *found;
     auto const& its = types_for(types, command);
     record_reader const reader{its.command_version, its.apply_version, its.exactly_once,
                                its.exactly_once};
@@ -151,6 +150,17 @@ void decode_command(Types const& types, any_command& command, std::span<std::byt
     }
     if (!decoded)
         refuse(errc::cannot_decode, "cannot be read as a command: has its type changed?");
+}
+
+/// The same from the record's bytes. `record` receives its fields.
+template <class Types>
+void decode_command(Types const& types, any_command& command, std::span<std::byte const> bytes,
+                    durable_record& record, char const*& reason, error_code& ec)
+{
+    auto const found = decode_durable_record(bytes);
+    if (found)
+        record = *found;
+    decode_command(types, command, found ? &record : nullptr, reason, ec);
 }
 
 /* Becomes each command that nobody waits for here: an object for each state. */

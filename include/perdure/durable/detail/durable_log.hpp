@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_DURABLE_LOG_HPP
 
 #include <perdure/detail/latency_histogram.hpp>
+#include <perdure/detail/record_source.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -47,6 +48,21 @@ public:
     }
     /// After a crash, all of the records exist or none. `ec` says why they were refused.
     virtual void append(record_list, error_code& ec) = 0;
+    /// The same for records that are not encoded yet.
+    virtual void append_from(record_source const& source, error_code& ec)
+    {
+        std::size_t size = 0;
+        for (std::size_t i = 0; i != source.size(); ++i)
+            size += source.bytes_of(i);
+        auto const buffer = std::make_unique_for_overwrite<std::byte[]>(size);
+        std::vector<std::span<std::byte const>> records;
+        for (auto* to = buffer.get(); records.size() != source.size();
+             to += records.back().size()) {
+            source.encode(records.size(), to);
+            records.emplace_back(to, source.bytes_of(records.size()));
+        }
+        append(records, ec);
+    }
     virtual void replay(position from, visit_function, replayed_function) = 0;
     virtual void trim(position up_to) = 0;
     virtual void close(done_function) = 0;
@@ -156,6 +172,11 @@ public:
             engine().executor());
     }
     void append(record_list records, error_code& ec) override { engine().append(records, ec); }
+    void append_from(record_source const& source, error_code& ec) override
+    {
+        if (!engine().append_in_place(source))
+            durable_log::append_from(source, ec);
+    }
     void replay(position from, visit_function visit, replayed_function f) override
     {
         engine().replay(from, new_visitor(std::move(visit)), std::move(f), engine().executor());

@@ -144,7 +144,13 @@ public:
     }
     bool decode(std::span<std::byte const> bytes, std::uint16_t version) override
     {
-        command = decoded(bytes, version);
+        if constexpr (is_archived && byte_command<Command>) {
+            if (version != codec_version<Codec>())
+                return false;
+            read_byte_command(bytes, command);
+        } else {
+            command = decoded(bytes, version);
+        }
         return command.has_value();
     }
     void apply(any_state& state, [[maybe_unused]] std::uint8_t version) override

@@ -75,7 +75,7 @@ struct state_parts {
         if (!log)
             return;
         // Members keep different numbers of results, so others may know a forgotten one.
-        if (ec == errc::result_forgotten)
+        if (ec && ec == errc::result_forgotten)
             log->arrived(at, state.digest());
         else if (was_whole)
             log->applied(at, ec ? ~std::uint64_t(0) : command.plain().digest(), state.digest());

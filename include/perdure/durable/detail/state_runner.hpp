@@ -483,12 +483,16 @@ private:
             state.skip(c.at);
         } else {
             auto& command = own ? *own : parts_.command_for(c.record);
-            std::string reason;
+            char const* reason = "";
             error_code refused;
             state.apply_record(command, c.at, c.record, ec, reason, refused);
             if (refused) {
                 core_.halt(ec = refused);
-                tell({durable_event_kind::stopped, c.at, refused, "the command " + reason, {}});
+                tell({durable_event_kind::stopped,
+                      c.at,
+                      refused,
+                      std::string("the command ") + reason,
+                      {}});
             } else {
                 parts_.report_result(c.at, command, ec, was_whole);
             }

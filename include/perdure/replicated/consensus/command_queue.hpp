@@ -36,7 +36,9 @@ public:
     std::uint64_t push(shared_bytes bytes)
     {
         bytes_ += bytes.size();
-        commands_.push_back({++last_ticket_, std::move(bytes)});
+        auto& c = commands_.emplace_back();
+        c.ticket = ++last_ticket_;
+        c.bytes = std::move(bytes);
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return last_ticket_;
     }
@@ -99,10 +101,11 @@ public:
             }
             BOOST_ASSERT(sent_ < in_flight_);
             taken += c.bytes.size() + detail::entry_overhead;
-            to.push_back({.proposed = {},
-                          .kind = entry_kind::command,
-                          .from = {.disk = disk, .number = applied_ + 1 + sent_, .boot = boot},
-                          .bytes = c.bytes});
+            if (to.empty())
+                to.reserve((std::min)(commands_.size() - sent_, 1 + size / taken));
+            auto& e = to.emplace_back();
+            e.from = {.disk = disk, .number = applied_ + 1 + sent_, .boot = boot};
+            e.bytes = c.bytes;
         }
     }
 

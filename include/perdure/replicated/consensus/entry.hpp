@@ -11,7 +11,6 @@
 #include <perdure/replicated/consensus/ballot.hpp>
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -24,6 +23,10 @@ namespace perdure {
 
 /// The index of an entry of a replicated log, from 1: the same on every member.
 using log_index = std::uint64_t;
+
+namespace detail {
+struct shared_bytes_access;
+} // namespace detail
 
 /// Immutable bytes with shared ownership.
 /// @par Thread safety  As std::shared_ptr's.
@@ -57,10 +60,7 @@ public:
     /// A part of these bytes, which keeps all of them alive. Precondition: it lies inside.
     shared_bytes part(std::span<std::byte const> inside) const
     {
-        shared_bytes made;
-        made.data_ = {data_, inside.data()};
-        made.size_ = inside.size();
-        return made;
+        return {{data_, inside.data()}, inside.size()};
     }
 
     /// The bytes; valid while any copy holds them.
@@ -68,6 +68,13 @@ public:
     std::size_t size() const noexcept { return size_; }
 
 private:
+    friend detail::shared_bytes_access;
+
+    shared_bytes(std::shared_ptr<std::byte const>&& data, std::size_t size) noexcept
+        : data_(std::move(data)), size_(size)
+    {
+    }
+
     std::shared_ptr<std::byte const> data_;
     std::size_t size_ = 0;
 };
@@ -112,30 +119,48 @@ struct log_entry {
 
 namespace detail {
 
-// The size of an entry in messages and records, without its bytes.
-inline constexpr std::size_t entry_overhead = 2 + 33 + 4;
+struct shared_bytes_access {
+    static shared_bytes own(std::shared_ptr<std::byte const>&& data, std::size_t size) noexcept
+    {
+        return {std::move(data), size};
+    }
+    /// Bytes that neither the result nor its parts keep alive. Give them only to a replicated_log,
+    /// which copies the entries that it keeps.
+    static shared_bytes borrow(std::span<std::byte const> bytes) noexcept
+    {
+        return {{std::shared_ptr<void>(), bytes.data()}, bytes.size()};
+    }
+};
 
-// Writes fields of a fixed size into a buffer that is known to have room for them. Without checks
-// of the size, the compiler merges the writes.
+// The size of an entry's fields, and that of a whole entry without its bytes.
+inline constexpr std::uint16_t entry_fields = 33;
+inline constexpr std::size_t entry_overhead = 2 + entry_fields + 4;
+
+// Writes into a buffer that is known to have room. Without checks of the size, the compiler merges
+// the writes.
 struct unchecked_writer {
     std::byte* next;
 
     void bytes(std::span<std::byte const> v)
     {
-        std::memcpy(next, v.data(), v.size());
+        if (!v.empty())
+            std::memcpy(next, v.data(), v.size());
         next += v.size();
     }
 };
 
-inline void encode_entry(log_entry const& e, byte_writer& out)
+struct counting_writer {
+    std::size_t size = 0;
+
+    void bytes(std::span<std::byte const> v) { size += v.size(); }
+};
+
+template <class T>
+[[gnu::flatten]] std::uint16_t size_of_fields(T const& value)
 {
-    std::array<std::byte, entry_overhead> head;
-    unchecked_writer writer{head.data()};
-    field_writer<unchecked_writer>{writer}(std::uint16_t{entry_overhead - 2 - 4}, e,
-                                           static_cast<std::uint32_t>(e.bytes.size()));
-    BOOST_ASSERT(writer.next == head.data() + head.size());
-    out.bytes(head);
-    out.bytes(e.bytes.view());
+    counting_writer counter;
+    field_writer<counting_writer>{counter}(value);
+    return static_cast<std::uint16_t>(counter.size);
 }
 
 /* Messages and records are a struct and its entries:
@@ -144,19 +169,44 @@ inline void encode_entry(log_entry const& e, byte_writer& out)
  *     4 number of entries, and of each: its fields, 4 size of its bytes, and the bytes
  */
 template <class T, class Entries>
-void encode_with_entries(T const& value, Entries const& entries, std::vector<std::byte>& to)
+[[gnu::flatten]] void encode_with_entries(T const& value, Entries const& entries,
+                                          unchecked_writer out)
 {
-    auto size = to.size() + 200;
+    field_writer<unchecked_writer> put{out};
+    put(std::uint8_t{1}, std::uint8_t{0}, size_of_fields(value), value,
+        static_cast<std::uint32_t>(entries.size()));
+    for (auto const& e : entries)
+        put(entry_fields, e, static_cast<std::uint32_t>(e.bytes.size()), e.bytes.view());
+}
+
+template <class T, class Entries>
+std::size_t encoded_size(T const& value, Entries const& entries)
+{
+    std::size_t size = std::size_t{2} + 2 + size_of_fields(value) + 4;
     for (auto const& e : entries)
         size += entry_overhead + e.bytes.size();
-    to.reserve(size);
-    byte_writer out(to);
-    out.u8(1);
-    out.u8(0);
-    put_fields(out, value);
-    out.u32(static_cast<std::uint32_t>(entries.size()));
-    for (auto const& e : entries)
-        encode_entry(e, out);
+    return size;
+}
+
+/// Appends to `to`.
+template <class T, class Entries>
+void encode_with_entries(T const& value, Entries const& entries, std::vector<std::byte>& to)
+{
+    auto const begin = to.size();
+    to.resize(begin + encoded_size(value, entries));
+    encode_with_entries(value, entries, unchecked_writer{&to[begin]});
+}
+
+/// Returns false if the entry is malformed. Fields that a newer version has added are skipped.
+[[gnu::flatten]] inline bool decode_entry(byte_reader& in, shared_bytes const& whole, log_entry& e)
+{
+    auto const fields = in.bytes(in.u16());
+    if (fields.size() < entry_fields)
+        return false;
+    byte_reader known(fields.first(entry_fields)); // The compiler drops the checks of this one.
+    field_reader{known}(e);
+    e.bytes = whole.part(in.sized_bytes(in.remaining()));
+    return e.kind == entry_kind::command || e.kind == entry_kind::configuration;
 }
 
 /// The entries' bytes are parts of `whole`. @param ec  success, unsupported_version or malformed.
@@ -171,14 +221,10 @@ T decode_with_entries(shared_bytes const& whole, error_code& ec)
     std::size_t const count = in.u32();
     if (major != 1 || count > in.remaining() / entry_overhead)
         return {};
-    value.entries.reserve(count);
-    for (std::size_t i = 0; i != count; ++i) {
-        value.entries.push_back(get_fields<log_entry>(in));
-        auto& e = value.entries.back();
-        e.bytes = whole.part(in.sized_bytes(in.remaining()));
-        if (e.kind != entry_kind::command && e.kind != entry_kind::configuration)
+    value.entries.resize(count);
+    for (auto& e : value.entries)
+        if (!decode_entry(in, whole, e))
             return {};
-    }
     if (!in.finished())
         return {};
     ec = {};

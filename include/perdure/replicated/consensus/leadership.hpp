@@ -254,7 +254,7 @@ public:
                 e.proposed = ballot_;
                 if (e.from.disk != log.disk())
                     note_forwarded(e.from.disk, log.length() + 1);
-                log.append(std::move(e));
+                log.append(e);
             }
         defers_commit = defers_commit && transfer_target_ == 0;
         for (auto& f : followers_) {

@@ -8,6 +8,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/byte_arena.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/log_record.hpp>
 
@@ -21,6 +22,10 @@
 
 namespace perdure {
 
+namespace detail {
+class planned_records;
+} // namespace detail
+
 /** One member's copy of the replicated log, in memory and on its disk (etcd: `raftLog`).
  *
  *  Besides the entries it holds three facts: the highest promised ballot, the ballot at which the
@@ -31,6 +36,9 @@ namespace perdure {
  *  since its last call, and replay() reads them back. A later record overrides earlier ones. After
  *  a snapshot the log begins anew, and the entries that follow the snapshot are written again: at
  *  once, or in parts.
+ *
+ *  The log copies the bytes of the entries that it keeps. So its memory is what its limits count,
+ *  and no entry keeps a message or a withdrawn command alive.
  *
  *  Invariants:
  *  1. accepted() <= promised().
@@ -112,9 +120,9 @@ public:
     }
 
     /// Appends an entry that this member proposes as leader.
-    void append(log_entry e)
+    void append(log_entry const& e)
     {
-        push(std::move(e));
+        push(e);
         changed_ = true;
     }
 
@@ -231,6 +239,10 @@ public:
             drop_oldest();
     }
 
+    /// Call it at regular intervals. The log keeps the memory of dropped entries for new ones, and
+    /// these calls free it once few new ones come, or at once if `is_idle`.
+    void shrink(bool is_idle = false) { memory_.shrink(is_idle); }
+
     // -- the disk
 
     /** Appends records to `to` that describe the changes since the last call, none much longer than
@@ -246,37 +258,10 @@ public:
     bool take_records(std::size_t size, std::vector<std::vector<std::byte>>& to,
                       std::size_t part = 0)
     {
-        log_record r{.disk = disk_,
-                     .boot = boot_,
-                     .promised = promised_,
-                     .accepted = accepted_,
-                     .chosen = chosen_,
-                     .length = length(),
-                     .first = (std::min)(first_unwritten_, length() + 1),
-                     .anew = std::exchange(begins_anew_, false),
-                     .snapshot = snapshot_,
-                     .snapshot_ballot = snapshot_ballot_};
-        if (r.anew) {
-            if (std::exchange(rewrites_at_once_, false) || part == 0 || !needs_parts(r.first, part))
-                r.first = snapshot_ + 1;
-            rewritten_ = snapshot_;
-            rewrite_until_ = r.first - 1;
-            trim_is_due_ = true;
-        }
-        do
-            add_record(r, length(), size, to);
-        while (r.first <= length());
-        if (std::exchange(part_is_due_, false))
-            for (std::size_t bytes = 0; rewrites() && (part == 0 || bytes < part);) {
-                r.first = rewritten_ + 1;
-                add_record(r, rewrite_until_, size, to);
-                rewritten_ = r.first - 1;
-                bytes += to.back().size();
-            }
-        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
-        first_unwritten_ = length() + 1;
-        changed_ = false;
-        return !rewrites() && std::exchange(trim_is_due_, false);
+        return plan_records(size, part, [&to](log_record const& r, entry_range const& some) {
+            detail::encode_with_entries(r, some, to.emplace_back());
+            return to.back().size();
+        });
     }
 
     /// Whether the next records begin the log anew.
@@ -292,7 +277,7 @@ public:
      */
     void replay(std::span<std::byte const> record, error_code& ec)
     {
-        auto const r = decode_log_record(record, ec);
+        auto const r = detail::decode_record(detail::shared_bytes_access::borrow(record), ec);
         if (!ec && r.length > (r.anew ? r.snapshot : length()) + r.entries.size() + omitted_max)
             ec = errc::malformed;
         if (ec || (!r.anew && disk_ == 0)) // The beginning that it adds to was trimmed.
@@ -311,10 +296,9 @@ public:
         for (auto const& e : r.entries) {
             auto const i = r.first + static_cast<log_index>(&e - r.entries.data());
             if (i > length()) {
-                push(log_entry(e));
+                push(e);
             } else if (i > base_) {
-                bytes_ = bytes_ - entry(i).bytes.size() + e.bytes.size();
-                entry(i) = e;
+                assign(entry(i), e);
             }
         }
         while (length() < r.length)
@@ -374,6 +358,8 @@ public:
     }
 
 private:
+    friend detail::planned_records;
+
     // The number of the first invariant that does not hold; 0 if all do.
     int check_invariants() const
     {
@@ -406,33 +392,77 @@ private:
         std::size_t size() const { return static_cast<std::size_t>(last - first); }
     };
 
+    entry_range range(log_index first, std::size_t count) const
+    {
+        if (count == 0)
+            return {entries_.end(), entries_.end()};
+        BOOST_ASSERT(first > base_ && first + count - 1 <= length());
+        auto const begin = entries_.begin() + static_cast<std::ptrdiff_t>(first - base_ - 1);
+        return {begin, begin + static_cast<std::ptrdiff_t>(count)};
+    }
+
     // As entries(), without copying them.
     entry_range batch(log_index first, log_index last, std::size_t size) const
     {
         last = (std::min)(last, length());
-        if (first > last)
-            return {entries_.end(), entries_.end()};
-        BOOST_ASSERT(first > base_);
-        auto const begin = entries_.begin() + static_cast<std::ptrdiff_t>(first - base_ - 1);
-        auto end = begin;
-        for (std::size_t taken = 0; first <= last && taken < size && end->kind != entry_kind::lost;
-             ++first, ++end)
+        auto const all =
+            range(first, first > last ? 0 : static_cast<std::size_t>(last - first + 1));
+        auto end = all.begin();
+        for (std::size_t taken = 0;
+             end != all.end() && taken < size && end->kind != entry_kind::lost; ++end)
             taken += detail::entry_overhead + end->bytes.size();
-        return {begin, end};
+        return {all.begin(), end};
     }
 
-    // Adds one record that begins at r.first. Then advances r.first to the next entry that is not
-    // lost.
-    void add_record(log_record& r, log_index last, std::size_t size,
-                    std::vector<std::vector<std::byte>>& to) const
+    // See take_records(). `add` gets each record and its entries, and returns its encoded size.
+    template <class Add>
+    bool plan_records(std::size_t size, std::size_t part, Add const& add)
+    {
+        log_record r{.disk = disk_,
+                     .boot = boot_,
+                     .promised = promised_,
+                     .accepted = accepted_,
+                     .chosen = chosen_,
+                     .length = length(),
+                     .first = (std::min)(first_unwritten_, length() + 1),
+                     .anew = std::exchange(begins_anew_, false),
+                     .snapshot = snapshot_,
+                     .snapshot_ballot = snapshot_ballot_};
+        if (r.anew) {
+            if (std::exchange(rewrites_at_once_, false) || part == 0 || !needs_parts(r.first, part))
+                r.first = snapshot_ + 1;
+            rewritten_ = snapshot_;
+            rewrite_until_ = r.first - 1;
+            trim_is_due_ = true;
+        }
+        do
+            add_record(r, length(), size, add);
+        while (r.first <= length());
+        if (std::exchange(part_is_due_, false))
+            for (std::size_t bytes = 0; rewrites() && (part == 0 || bytes < part);) {
+                r.first = rewritten_ + 1;
+                bytes += add_record(r, rewrite_until_, size, add);
+                rewritten_ = r.first - 1;
+            }
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        first_unwritten_ = length() + 1;
+        changed_ = false;
+        return !rewrites() && std::exchange(trim_is_due_, false);
+    }
+
+    // Adds one record that begins at r.first, and returns its size. Advances r.first to the next
+    // entry that is not lost.
+    template <class Add>
+    std::size_t add_record(log_record& r, log_index last, std::size_t size, Add const& add) const
     {
         BOOST_ASSERT(r.accepted <= r.promised && r.chosen <= r.length); // Else replay() refuses it.
         BOOST_ASSERT(r.snapshot <= r.length);
         auto const some = batch(r.first, last, size);
-        detail::encode_with_entries(r, some, to.emplace_back());
+        auto const bytes = add(r, some);
         for (r.first += some.size(); r.first <= last && (*this)[r.first].kind == entry_kind::lost;)
             ++r.first;
         r.anew = false;
+        return bytes;
     }
 
     // Whether the entries between the snapshot and `end` exceed one part, and are few enough that
@@ -461,10 +491,21 @@ private:
         begins_anew_ = rewrites_at_once_ = false;
     }
 
-    void push(log_entry&& e)
+    log_entry copy_of(log_entry const& e)
     {
+        return {e.proposed, e.kind, e.from, memory_.copy(e.bytes.view())};
+    }
+
+    void assign(log_entry& own, log_entry const& e)
+    {
+        auto const replaced = std::exchange(own, copy_of(e));
+        bytes_ = bytes_ - replaced.bytes.size() + e.bytes.size();
+    }
+
+    void push(log_entry const& e)
+    {
+        entries_.push_back(copy_of(e));
         bytes_ += e.bytes.size();
-        entries_.push_back(std::move(e));
         first_unwritten_ = (std::min)(first_unwritten_, length());
     }
 
@@ -527,8 +568,7 @@ private:
             if (i <= length()) {
                 auto& own = entry(i);
                 if (own.kind == entry_kind::lost) {
-                    own = e;
-                    bytes_ += e.bytes.size();
+                    assign(own, e);
                     first_unwritten_ = (std::min)(first_unwritten_, i);
                     changed_ = true;
                     find_last_lost();
@@ -545,7 +585,7 @@ private:
                 agreed = false;
             }
             BOOST_ASSERT(i == length() + 1);
-            push(log_entry(e));
+            push(e);
             changed_ = true;
         }
         return agreed;
@@ -561,6 +601,7 @@ private:
     log_index chosen_ = 0;
     log_index base_ = 0;
     ballot base_ballot_;
+    detail::byte_arena memory_; // of the entries' bytes
     std::deque<log_entry> entries_;
     std::size_t bytes_ = 0;   // of all entries
     log_index last_lost_ = 0; // the last entry that is lost, or 0

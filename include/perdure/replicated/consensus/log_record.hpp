@@ -56,13 +56,11 @@ inline std::vector<std::byte> encode_log_record(log_record const& r)
     return bytes;
 }
 
-/** Reads a record; its entries share one copy of the bytes.
- *
- *  @param ec  success, unsupported_version or malformed; then the record is empty.
- */
-inline log_record decode_log_record(std::span<std::byte const> bytes, error_code& ec)
+namespace detail {
+
+inline log_record decode_record(shared_bytes const& bytes, error_code& ec)
 {
-    auto r = detail::decode_with_entries<log_record>(shared_bytes::copy(bytes), ec);
+    auto r = decode_with_entries<log_record>(bytes, ec);
     if (!ec && (r.disk == 0 || r.accepted > r.promised || r.chosen > r.length || r.first == 0 ||
                 r.first > r.length + 1 || r.entries.size() > r.length + 1 - r.first ||
                 r.snapshot > r.length))
@@ -70,6 +68,17 @@ inline log_record decode_log_record(std::span<std::byte const> bytes, error_code
     if (ec)
         r = {};
     return r;
+}
+
+} // namespace detail
+
+/** Reads a record; its entries share one copy of the bytes.
+ *
+ *  @param ec  success, unsupported_version or malformed; then the record is empty.
+ */
+inline log_record decode_log_record(std::span<std::byte const> bytes, error_code& ec)
+{
+    return detail::decode_record(shared_bytes::copy(bytes), ec);
 }
 
 } // namespace perdure

@@ -9,6 +9,7 @@
 #include <perdure/replicated/consensus/message.hpp>
 
 #include <cstddef>
+#include <span>
 #include <vector>
 
 namespace perdure {
@@ -35,6 +36,21 @@ inline message decode_message(shared_bytes const& bytes, error_code& ec)
         m = {};
     return m;
 }
+
+namespace detail {
+
+/// As decode_message(), for a message that a replica receives before `bytes` end. The entries of an
+/// accept go only to the log, which copies them. So they need no other copy.
+inline message decode_received(std::span<std::byte const> bytes, error_code& ec)
+{
+    constexpr std::size_t kind_at = 4;
+    bool const is_accept =
+        bytes.size() > kind_at && static_cast<message_kind>(bytes[kind_at]) == message_kind::accept;
+    return decode_message(
+        is_accept ? shared_bytes_access::borrow(bytes) : shared_bytes::copy(bytes), ec);
+}
+
+} // namespace detail
 
 } // namespace perdure
 

@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
+#include <perdure/replicated/consensus/detail/planned_records.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/log.hpp>
 #include <perdure/replicated/consensus/message.hpp>
@@ -97,8 +98,9 @@ public:
 
     /// Ends a step. `size` is the approximate size of a record. For `part`, see
     /// replicated_log::take_records. The next step reuses the memory of `spent`, an earlier result.
+    /// With `planned`, the records go there and are not encoded.
     replica_effects finish(replicated_log& log, std::size_t size, std::size_t part = 0,
-                           replica_effects&& spent = {})
+                           replica_effects&& spent = {}, detail::planned_records* planned = nullptr)
     {
         if (log.rewrites() && written_.covers(last_rewrite_) && !silent()) {
             log.rewrite_more();
@@ -109,7 +111,8 @@ public:
                          (in_flight_.empty() ? stored_ : in_flight_.back()).promised);
             BOOST_ASSERT(log.chosen() >= (in_flight_.empty() ? stored_ : in_flight_.back()).chosen);
             next_.begins_anew = log.begins_anew();
-            next_.trim = log.take_records(size, next_.records, part);
+            next_.trim = planned ? planned->take(log, size, part)
+                                 : log.take_records(size, next_.records, part);
             next_.change = ++change_;
             in_flight_.push_back(
                 {change_, log.promised(), log.accepted(), log.length(), log.chosen(), log.boot()});

@@ -9,6 +9,7 @@
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/command_queue.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/detail/byte_arena.hpp>
 #include <perdure/replicated/consensus/detail/campaign_timing.hpp>
 #include <perdure/replicated/consensus/detail/catch_up.hpp>
 #include <perdure/replicated/consensus/detail/command_forwarder.hpp>
@@ -17,6 +18,7 @@
 #include <perdure/replicated/consensus/detail/log_retention.hpp>
 #include <perdure/replicated/consensus/detail/member_view.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
+#include <perdure/replicated/consensus/detail/planned_records.hpp>
 #include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/election.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
@@ -164,7 +166,7 @@ public:
             ec = errc::too_large;
         else if (commands_.bytes() + bytes.size() > options_.bytes_waiting_max)
             ec = errc::overloaded;
-        return ec ? 0 : commands_.push(shared_bytes::copy(bytes));
+        return ec ? 0 : commands_.push(command_memory_.copy(bytes));
     }
     /// Cancels a command that no caller waits for any more. @returns true if it will have no
     /// effect; else its outcome is still unknown.
@@ -307,39 +309,7 @@ public:
 
     /// Returns the effects of all inputs since the last step (etcd: `Tick` and `Ready`). They are
     /// valid until the next step.
-    replica_effects const& step(time_point now)
-    {
-        if (retention_.is_unfinished())
-            retention_.compact(me(), log_, last_heartbeat_);
-        // A member is silent until its disk has stored a new start, or the founding of the group.
-        if (!outbox_.silent()) {
-            if (now >= next_tick_)
-                tick(now);
-            campaign_if_due(now);
-            if (role_.preparing() && outbox_.stored_promise() >= role_.attempt())
-                try_to_become_leader(now);
-            if (role_.leading())
-                advance_commit_index();
-        }
-        apply_committed_entries();
-        if (!outbox_.silent()) {
-            campaign_if_transferred(now); // The entries before the transfer are applied by now.
-            forward_commands(now);
-            if (role_.leading())
-                append_and_replicate(now);
-            if (std::exchange(was_just_removed_, false))
-                leave_group();
-            if (reads_.wants_round())
-                broadcast_heartbeat(now);
-        }
-        follower_.reply(log_, outbox_);
-        confirm_reads(now);
-        outbox_.next().deadline = next_deadline(now);
-        effects_ = outbox_.finish(log_, options_.message_bytes, options_.rewrite_bytes,
-                                  std::move(effects_));
-        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
-        return effects_;
-    }
+    replica_effects const& step(time_point now) { return step(now, nullptr); }
 
     /// Moves `records` out of the last step's effects, for a driver that keeps them until they are
     /// on disk.
@@ -400,6 +370,41 @@ private:
                                 outbox_.stored_promise() != role_.attempt() || !log_.whole()))
             return 3;
         return 0;
+    }
+
+    // See outbox::finish for `planned`.
+    replica_effects const& step(time_point now, detail::planned_records* planned)
+    {
+        if (retention_.is_unfinished())
+            retention_.compact(me(), log_, last_heartbeat_);
+        // A member is silent until its disk has stored a new start, or the founding of the group.
+        if (!outbox_.silent()) {
+            if (now >= next_tick_)
+                tick(now);
+            campaign_if_due(now);
+            if (role_.preparing() && outbox_.stored_promise() >= role_.attempt())
+                try_to_become_leader(now);
+            if (role_.leading())
+                advance_commit_index();
+        }
+        apply_committed_entries();
+        if (!outbox_.silent()) {
+            campaign_if_transferred(now); // The entries before the transfer are applied by now.
+            forward_commands(now);
+            if (role_.leading())
+                append_and_replicate(now);
+            if (std::exchange(was_just_removed_, false))
+                leave_group();
+            if (reads_.wants_round())
+                broadcast_heartbeat(now);
+        }
+        follower_.reply(log_, outbox_);
+        confirm_reads(now);
+        outbox_.next().deadline = next_deadline(now);
+        effects_ = outbox_.finish(log_, options_.message_bytes, options_.rewrite_bytes,
+                                  std::move(effects_), planned);
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        return effects_;
     }
 
     // -- commands: forward, append, commit, apply
@@ -467,6 +472,7 @@ private:
     {
         BOOST_ASSERT(log_.base() <= applied_.index && applied_.index <= log_.chosen());
         auto& to_apply = outbox_.next().commands;
+        to_apply.reserve(std::min<log_index>(log_.chosen() - applied_.index, applied_per_step));
         while (applied_.index < log_.chosen() && to_apply.size() < applied_per_step) {
             auto const& e = log_[applied_.index + 1];
             if (e.kind == entry_kind::lost)
@@ -482,8 +488,10 @@ private:
             } else if (applied_.take(e.from)) { // Else it is a duplicate, or out of order.
                 bool const is_own = e.from.disk == log_.disk() && e.from.boot == log_.boot() &&
                                     commands_.under_way() != 0;
-                to_apply.push_back(
-                    {applied_.index, is_own ? commands_.applied() : 0, e.bytes.view()});
+                auto& c = to_apply.emplace_back();
+                c.index = applied_.index;
+                c.ticket = is_own ? commands_.applied() : 0;
+                c.bytes = e.bytes.view();
             }
         }
     }
@@ -699,6 +707,8 @@ private:
             role_.hand_over(0, log_); // Cancels the transfer.
         if (retention_.waits_for_member())
             retention_.compact(me(), log_, last_heartbeat_);
+        log_.shrink();
+        command_memory_.shrink();
         role_.look_after(log_); // Resends lost entries.
         role_.ask_for_promises(log_, outbox_);
         promote_learners(now);
@@ -890,6 +900,7 @@ private:
     detail::discovery discovery_;
     std::vector<std::byte> first_settings_; // of a group that this member bootstraps
 
+    detail::byte_arena command_memory_;
     command_queue commands_;
     detail::command_forwarder forwarder_;
     read_queue reads_;

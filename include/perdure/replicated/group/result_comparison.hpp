@@ -51,6 +51,8 @@ struct result_digest {
  */
 class result_comparison {
 public:
+    result_comparison() = default;
+
     /// Begins with a state as of entry `at`; earlier results are unknown here. `state` is its
     /// digest, or 0.
     void begin(log_index at, std::uint64_t state = 0)
@@ -64,7 +66,7 @@ public:
     void applied(log_index at, std::uint64_t result, std::uint64_t state = 0)
     {
         sums_.push_back({at, sums_.back().results + mixed(mixed(at) ^ result), state});
-        if (sums_.size() > history_max)
+        if (sums_.size() > history_)
             sums_.pop_front();
     }
 
@@ -73,7 +75,7 @@ public:
     /// Whether so many commands are unreported that some may soon be forgotten.
     bool has_much() const
     {
-        return sums_.size() > history_max / 2 && count_after(reported_) > history_max / 4;
+        return sums_.size() > history_ / 2 && count_after(reported_) > history_ / 4;
     }
     /// The digest of the commands since the last call, to send to all other members.
     result_digest news()
@@ -128,6 +130,14 @@ public:
     /// The members that disagree with this one, each with the first command that differs.
     std::map<member_id, log_index> const& differing() const { return differing_; }
 
+protected:
+    /// Remembers fewer commands if those would take more than `bytes`, but at least 8192.
+    explicit result_comparison(std::uint64_t bytes)
+        : history_(static_cast<std::size_t>(
+              std::clamp<std::uint64_t>(bytes / sizeof(sum), history_max / 8, history_max)))
+    {
+    }
+
 private:
     static constexpr std::size_t history_max = 65536;
     struct sum {
@@ -170,6 +180,7 @@ private:
 
     /// Running sums of all results up to an entry. The first marks the beginning.
     std::deque<sum> sums_{{0, 0, 0}};
+    std::size_t history_ = history_max; ///< The most sums that it keeps.
     log_index reported_ = 0;
     /// The ranges in which members differ.
     std::map<member_id, std::pair<log_index, log_index>> searches_;

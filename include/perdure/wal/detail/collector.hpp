@@ -6,6 +6,7 @@
 
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/record_source.hpp>
 #include <perdure/wal/detail/completions.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
 #include <perdure/wal/group_builder.hpp>
@@ -15,6 +16,7 @@
 #include <atomic>
 #include <deque> // Released programs may count on it.
 #include <mutex>
+#include <optional>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -121,6 +123,24 @@ public:
             enter(std::move(waiter));
         }
         return next_duty(by_thread);
+    }
+
+    /// Encodes records straight into the group, as one append without a waiter. Returns nothing,
+    /// without effect, if they would have to wait or be refused.
+    std::optional<duty> append_in_place(record_source const& records)
+    {
+        std::size_t size = 0;
+        for (std::size_t i = 0; i != records.size(); ++i)
+            size += wal_format::frame_bytes + wal_format::padded(records.bytes_of(i));
+        std::lock_guard lock(mutex_);
+        if (refusal_ || size > record_max_ || !blocked_.empty() || !fits(size))
+            return std::nullopt;
+        group_.make_room(size); // All or nothing, even without memory.
+        for (std::size_t i = 0; i != records.size(); ++i)
+            group_.emplace_record(records.bytes_of(i),
+                                  [&](std::byte* to) { records.encode(i, to); });
+        enter(log_waiter());
+        return next_duty(false);
     }
 
     /// Waits for a position that has been given out.

@@ -5,6 +5,7 @@
 #define PERDURE_WAL_DETAIL_LOG_ENGINE_HPP
 
 #include <perdure/detail/latency_histogram.hpp>
+#include <perdure/detail/record_source.hpp>
 #include <perdure/wal/detail/waiters.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/log_holds.hpp>
@@ -108,6 +109,8 @@ public:
     virtual void listen(std::weak_ptr<log_listener>) = 0;
     /// Appends all of the records or none. `ec` reports why they were refused.
     virtual void append(record_list, error_code& ec) = 0;
+    /// The same with one copy less, if the log can take the records now. Else it returns false.
+    virtual bool append_in_place(record_source const&) = 0;
     /// Whether the log is waiting for disk space.
     virtual bool is_full() const = 0;
     /// Stops waiting for disk space, now and in future.

@@ -114,6 +114,13 @@ public:
         completion_batch at_once(*completions);
         pump.act(collector.append(records, nobody, at_once, ec));
     }
+    bool append_in_place(record_source const& records) override
+    {
+        auto const duty = collector.append_in_place(records);
+        if (duty)
+            pump.act(*duty);
+        return duty.has_value();
+    }
     void stop_waiting_for_space() override
     {
         std::lock_guard lock(mutex);

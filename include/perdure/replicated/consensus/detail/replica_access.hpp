@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_CONSENSUS_DETAIL_REPLICA_ACCESS_HPP
 
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/planned_records.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/time.hpp>
 
@@ -19,6 +20,12 @@ namespace perdure::detail {
 
 /// Operations of a replica that only perdure's own driver needs.
 struct replica_access {
+    /// As replica::step(), but the records go to `records`, for the log to encode into its buffer.
+    static replica_effects const& step(replica& r, time_point now, planned_records& records)
+    {
+        return r.step(now, &records);
+    }
+
     /// Before start(), for a member that keeps its vote although its last write is lost. Promises a
     /// ballot above `highest`, which forces an election that assumes nothing about this log. The
     /// member does not campaign before `until`, so that one with an intact log can.
@@ -57,6 +64,13 @@ struct replica_access {
     static change_outcome renew_configuration(replica& r, time_point now)
     {
         return r.propose_configuration(r.members(), now, true);
+    }
+
+    /// Frees the memory that waits for new entries. A replica that ticks does that by itself.
+    static void free_spare_memory(replica& r)
+    {
+        r.log_.shrink(true);
+        r.command_memory_.shrink(true);
     }
 
     /// As replica::withdraw(), for a command that must not take effect much later. The member stops

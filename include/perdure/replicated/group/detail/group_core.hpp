@@ -135,8 +135,7 @@ public:
         auto const ticket = ec ? 0 : replica_.execute(record, ec);
         if (ec)
             return;
-        auto const r = decode_durable_record(record);
-        requests_.add_command(ticket, deadline, r && !r->key.text.empty());
+        requests_.add_command(ticket, deadline, has_idempotency_key(record));
     }
     /// The number of commands that have waited for the settings, and must be proposed again now.
     std::size_t resumable() const noexcept
@@ -422,14 +421,14 @@ private:
     void step_replica(time_point now, bool disk_is_full)
     {
         negotiate(settings_, replica_, options_.consensus, now);
-        auto const& todo = replica_.step(now);
+        auto const& todo = writer_.step(now);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
             return fail({ec, "the records of this member"});
         if (auto const ec = requests_.check(todo))
             return fail({ec, "the entries that this member has decided"});
         voters_.update(now, disk_is_full);
         next_.consensus = todo.messages;
-        if (!todo.records.empty()) {
+        if (writer_.has_records()) {
             writer_.write(todo, now, next_);
             // Otherwise all that the other members send would stay in memory.
             if (writer_.piles_up(options_.consensus, now, disk_is_full)) {
@@ -451,6 +450,8 @@ private:
                 announce(other.id);
         results_.step(now, next_);
         is_quiescent_ = quiescence_.step(now, next_) && next_.deadline > now && !has_own_work();
+        if (is_quiescent_ || options_.memory) // A budget does not count spare memory.
+            replica_access::free_spare_memory(replica_);
         stop_if_log_diverges();
     }
 
@@ -495,7 +496,7 @@ private:
     void on_consensus(member_id from, bytes body, time_point now)
     {
         error_code ec;
-        auto m = decode_message(shared_bytes::copy(body), ec);
+        auto m = decode_received(body, ec);
         if (ec || m.from != from)
             return;
         identities_.set_group(from, m.group);
@@ -536,7 +537,7 @@ private:
     snapshot_points snapshots_{replica_};
     pending_requests requests_{replica_};
     pending_changes changes_{replica_, options_.self};
-    result_exchange results_{options_.self, replica_};
+    result_exchange results_{options_, replica_};
     working_voters voters_{replica_};
     quiescence quiescence_{replica_, options_.consensus.election_timeout};
     peer_identities identities_;

@@ -6,6 +6,7 @@
 
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/consensus/detail/planned_records.hpp>
 #include <perdure/replicated/consensus/message.hpp>
 #include <perdure/replicated/consensus/replica_effects.hpp>
 #include <perdure/replicated/link/detail/process_heartbeats.hpp>
@@ -56,7 +57,7 @@ struct group_effects {
 
     position trim = 0; ///< Remove the records up to this one; 0: none.
     /// Append these as one group, and call group_core::on_written().
-    std::vector<std::vector<std::byte>> records;
+    planned_records records;
     std::vector<std::byte> forms_file; ///< Replace that file, unless this is empty.
     /// Stop or resume reading from the network.
     std::optional<bool> reading;

@@ -26,6 +26,7 @@
 #include <boost/asio/error.hpp>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -210,11 +211,10 @@ private:
             peers_.set_idle(*todo.idle);
         for (auto const& m : todo.control)
             peers_.send(m.to, 0, m.bytes);
-        for (auto const& m : todo.consensus)
-            sender_.send(m);
+        sender_.send(todo.consensus);
         if (todo.broadcast)
             for (auto const& peer : peers_.status())
-                sender_.send({peer.peer, *todo.broadcast});
+                sender_.send(std::array{outgoing_message{peer.peer, *todo.broadcast}});
     }
 
     void write(group_effects const& todo)
@@ -222,9 +222,8 @@ private:
         if (todo.trim != 0)
             parts_.log->trim(todo.trim);
         if (!todo.records.empty()) {
-            records_.assign(todo.records.begin(), todo.records.end());
             error_code ec;
-            parts_.log->append(records_, ec);
+            parts_.log->append_from(todo.records, ec);
             if (ec)
                 core_.on_written(ec, 0, 0, parts_.now());
         }
@@ -423,12 +422,11 @@ private:
     member_parts<World> parts_;
     group_core& core_ = parts_.core;
     peer_engine& peers_ = *parts_.peers;
-    member_sender sender_{peers_};
+    member_sender<> sender_{peers_};
     memory_share memory_{parts_.options.memory, this->executor_, [this] {
                              core_.reclaim_log();
                              run_later();
                          }};
-    std::vector<bytes> records_; ///< Keeps its memory from one write to the next.
     group_operations<World> operations_{parts_, [this] { run_later(); }};
 
     std::shared_ptr<snapshot_trials> trials_;

@@ -34,7 +34,10 @@ public:
     void add_command(std::uint64_t ticket, time_point deadline, bool expires = false)
     {
         BOOST_ASSERT(ticket > (commands_.empty() ? 0 : commands_.back().ticket));
-        commands_.push_back({ticket, deadline, expires});
+        auto& c = commands_.emplace_back();
+        c.ticket = ticket;
+        c.deadline = deadline;
+        c.expires = expires;
     }
     void add_read(std::uint64_t ticket, time_point deadline)
     {
@@ -107,7 +110,11 @@ public:
         for (auto const& c : todo.commands) {
             if (c.ticket != 0)
                 end_before(c.ticket);
-            out.decided.push_back({c.index, c.bytes, c.ticket != 0 && take_awaited(c.ticket), {}});
+            auto& d =
+                out.decided.emplace_back(); // In place: copying a temporary stalls the processor.
+            d.at = c.index;
+            d.record = c.bytes;
+            d.awaited = c.ticket != 0 && take_awaited(c.ticket);
         }
         end_before(~std::uint64_t(0));
         // Not all entries are commands that take effect.

@@ -7,6 +7,8 @@
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/consensus/detail/planned_records.hpp>
+#include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/on_disk.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
@@ -17,6 +19,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 namespace perdure::detail {
 
@@ -40,6 +43,13 @@ public:
         chosen_ = log.chosen();
     }
 
+    /// Steps the replica. Its records wait here, until write() lets them go to the disk.
+    replica_effects const& step(time_point now)
+    {
+        return replica_access::step(replica_, now, records_);
+    }
+    bool has_records() const noexcept { return !records_.empty(); }
+
     /// @param snapshot  the last entry of the newest safe snapshot.
     /// @returns broken_invariant if these effects must not be written.
     error_code check(replica_effects const& todo, log_index snapshot) const
@@ -58,11 +68,11 @@ public:
     void write(replica_effects const& todo, time_point now, group_effects& out)
     {
         BOOST_ASSERT(in_flight_.empty() || in_flight_.back().number < todo.change);
-        BOOST_ASSERT(out.records.empty() && !todo.records.empty());
-        out.records = replica_.take_records();
+        BOOST_ASSERT(out.records.empty() && has_records());
+        std::swap(out.records, records_);
         pending_write w{todo.change, todo.begins_anew, todo.trim, out.records.size()};
-        for (auto const& r : out.records)
-            w.bytes += r.size();
+        for (std::size_t i = 0; i != w.records; ++i)
+            w.bytes += out.records.bytes_of(i);
         note_state();
         if (in_flight_.empty())
             silent_since_ = now;
@@ -113,6 +123,7 @@ private:
     };
 
     replica& replica_;
+    planned_records records_;
     // The values in the newest records.
     std::uint64_t disk_ = 0;
     ballot promised_{};

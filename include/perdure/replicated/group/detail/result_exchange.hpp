@@ -7,6 +7,7 @@
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/group/result_comparison.hpp>
 #include <perdure/time.hpp>
 
@@ -20,7 +21,13 @@ namespace perdure::detail {
 /// A result_comparison that exchanges its digests with the other members.
 class result_exchange : public result_comparison {
 public:
-    result_exchange(member_id self, replica const& r) : self_(self), replica_(r) {}
+    /// Its history takes a small share of the memory that the options give to the log.
+    result_exchange(replicated_options const& o, replica const& r)
+        : result_comparison(o.consensus.bytes_kept / 16 + o.storage.snapshot_every_bytes / 16),
+          self_(o.self),
+          replica_(r)
+    {
+    }
 
     /// Sends new results if they are due.
     void step(time_point now, group_effects& out)

@@ -21,7 +21,8 @@ namespace perdure::detail {
 /// for each channel.
 ///
 /// Invariant: a partial message is incomplete, and within the limit. Its memory is at most four
-/// times the bytes that have arrived, whatever length the peer has announced.
+/// times the bytes that have arrived, whatever length the peer has announced, unless it reuses the
+/// memory of a complete message.
 class peer_inbox {
 public:
     explicit peer_inbox(std::uint32_t message_bytes_max) : message_bytes_max_(message_bytes_max) {}
@@ -39,6 +40,8 @@ public:
         release();
         ec = {};
         auto const kind = static_cast<peer_format::kind>(f.kind);
+        if (kind == peer_format::kind::heartbeat) // The connection is idle.
+            spare_ = std::vector<std::byte>();
         if (kind == peer_format::kind::heartbeat || kind > peer_format::kind::more)
             return false;
         if (f.channel >= partials_.size()) {
@@ -71,6 +74,10 @@ public:
                 return false;
             part = in.bytes(in.remaining());
             partial.size = size;
+            if (size <= spare_.capacity()) {
+                partial.bytes.swap(spare_);
+                held_ += partial.bytes.capacity();
+            }
         }
         if (part.size() > partial.size - partial.bytes.size()) {
             ec = errc::malformed;
@@ -88,12 +95,16 @@ public:
         return true;
     }
 
-    /// Frees the message that take() has returned.
+    /// Ends the message that take() has returned.
     void release() noexcept
     {
         if (!delivered_)
             return;
         held_ -= delivered_->bytes.capacity();
+        if (auto& bytes = delivered_->bytes; bytes.capacity() <= spare_bytes_max) {
+            bytes.clear();
+            spare_.swap(bytes);
+        }
         *std::exchange(delivered_, nullptr) = {};
     }
     /// Frees all messages. The connection must not take more frames.
@@ -102,6 +113,8 @@ public:
     std::uint64_t held() const noexcept { return held_; }
 
 private:
+    static constexpr std::size_t spare_bytes_max = std::size_t{512} << 10;
+
     struct partial_message {
         std::size_t size = 0; ///< The announced size; 0: the channel has no partial message.
         std::vector<std::byte> bytes;
@@ -128,6 +141,7 @@ private:
     std::uint32_t message_bytes_max_;
     std::uint64_t held_ = 0;
     std::array<partial_message, peer_format::channels> partials_{};
+    std::vector<std::byte> spare_; ///< Empty. It has the memory of the last long message.
     partial_message* delivered_ =
         nullptr; ///< The message that take() has returned, until release().
 };

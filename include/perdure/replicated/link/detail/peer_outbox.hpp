@@ -69,8 +69,10 @@ public:
         return {.queued = r.written + r.waiting, .written = r.written};
     }
 
+    /// An idle connection gets heartbeats, so this also frees the spare blocks.
     void put_heartbeat(std::uint64_t identity = 0)
     {
+        spare_.clear();
         std::array<std::byte, sizeof identity> payload{};
         store_little(payload.data(), identity);
         put(0, peer_format::kind::heartbeat, {}, identity == 0 ? bytes() : bytes(payload));
@@ -158,14 +160,13 @@ public:
                 front.frame_end += peer_format::frame_size(front.bytes.get() + front.frame_end);
             is_mid_frame_ = front.frame_end != front.begin;
             if (front.unwritten().empty())
-                queue.pop();
+                pop(queue);
         }
     }
 
 private:
     struct block {
-        std::unique_ptr<std::byte[]> bytes =
-            std::make_unique_for_overwrite<std::byte[]>(block_bytes);
+        std::unique_ptr<std::byte[]> bytes;
         std::size_t begin = 0; ///< The first byte that is not written yet.
         std::size_t end = 0;
         std::size_t frame_end = 0; ///< The first boundary between frames from `begin` on.
@@ -176,21 +177,34 @@ private:
         std::deque<block> blocks;
         std::size_t waiting = 0;
         std::uint64_t written = 0;
-
-        void pop()
-        {
-            BOOST_ASSERT((blocks.size() == 1) == (waiting == 0));
-            // The last block is kept for later messages.
-            if (blocks.size() == 1)
-                blocks.front().begin = blocks.front().end = blocks.front().frame_end = 0;
-            else
-                blocks.pop_front();
-        }
     };
     struct part {
         std::uint8_t channel;
         std::size_t size;
     };
+
+    static constexpr std::size_t spare_max = 64;
+
+    /// Keeps the written block for later messages. Fresh memory would cost page faults.
+    void pop(channel_queue& queue)
+    {
+        BOOST_ASSERT((queue.blocks.size() == 1) == (queue.waiting == 0));
+        auto& front = queue.blocks.front();
+        front.begin = front.end = front.frame_end = 0;
+        if (queue.blocks.size() == 1)
+            return;
+        if (spare_.size() < spare_max)
+            spare_.push_back(std::move(front));
+        queue.blocks.pop_front();
+    }
+    block take_block()
+    {
+        if (spare_.empty())
+            return {.bytes = std::make_unique_for_overwrite<std::byte[]>(block_bytes)};
+        auto b = std::move(spare_.back());
+        spare_.pop_back();
+        return b;
+    }
 
     /// The free bytes in the channel's last block.
     std::size_t free_bytes(std::uint8_t channel) const
@@ -202,7 +216,7 @@ private:
     {
         auto& blocks = channels_[channel].blocks;
         if (free_bytes(channel) < size)
-            blocks.emplace_back();
+            blocks.push_back(take_block());
         return {blocks.back().bytes.get() + blocks.back().end, size};
     }
     void commit(std::uint8_t channel, std::size_t size)
@@ -225,6 +239,7 @@ private:
     std::size_t waiting_bytes_max_;
     std::size_t frame_bytes_;
     std::array<channel_queue, peer_format::channels> channels_{};
+    std::vector<block> spare_;
     std::vector<part> gathered_;    ///< The blocks being written, in order.
     std::uint8_t last_channel_ = 0; ///< The channel that was written last.
     bool is_mid_frame_ = false;     ///< That write ended inside a frame.
