@@ -272,6 +272,17 @@ private:
             if (client_host_)
                 use_client(random, query);
         });
+        // On shared connections, the next action then meets groups that have fallen silent.
+        if (options_.connections)
+            cluster_.work("rest", 8, [this](random_stream&) {
+                cluster_.simulator().run_for(4 * options_.consensus.election_timeout);
+            });
+        cluster_.fault("stale_read", 8, [this](random_stream&) {
+            for (auto* const m : group())
+                when_open(*m, [this, m] {
+                    workload_.check_age(m->status(), ledger_of(*m).state(), m->host.name);
+                });
+        });
         cluster_.fault("execute_numbered", 8, [this](random_stream& random) {
             use_any(random, [this](target const& to, random_stream& own) {
                 workload_.execute_numbered(to, own);

@@ -10,6 +10,8 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <iterator>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -96,6 +98,21 @@ public:
             }));
     }
 
+    /// A member's `age` says which commands its state must have. Its clock may drift.
+    void check_age(perdure::replicated_status const& s, books const& state,
+                   std::string const& where)
+    {
+        if (s.age < 0s || s.applied != s.chosen || !has_one_history())
+            return;
+        auto const later = seen_at_.lower_bound(cluster_.simulator().now() - 2 * s.age);
+        if (later == seen_at_.begin())
+            return;
+        reached("stale reads");
+        auto const needed = std::prev(later)->second;
+        require(state.history.size() >= needed, "a state is older than its age; ", where, " has ",
+                state.history.size(), " of ", needed);
+    }
+
     void observe(books const& state, std::string const& where) { model_.observe(state, where); }
 
 private:
@@ -143,14 +160,15 @@ private:
         auto const result = ledger_result::unpack(packed);
         require(!result.is_foreign || allows_foreign_results,
                 "another group has answered a client");
-        seen_ = std::max(seen_, result.place);
+        seen_at_[cluster_.simulator().now()] = seen_ = std::max(seen_, result.place);
         return result;
     }
 
     cluster& cluster_;
     perdure::session_options const& sessions_;
     model model_;
-    std::uint64_t seen_ = 0; ///< The longest history that a result has shown.
+    std::uint64_t seen_ = 0;                    ///< The longest history that a result has shown.
+    std::map<duration, std::uint64_t> seen_at_; ///< Its values over time.
     std::array<user, 3> users_{};
     std::uint64_t last_user_ = 0;
     std::optional<command> keyed_;
