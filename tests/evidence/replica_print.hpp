@@ -169,9 +169,8 @@ template struct fields<outbox, &outbox::self_, &outbox::group_, &outbox::change_
                        &outbox::in_flight_, &outbox::stored_, &outbox::held_, &outbox::next_>;
 template struct fields<pulse, &pulse::reports_, &pulse::initial_round_, &pulse::round_>;
 template struct fields<election, &election::timeout_, &election::random_, &election::leader_,
-                       &election::quorum_contact_, &election::jitter_,
-                       &election::unreachable_since_, &election::turn_, &election::leased_to_,
-                       &election::leased_until_>;
+                       &election::quorum_contact_, &election::unreachable_since_, &election::turn_,
+                       &election::leased_to_, &election::leased_until_>;
 using ls = leadership;
 template struct fields<ls, &ls::phase_, &ls::ballot_, &ls::transferred_by_, &ls::followers_,
                        &ls::highest_commit_, &ls::best_log_, &ls::best_first_, &ls::best_entries_,

@@ -2,10 +2,12 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include <perdure/replicated/consensus/detail/tail_recovery.hpp>
 #include <perdure/replicated/group/detail/damaged_tail.hpp>
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -77,4 +79,25 @@ TEST_CASE("damaged tail: a sector that was not written looks torn")
         CAPTURE(sector, record_bytes);
         CHECK(write.looks_torn());
     }
+}
+
+TEST_CASE("damaged tail: a member keeps its vote only after the slowest election has failed")
+{
+    using namespace std::chrono_literals;
+    using verdict = detail::tail_recovery::verdict;
+    configuration members{.group = 7, .index = 1};
+    for (member_id id = 1; id <= 3; ++id)
+        members.members.push_back({.id = id, .disk = id, .role = member_role::voter});
+    time_point const start{1h};
+    detail::tail_recovery tail(members, 3, 100ms, start);
+    auto const timeout = GENERATE(100ms, 1600ms);
+    tail.raise_timeout(timeout);
+    tail.raise_timeout(100ms); // The overload has passed, but its election has not.
+    for (member_id id = 1; id <= 2; ++id)
+        tail.hear({.kind = message_kind::ask, .from = id, .disk = id, .group = 7}, start);
+
+    auto const longest_wait = (2 + detail::election_backoff_max) * timeout;
+    CHECK(tail.decide(start + 2 * longest_wait) == verdict::wait);
+    CHECK(tail.decide(start + 4 * longest_wait) == verdict::keep_vote);
+    CHECK(tail.head_start() > longest_wait);
 }

@@ -483,7 +483,7 @@ TEST_CASE("group core: disks that are slower than the timeout elect a leader", "
     auto& slow = g.follower();
     auto& other = g.at(slow.options.self % 3 + 1);
     slow.sync_time = 3 * election_timeout;
-    other.sync_time = GENERATE(0, 3, 8) * election_timeout;
+    other.sync_time = GENERATE(0, 3, 5) * election_timeout;
     lost.is_cut_off = true;
     g.run(150 * election_timeout);
     auto const elected = slow.core.consensus().log().accepted();

@@ -46,7 +46,8 @@ using shard = basic_replicated<numbers, long, simulation::world>;
 class sharded {
 public:
     /// @param budget  the bytes of each process's memory_budget; 0: none
-    explicit sharded(std::uint64_t seed, std::size_t budget = 0) : machines(seed)
+    explicit sharded(std::uint64_t seed, std::size_t budget = 0, simulation::options const& o = {})
+        : machines(seed, o)
     {
         for (member_id id = 1; id <= 3; ++id)
             listed_.push_back({id, machines.address(name(id)).to_string() + ":7000"});
@@ -272,6 +273,22 @@ TEST_CASE("shared connections: idle groups cost no more than one, and keep their
     CHECK(of_all < c.work() * 11 / 10);
 }
 
+TEST_CASE("shared connections: distant members do not keep each other awake", "[replicated][sim]")
+{
+    simulation::options wide;
+    wide.network.delay_min = 40ms; // A round trip takes longer than a heartbeat interval.
+    sharded c(1, 0, wide);
+    for (std::size_t s = 0; s != shards; ++s)
+        REQUIRE(c.add(2, s) == 1);
+    c.machines.run_for(5s);
+    auto const of_all = c.work();
+    for (std::size_t s = 1; s != shards; ++s)
+        for (member_id id = 1; id <= 3; ++id)
+            c.close(id, s);
+    c.machines.run_for(5s);
+    CHECK(of_all < c.work() * 11 / 10);
+}
+
 TEST_CASE("shared connections: idle groups replace a leader, and bring a member up to date",
           "[replicated][sim]")
 {
@@ -375,8 +392,10 @@ TEST_CASE("shared connections: the timeout grows with a standing delay", "[repli
     h.on_heartbeat(1h);
     CHECK(h.backoff() == 16 * 400ms);
 
-    while (h.backoff() != 0s)
-        beat(90ms);
+    for (int i = 0; i != 1000; ++i)
+        beat(190ms);
+    CHECK(h.backoff() == 0s); // The route has become longer.
+    beat(90ms);
     CHECK(h.is_responsive(2));
     CHECK(h.tick(now + 100ms, 0s).empty());
     CHECK(h.tick(now + 200ms, 0s) == std::vector<member_id>{2});
@@ -431,4 +450,17 @@ TEST_CASE("memory budget: a group that cannot commit does not block the others",
     c.machines.run_for(10s);
     CHECK(outcomes[errc::overloaded] > 500);
     CHECK(outcomes[errc::overloaded] + outcomes[errc::unavailable] == 1000);
+
+    // Commands that wait for the group's settings are admitted once.
+    c.close(1, 0);
+    c.open(1, 0);
+    c.machines.run_for(1s);
+    auto const admitted = outcomes[errc::unavailable];
+    outcomes.clear();
+    for (int i = 0; i != 1000; ++i)
+        c.at(1, 0)->async_execute(0, [&](error_code ec, std::size_t) { ++outcomes[ec]; });
+    c.machines.run_for(100ms);
+    c.open(2, 0);
+    c.machines.run_for(10s);
+    CHECK(outcomes[error_code()] == admitted);
 }

@@ -83,7 +83,7 @@ public:
     /// The election deadline: the time from which this member may campaign.
     time_point due() const
     {
-        auto const timed_out = quorum_contact_ + timeout_ + jitter_;
+        auto const timed_out = quorum_contact_ + timeout_ + jitter();
         if (unreachable_since_ <= quorum_contact_)
             return timed_out;
         return (std::min)(timed_out,
@@ -127,14 +127,17 @@ private:
         random_ ^= random_ << 13; // xorshift
         random_ ^= random_ >> 7;
         random_ ^= random_ << 17;
-        jitter_ = timeout_ / 2 / 1024 * static_cast<std::int64_t>(random_ >> 54);
+    }
+    // A share of the present timeout, which changes under overload.
+    std::chrono::nanoseconds jitter() const
+    {
+        return timeout_ / 2 / 1024 * static_cast<std::int64_t>(random_ >> 54);
     }
 
     std::chrono::nanoseconds timeout_;
     std::uint64_t random_;
     ballot leader_{};
     time_point quorum_contact_ = (time_point::min)();
-    std::chrono::nanoseconds jitter_{0};
     time_point unreachable_since_ = (time_point::min)();
     std::size_t turn_ = 0;
     ballot leased_to_{};

@@ -55,7 +55,7 @@ public:
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      timed_out: the change is not complete yet; a retry is safe.
-     *                                   It takes no effect after a later change has succeeded.
+     *                                   It cannot undo a later change that succeeds.
      *                                   asio::error::invalid_argument: the change is impossible,
      *                                   and had no effect; what() gives the reason. closed.
      *  @par Per-operation cancellation  none. `patience` limits the wait.

@@ -6,6 +6,7 @@
 
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/detail/member_view.hpp>
+#include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/election.hpp>
 #include <perdure/replicated/consensus/pulse.hpp>
 #include <perdure/replicated/consensus/replica_options.hpp>
@@ -43,7 +44,8 @@ inline time_point lease_expiry(member_view const& me, member_id candidate, ballo
 inline std::chrono::nanoseconds election_backoff(member_view const& me)
 {
     auto const failed = me.log.promised().round - me.log.accepted().round;
-    return me.options.election_timeout * ((1 << (std::clamp<std::uint64_t>(failed, 1, 7) - 1)) - 1);
+    auto const doubled = (1 << (std::clamp<std::uint64_t>(failed, 1, 16) - 1)) - 1;
+    return me.options.election_timeout * (std::min)(doubled, election_backoff_max);
 }
 
 /// The time from which this member may campaign, unless it hears of a leader.

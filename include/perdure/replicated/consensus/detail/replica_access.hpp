@@ -100,6 +100,11 @@ struct replica_access {
     }
     /// The next step sends heartbeats.
     static void tick_now(replica& r) { r.next_tick_ = (time_point::min)(); }
+    /// The next regular heartbeats are due one interval from now.
+    static void delay_tick(replica& r, time_point now)
+    {
+        r.next_tick_ = now + r.options_.election_timeout / ticks_per_election_timeout;
+    }
     /// That member's last heartbeat response was still true at this time. It confirms no read.
     static void repeat_response(replica& r, member_id id, time_point at)
     {

@@ -7,6 +7,7 @@
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
+#include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/message.hpp>
 #include <perdure/replicated/consensus/quorum.hpp>
 #include <perdure/time.hpp>
@@ -45,6 +46,18 @@ public:
     {
     }
 
+    /// Under overload the others have a longer election timeout. All waits then grow with it.
+    void raise_timeout(std::chrono::nanoseconds timeout)
+    {
+        timeout_ = (std::max)(timeout_, timeout);
+    }
+    /// How long a member that keeps its vote lets the intact voters campaign first.
+    std::chrono::nanoseconds head_start() const
+    {
+        return intact_voters() == 0 ? std::chrono::nanoseconds(0)
+                                    : (10 + election_backoff_max) * timeout_;
+    }
+
     /// Handles a heartbeat or a heartbeat response.
     void hear(message const& m, time_point now)
     {
@@ -74,7 +87,8 @@ public:
         bool const are_enough = intact_voters() >= (std::max)(promises, acceptances);
         if (has_leader_ && (promises <= acceptances || are_enough))
             return verdict::new_disk;
-        if (!silent_voters().empty() || (are_enough && now - 20 * timeout_ < all_heard_))
+        auto const for_elections = (20 + 2 * election_backoff_max) * timeout_;
+        if (!silent_voters().empty() || (are_enough && now - for_elections < all_heard_))
             return verdict::wait;
         return verdict::keep_vote;
     }

@@ -11,6 +11,8 @@
 namespace perdure::detail {
 
 inline constexpr unsigned ticks_per_election_timeout = 4;
+/// The most election timeouts that a member adds to its wait, while elections keep failing.
+inline constexpr int election_backoff_max = 15;
 
 /// Whether to resend after this many ticks without progress. The answer is yes after one election
 /// timeout, two, four, and then every eight.

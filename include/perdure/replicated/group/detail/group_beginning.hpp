@@ -72,6 +72,7 @@ public:
     void hear(message const& m, time_point now)
     {
         if (tail_) {
+            tail_->raise_timeout(replica_access::options(replica_).election_timeout);
             tail_->hear(m, now);
             recover_tail(now);
         } else if (m.group != 0) {
@@ -143,9 +144,7 @@ private:
         if (verdict == tail_recovery::verdict::new_disk)
             replica_.replay_gap();
         else
-            replica_access::force_election(
-                replica_, tail_->highest(),
-                tail_->intact_voters() == 0 ? now : now + 10 * options_.consensus.election_timeout);
+            replica_access::force_election(replica_, tail_->highest(), now + tail_->head_start());
         tail_.reset();
         begin(now);
     }

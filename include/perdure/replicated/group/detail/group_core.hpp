@@ -144,6 +144,7 @@ public:
     }
     /// The next propose() is for the oldest of these, and keeps its deadline.
     void resume_next() { resumed_deadline_ = requests_.take_deferred(); }
+    bool is_resuming() const noexcept { return resumed_deadline_.has_value(); }
     void on_resumed() noexcept { resumed_deadline_.reset(); }
     /// Starts a linearizable read. @returns its ticket.
     std::uint64_t read(time_point now)
@@ -225,15 +226,21 @@ public:
     {
         settings_.on_disconnected(peer);
         identities_.disconnected(peer);
+        refresh(now);
         quiescence_.on_disconnected(peer, now);
     }
     /// See peer_listener::peer_idle.
     void on_idle(member_id peer, idle_point at, time_point now)
     {
+        refresh(now); // The earlier responses have confirmed its earlier point.
         quiescence_.on_idle(peer, at, now);
     }
     /// Call it before the observers, because an idle member takes no steps.
-    void refresh(time_point now) { quiescence_.refresh(now); }
+    void refresh(time_point now)
+    {
+        // Released members would expect heartbeats at the configured interval.
+        quiescence_.refresh(now, !settings_.has_released_member());
+    }
 
     // -- the disk and the state
 
@@ -247,6 +254,8 @@ public:
         else if (std::exchange(is_congested_, false))
             next_.reading = true;
     }
+    /// The disk of a shared log may fill up while this member takes no steps.
+    void on_disk_space(bool is_full) noexcept { voters_.set_full(is_full); }
     /// The state reports the results of its commands here.
     result_exchange& results() noexcept { return results_; }
 
@@ -421,6 +430,8 @@ private:
     void step_replica(time_point now, bool disk_is_full)
     {
         negotiate(settings_, replica_, options_.consensus, now);
+        if (is_quiescent_)
+            quiescence_.skip_tick(now);
         auto const& todo = writer_.step(now);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
             return fail({ec, "the records of this member"});

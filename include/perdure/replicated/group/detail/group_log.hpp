@@ -126,7 +126,7 @@ public:
     }
     void propose(std::span<std::byte const> record, error_code& ec) override
     {
-        if (runner_->memory().admits(record.size()))
+        if (core_.is_resuming() || runner_->memory().admits(record.size()))
             core_.propose(record, parts_.now(), ec);
         else
             ec = errc::overloaded;

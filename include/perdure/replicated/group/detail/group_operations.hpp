@@ -86,12 +86,15 @@ public:
     {
         parts_.core.refresh(parts_.now());
         update_leader(parts_.now());
+        if (parts_.core.is_quiescent() && parts_.core.consensus().leader(parts_.now()) == 0)
+            wake_(); // After a pause of this process, only a step reports that the leader is back.
         return leaders_;
     }
 
     replicated_status status() const override
     {
         parts_.core.refresh(parts_.now());
+        parts_.core.on_disk_space(parts_.disk_is_full());
         auto s = parts_.core.status(parts_.now());
         if (parts_.owner)
             s.applied = parts_.owner->shown();

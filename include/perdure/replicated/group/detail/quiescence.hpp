@@ -52,13 +52,11 @@ public:
     }
     void on_disconnected(member_id peer, time_point now)
     {
-        refresh(now);
         confirmed_at_ = as_of(now);
         connected_.erase(peer);
     }
     void on_idle(member_id peer, idle_point at, time_point now)
     {
-        refresh(now); // The earlier responses have confirmed its earlier point.
         confirmed_at_ = as_of(now);
         if (auto const known = connected_.find(peer); known != connected_.end())
             known->second = at;
@@ -66,18 +64,26 @@ public:
 
     /// Passes the news of the processes' heartbeats to the replica. Call it before the replica is
     /// used, because these heartbeats cause no step.
-    void refresh(time_point now)
+    void refresh(time_point now, bool may_back_off)
     {
         if (!is_possible())
             return;
-        replica_access::set_election_timeout(replica_,
-                                             (std::max)(configured_, heartbeats_->backoff()));
+        replica_access::set_election_timeout(
+            replica_, may_back_off ? (std::max)(configured_, heartbeats_->backoff()) : configured_);
         if (!published_ || published_ != point())
             return;
         for (auto const& r : replica_.others().reports())
             if (is_idle_too(r))
                 replica_access::repeat_response(replica_, r.id, heartbeats_->responded_at(r.id));
         replica_access::renew_leader(replica_, now);
+    }
+
+    /// Call it before a step of a quiescent member. If a mere heartbeat caused heartbeats, distant
+    /// members would keep each other awake.
+    void skip_tick(time_point now)
+    {
+        if (published_ == point() && is_idle(now) && may_sleep())
+            replica_access::delay_tick(replica_, now);
     }
 
     /// Call it after each step of the replica. @returns whether the member needs no further steps.
@@ -92,7 +98,7 @@ public:
             confirmed_at_ = as_of(now);
             out.idle = published_ = next;
         }
-        return published_ && !replica_access::needs_ticks(replica_) && are_others_idle();
+        return may_sleep();
     }
 
     /// As replica::as_of(), which stands still without the group's own heartbeats.
@@ -104,6 +110,11 @@ public:
 private:
     replica_options const& options() const { return replica_access::options(replica_); }
     idle_point point() const { return {replica_.log().promised(), replica_.log().length()}; }
+
+    bool may_sleep() const
+    {
+        return published_ && !replica_access::needs_ticks(replica_) && are_others_idle();
+    }
 
     bool is_idle(time_point now) const
     {

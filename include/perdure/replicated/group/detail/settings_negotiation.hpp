@@ -171,6 +171,8 @@ public:
         auto const* const a = connected(who);
         return a && a->limits;
     }
+    /// Whether is_released() holds for any member.
+    bool has_released_member() const noexcept { return has_released_member_; }
     /// Whether a member ran perdure 0.2 or 0.3 when it was last connected.
     bool is_released(member_id who) const
     {
@@ -227,6 +229,7 @@ private:
         if (members_.empty())
             return;
         auto const all = poll_members();
+        has_released_member_ = all.has_released_member;
         is_stale_ = recorded_ && (is_stale_ || all.has_released_member);
         auto next = is_stale_ ? std::nullopt : recorded_;
         if (all.has_all_limits)
@@ -297,6 +300,7 @@ private:
     std::optional<command_forms> writable_; ///< Empty: this program's own.
     group_limits limits_ = own_.limits;
     bool is_final_ = false; ///< Waiting would not change `writable_` or `limits_`.
+    bool has_released_member_ = false;
     bool is_ready_ = false;
     bool must_announce_ = false;
 };

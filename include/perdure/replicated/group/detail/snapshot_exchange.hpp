@@ -74,10 +74,7 @@ public:
     }
 
     /// Whether expire() still has something to end.
-    bool is_busy() const noexcept
-    {
-        return from_ != 0 || served_ || opening_ || waiting_.first != 0;
-    }
+    bool is_busy() const noexcept { return from_ != 0 || served_ || opening_; }
 
     // -- fetching
 

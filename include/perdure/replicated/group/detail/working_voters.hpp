@@ -39,6 +39,8 @@ public:
         }
     }
 
+    void set_full(bool is_full) noexcept { is_full_ = is_full; }
+
     /// Why the group cannot rely on this member; null if it can.
     /// @param since  only responses to heartbeats from this time on count.
     char const* fault_of(member_id id, time_point now, time_point since = (time_point::min)()) const

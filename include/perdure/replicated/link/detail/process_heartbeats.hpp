@@ -78,6 +78,7 @@ public:
         p.responded_at = (std::max)(p.responded_at, sent_at);
         p.is_silent = false;
         p.fastest = (std::min)(p.fastest, now - sent_at);
+        p.next_fastest = (std::min)(p.next_fastest, now - sent_at);
         p.fastest_lately = (std::min)(p.fastest_lately, now - sent_at);
     }
     void on_disconnected(member_id id) { peers_.erase(id); }
@@ -91,6 +92,9 @@ public:
             if (auto const lately = std::exchange(p.fastest_lately, (duration::max)());
                 lately != (duration::max)())
                 delay = (std::max)(delay, lately - p.fastest);
+        if (++ticks_ % ticks_per_window == 0) // A route may have become longer for good.
+            for (auto& [id, p] : peers_)
+                p.fastest = std::exchange(p.next_fastest, (duration::max)());
         // One pause must not raise it far. It falls slowly, because members have set their next
         // heartbeats by the old value.
         auto const raised = 10 * (std::min)(delay, backoff_max * shortest_);
@@ -106,10 +110,13 @@ public:
     }
 
 private:
+    static constexpr std::uint64_t ticks_per_window = 400;
+
     struct peer {
         time_point responded_at = (time_point::min)();
         bool is_silent = false;
         duration fastest = (duration::max)();        ///< The round trip without queues.
+        duration next_fastest = (duration::max)();   ///< Since this window began.
         duration fastest_lately = (duration::max)(); ///< Since the last tick.
     };
 
@@ -117,6 +124,7 @@ private:
 
     duration shortest_ = (duration::max)();
     duration backoff_{0};
+    std::uint64_t ticks_ = 0;
     std::map<member_id, peer> peers_;
 };
 
