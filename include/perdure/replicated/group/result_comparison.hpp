@@ -75,7 +75,7 @@ public:
     /// Whether so many commands are unreported that some may soon be forgotten.
     bool has_much() const
     {
-        return sums_.size() > history_ / 2 && count_after(reported_) > history_ / 4;
+        return sums_.size() > history_ / 2 && sums_[sums_.size() - 1 - history_ / 4].at > reported_;
     }
     /// The digest of the commands since the last call, to send to all other members.
     result_digest news()
@@ -159,10 +159,6 @@ private:
                                 [](log_index i, sum const& s) { return i < s.at; });
     }
     sum const& sum_at(log_index at) const { return *std::prev(first_after(at)); }
-    std::size_t count_after(log_index at) const
-    {
-        return static_cast<std::size_t>(sums_.end() - first_after(at));
-    }
 
     /// Halves the range that contains the difference.
     verdict bisect(member_id from, log_index after, log_index up_to)
