@@ -240,6 +240,8 @@ TEST_CASE(
     site s(4, allow);
     caller c(s);
     s.occupy_disk(4, 800, [] {}); // It answers the leader, but stores nothing.
+    // Each member checks its request at its next heartbeat. Neither removal commits before that.
+    s.occupy_disk(3, 200, [] {});
     auto const first = c.send(1, {.what = command::remove, .who = 2});
     auto const second = c.send(GENERATE(1U, 2U), {.what = command::remove, .who = 3});
     CHECK((c.wait(first).result == outcome::done) != (c.wait(second).result == outcome::done));
