@@ -1,7 +1,7 @@
 perdure_test(decision.cpp PARTS replicated LABELS core)
 perdure_test(log.cpp PARTS replicated LABELS core search)
 perdure_test(queued_entries.cpp PARTS replicated LABELS core)
-perdure_test(damaged_tail.cpp PARTS replicated LABELS core)
+perdure_test(damaged_tail.cpp PARTS replicated simulation LABELS core)
 perdure_test(quorum.cpp PARTS replicated LABELS core)
 perdure_test(release_checks.cpp PARTS replicated LABELS core)
 perdure_test(group_core.cpp PARTS replicated LABELS core)

@@ -4,6 +4,7 @@
 #include "support/catch.hpp"
 #include <perdure/replicated/consensus/detail/tail_recovery.hpp>
 #include <perdure/replicated/group/detail/damaged_tail.hpp>
+#include <perdure/simulation/disk_files.hpp>
 
 #include <algorithm>
 #include <array>
@@ -100,4 +101,19 @@ TEST_CASE("damaged tail: a member keeps its vote only after the slowest election
     CHECK(tail.decide(start + 2 * longest_wait) == verdict::wait);
     CHECK(tail.decide(start + 4 * longest_wait) == verdict::keep_vote);
     CHECK(tail.head_start() > longest_wait);
+}
+
+TEST_CASE("damaged tail: the last segment may be in the second directory")
+{
+    last_write write(100);
+    write.bytes[50] ^= std::byte{1};
+    simulation::disk disk;
+    disk.put("second/last", write.bytes);
+    simulation::disk_files files(disk);
+    recovery_report found;
+    found.outcome = recovery_outcome::torn_tail;
+    found.segment = "last";
+    error_code ec;
+    CHECK(detail::has_damaged_tail(files, {"first", "second"}, found, ec));
+    CHECK(!ec);
 }

@@ -5,6 +5,8 @@
 #include "support/catch.hpp"
 #include "support/hex.hpp"
 #include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/replicated/group/detail/damaged_tail.hpp>
+#include <perdure/replicated/group/detail/shared_log_format.hpp>
 
 #include <span>
 #include <vector>
@@ -154,4 +156,38 @@ TEST_CASE("group format: what a later minor version adds is skipped", "[replicat
     std::vector<std::byte> known;
     encode_message(group_examples::accept(), known);
     CHECK(sent == known);
+}
+
+TEST_CASE("group format: the bytes of a shared log, version 1", "[replicated][core]")
+{
+    detail::stream_batch const batch{.has_damaged_tail = true,
+                                     .stream = 0x1122334455667788,
+                                     .first = 3,
+                                     .next = 9,
+                                     .at = 5,
+                                     .replaces = 70,
+                                     .count = 2,
+                                     .group = "shard"};
+    std::vector const records{as_bytes("add"), as_bytes("")};
+    std::vector<std::byte> record, again;
+    encode(batch, records, record);
+    CHECK(hex(record) ==
+          "01000188776655443322110300000000000000090000000000000005000000000000004600000000"
+          "000000020000000500000073686172640300000061646400000000");
+    refuses_parts(record, detail::decode_stream_batch);
+    error_code ec;
+    encode(detail::decode_stream_batch(record, ec), {}, again);
+    CHECK(again == record);
+
+    auto binding = encode(detail::log_binding{{0xa1, 0xb2}, batch.stream});
+    CHECK(hex(binding) ==
+          "50455244555245420100a100000000000000b200000000000000887766554433221121b4e712");
+    CHECK(encode(detail::decode_log_binding(binding, ec)) == binding);
+    binding.resize(binding.size() - 4);
+    binding[8] = std::byte{2};
+    byte_writer(binding).u32(crc32c(binding));
+    detail::decode_log_binding(binding, ec);
+    CHECK(ec == errc::unsupported_version);
+
+    CHECK(hex(detail::shared_tail_note{70}.encoded()) == "46000000000000009b014d25");
 }

@@ -246,3 +246,17 @@ TEST_CASE("rehearsal: what a member of a group has applied is applied again", "[
         CHECK(rehearsed(member, report, 7) != old);
     }
 }
+
+TEST_CASE("rehearsal: a member of a shared log must be copied first", "[replicated][asio]")
+{
+    temporary_directory const directory;
+    posix_files<> files;
+    error_code ec;
+    detail::log_place{directory / "member"}.bind(files, {{1, 2}, 3}, ec);
+    REQUIRE(!ec);
+    std::ostringstream digests;
+    rehearse<stock, command>({.directory = directory / "member"}, digests, ec);
+    CHECK(ec == errc::wrong_log);
+    CHECK_THAT(ec.what(), Catch::Contains("backup --shared-log"));
+    CHECK(digests.str().empty());
+}

@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/replicated/group/detail/founding_mark.hpp>
 #include <perdure/replicated/group/detail/log_share.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_log.hpp>
@@ -510,12 +511,14 @@ TEST_CASE("shared log: appends wait for space, but opening and closing do not", 
     s.open("leaves");
     s.open("stays");
     s.machines.run_for(1s);
-    s.disk().put("others", std::vector<std::byte>(o.disk.capacity - s.disk().taken()));
+    // A binding still fits, but must not be written before its stream.
+    s.disk().put("others", std::vector<std::byte>(o.disk.capacity - s.disk().taken() - 8192));
     s["leaves"].append(1, 30'000);
     s["stays"].append();
     CHECK(s.close("leaves") == errc::no_space);
     CHECK(s.try_open("leaves") == errc::no_space);
     CHECK(s.try_open("new") == errc::no_space);
+    CHECK(!s.disk().exists("new/log"));
     CHECK(s["stays"].log->is_full());
     CHECK(s["stays"].durable == 0);
 
@@ -737,6 +740,12 @@ TEST_CASE("shared log: a directory stays with its log, and a refusal changes not
     c.disk(1).flip("copy/log", 20);
     refuses([](auto& o) { o.directory = "copy"; }, errc::checksum_mismatch, "the file 'log'");
     CHECK(!c.try_open(c.options(1, 0)).first);
+
+    error_code founding; // The first step of async_found_group.
+    simulation::disk_files files(c.disk(1));
+    detail::founding_mark("0").set_if_new(files, founding);
+    CHECK(founding == boost::system::errc::file_exists);
+    CHECK(!c.disk(1).exists("0/founding"));
 
     auto own = c.options(1, 5);
     own.log = nullptr;

@@ -79,7 +79,7 @@ private:
         has_sibling_ =
             !has_second_state_ && !grows_ &&
             std::ranges::none_of(changes, [this](auto const* name) { return drew_change(name); }) &&
-            run_.has("sibling_group", 2);
+            run_.has("sibling_group", shares_log_ ? 20 : 2);
         if (has_sibling_) {
             options_.group = "ledgers";
             options_.connections = std::make_shared<perdure::shared_connections>();
@@ -97,14 +97,20 @@ private:
         }
         return made;
     }
-    /// Replaces the member of the group that shares the first one's connections.
+    /// Replaces the member of the group that shares the first one's connections, and perhaps its log.
     void open_sibling(member& m, ledger_member& first)
     {
         auto o = sibling_options_.at(m.id);
         o.directory = o.group = "sibling";
+        if (shares_log_)
+            o.directory = "disk3"; // It shares the fate of its log.
         o.joins = 0;
         o.storage.log.second_directory.clear();
         auto const failed = [this, &m, of = ++siblings_[m.id]](error_code ec) {
+            if (shares_log_ && is_set_back_)
+                return;
+            if (shares_log_ && m.is_damaged && !is_passing(ec))
+                return cluster_.simulator().after(0s, [&m] { start_empty(m); });
             require(is_passing(ec), "a sibling group stops: ", ec);
             m.host.post_after(200ms, [this, &m, of] {
                 if (has_sibling_ && of == siblings_[m.id])
@@ -122,6 +128,12 @@ private:
             if (ec)
                 failed(ec);
         });
+    }
+    std::vector<perdure::replicated_status> groups_on(member const& m) override
+    {
+        if (shares_log_ && has_sibling_)
+            return {m.status(), ledger_of(m).beside->group().status()};
+        return {m.status()};
     }
     std::unique_ptr<ledger_member> make_ledger(member& m, perdure::replicated_options const& o)
     {

@@ -102,6 +102,7 @@ protected:
         }
         options_.members = addresses();
         draw(r, cluster_, options_);
+        shares_log_ = renew_shared_log(options_);
     }
     ~group_members() = default;
 
@@ -210,6 +211,13 @@ protected:
         }));
     }
 
+    static void start_empty(member& m)
+    {
+        m.host.kill();
+        m.host.replace_files("disk", {});
+        m.host.start();
+    }
+
     static bool is_passing(error_code ec)
     {
         return ec == errc::no_space || ec == errc::log_failed || ec == errc::locked ||
@@ -250,6 +258,7 @@ protected:
     std::deque<member> members_;
     cluster cluster_;
     perdure::replicated_options options_{.directory = "disk1"};
+    bool shares_log_ = false;
     bool grows_ = false; ///< The group gets more members before the faults begin.
     /// A disk was set back to an image. The manual then promises neither one history nor progress.
     bool is_set_back_ = false;
@@ -294,12 +303,6 @@ private:
                 reopen(m);
         });
     }
-    static void start_empty(member& m)
-    {
-        m.host.kill();
-        m.host.replace_files("disk", {});
-        m.host.start();
-    }
 
     perdure::replicated_options options_of(member& m)
     {
@@ -318,6 +321,7 @@ private:
             o.connections = std::make_shared<perdure::shared_connections>();
         if (o.memory)
             o.memory = std::make_shared<perdure::memory_budget>(4096);
+        renew_shared_log(o);
         o.storage.on_event = [this, &m, of = m.generation](perdure::durable_event const& e) {
             if (of == m.generation && e.kind == perdure::durable_event_kind::stopped)
                 stopped(m, e);

@@ -37,6 +37,11 @@ protected:
     virtual void check() = 0;
     /// All members have been in touch for a while, with their votes.
     virtual void settled() {}
+    /// The statuses of all groups that are lost with an open member's disk.
+    virtual std::vector<perdure::replicated_status> groups_on(member const& m)
+    {
+        return {m.status()};
+    }
     virtual int next_port(member& m, random_stream&) { return m.port + 1; }
 
     /// The manual forbids this, so a service has to ask for it.
@@ -125,25 +130,29 @@ protected:
     /// The first reason why an operator would not call the group healthy. Empty if there is none.
     std::string trouble()
     {
-        auto const all = group();
-        for (auto const* const m : all) {
+        for (auto const* const m : group()) {
             if (!m->is_open)
                 return "a member is not open";
-            auto const s = m->status();
-            if (s.leader == 0)
-                return s.why_no_leader;
-            auto const is_same = [](perdure::member_status const& seen, member const* other) {
-                return seen.id == other->id && seen.address == other->address().address;
-            };
-            if (!std::ranges::equal(s.members, all, is_same))
-                return "it has other members than the operator was told";
-            for (auto const& seen : s.members)
-                if (!seen.reachable || seen.role != members_[seen.id - 1].role)
-                    return seen.reachable ? text("a member stays ", seen.role)
-                                          : "a member is silent";
-            if (s.age < 0s || s.age > 2 * options_.consensus.election_timeout)
-                return lagging;
+            for (auto const& s : groups_on(*m))
+                if (auto why = trouble_in(s); !why.empty())
+                    return why;
         }
+        return {};
+    }
+    std::string trouble_in(perdure::replicated_status const& s)
+    {
+        if (s.leader == 0)
+            return s.why_no_leader;
+        auto const is_same = [](perdure::member_status const& seen, member const* other) {
+            return seen.id == other->id && seen.address == other->address().address;
+        };
+        if (!std::ranges::equal(s.members, group(), is_same))
+            return "it has other members than the operator was told";
+        for (auto const& seen : s.members)
+            if (!seen.reachable || seen.role != members_[seen.id - 1].role)
+                return seen.reachable ? text("a member stays ", seen.role) : "a member is silent";
+        if (s.age < 0s || s.age > 2 * options_.consensus.election_timeout)
+            return lagging;
         return {};
     }
 

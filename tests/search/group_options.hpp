@@ -50,13 +50,18 @@ inline void draw(run const& r, cluster& c, perdure::replica_options& o)
     r.draw("consensus.rewrite_bytes", o.rewrite_bytes, {1, 1'000});
 }
 
-/// `members` has the founders already. If `listen` or `connections` is set, each member needs its own.
+/// `members` has the founders already. If `listen`, `connections` or `log` is set, each member needs its own.
 inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
 {
     // Not drawn: directory, self, because each member has its own.
     // Not drawn: joins, because group_members sets it once the group exists.
-    // Not drawn: log, because tests/replicated/shared_log.cpp has its faults.
     r.draw("group", o.group, {"ledgers"});
+#if __has_include(<perdure/replicated/shared_log.hpp>) // against.sh builds with older headers.
+    if (r.has("shared_log", 2)) {
+        o.group = "ledgers";
+        o.log = std::make_shared<perdure::shared_log>(perdure::wal_options{.directory = "disk0"});
+    }
+#endif
     r.draw("listen", o.listen, {"0.0.0.0"});
     r.draw("patience", o.patience, {500ms, 2s}, 3);
     // Not drawn: remote_admin, remote_backup, because tests/replicated/admin.cpp has the only callers.
@@ -71,6 +76,21 @@ inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
     draw(r, c, o.network);
     draw(r, c, o.storage);
     o.storage.log.retention = {}; // The durable service reports its faults.
+}
+
+/// Gives a member its own shared log, if one was drawn. Returns whether it was.
+template <class Options>
+bool renew_shared_log([[maybe_unused]] Options& o)
+{
+    if constexpr (requires { o.log; }) {
+        auto log = o.storage.log;
+        log.directory = "disk0";
+        if (o.log)
+            o.log = std::make_shared<typename decltype(o.log)::element_type>(log);
+        return o.log != nullptr;
+    } else {
+        return false;
+    }
 }
 
 inline void draw(run const& r, cluster& c, perdure::replicated_client_options& o)

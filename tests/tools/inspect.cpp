@@ -565,8 +565,30 @@ struct total {
     void serialize(auto& archive, unsigned) { archive& value; }
 };
 
+/// Replaces the directory of member 1 with a copy that has its own log.
+void leave_shared_log()
+{
+    for (std::string const command : {"verify member1", "alone member1", "backup member1 own",
+                                      "repair shared1 --apply", "backup shared1 own"})
+        check(expect(command, 64).says("--shared-log"), command + " names the way out", {});
+    expect("verify shared1", 0);
+    expect("backup clean own --shared-log shared1", 64);
+    expect("backup member1 own --shared-log shared2", 64);
+
+    // A copy must not vouch for more than the member would.
+    fs::copy(root / "shared1", root / "doubted");
+    std::ofstream(root / "doubted/damaged-tail") << "unreadable";
+    auto r = expect("backup member1 doubts --shared-log doubted", 0);
+    check(fs::exists(root / "doubts/damaged-tail"), "the copy has the damaged tail", r);
+
+    r = expect("backup member1 own --shared-log shared1", 0);
+    check(!fs::exists(root / "own/damaged-tail"), "an intact log casts no doubt", r);
+    fs::remove_all(root / "member1");
+    fs::rename(root / "own", root / "member1");
+}
+
 /// Two of three members have lost their disks: the third one goes on, from a snapshot or from its log alone.
-void group(bool has_snapshot)
+void group(bool has_snapshot, bool shares_log = false)
 {
     boost::asio::io_context io;
     std::vector<perdure::member_address> members;
@@ -593,6 +615,11 @@ void group(bool has_snapshot)
         o.consensus.message_bytes = 200; // A new member learns in several messages.
         if (has_snapshot)
             o.storage.snapshot_every_bytes = 100;
+        if (shares_log) {
+            o.group = "totals";
+            o.log = std::make_shared<perdure::shared_log>(
+                perdure::wal_options{.directory = root / ("shared" + std::to_string(id))});
+        }
         auto m = std::make_unique<member>(io, o);
         bool open = false;
         m->async_open([&](perdure::error_code ec, auto const&) {
@@ -630,11 +657,13 @@ void group(bool has_snapshot)
     io.run();
     fs::remove_all(root / "member2");
     fs::remove_all(root / "member3");
+    if (shares_log)
+        leave_shared_log();
     auto const before = contents(root / "member1");
     auto r = expect("alone member1", 0);
     check(r.says("1, 2, 3") && r.says("behind entry") && contents(root / "member1") == before,
           "it says first what may be missing", r);
-    if (has_snapshot) {
+    if (has_snapshot && !shares_log) {
         expect("backup member1 bare", 0);
         fs::remove(root / "bare/manifest");
         expect("verify bare", 0);
@@ -693,6 +722,9 @@ int main(int argc, char** argv)
     for (auto const* m : {"member1", "member2", "member3"})
         fs::remove_all(root / m);
     group(true);
+    for (auto const* m : {"member1", "member2", "member3"})
+        fs::remove_all(root / m);
+    group(true, true);
     fs::remove_all(root);
     std::cout << (failures == 0 ? "all as promised\n"s
                                 : std::to_string(failures) + " checks failed\n");

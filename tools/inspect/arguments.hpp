@@ -34,6 +34,7 @@ looking, also while the log is in use:
   dump DIR               the records: --from N, --to N, --hex
   tail DIR               the last records: --last N (10), --hex, --follow, --seconds N to end by itself
   backup DIR OUT         a verified copy of a log and its snapshots in OUT, a new or empty directory
+                         --shared-log D for a member whose records are there; the copy has its own log
   compare FILE FILE      what perdure::rehearse wrote in two programs: the first command that came to something else
 writing a new directory:
   restore BACKUP OUT     a verified copy up to --position N or --time WHEN, which is 2026-12-22T15:04:05Z,
@@ -76,6 +77,7 @@ inline constexpr option options[] = {
     {"--mode", all_commands, "strict, tail, point_in_time or salvage"},
     {"--second-directory", " verify stat dump tail backup restore convert repair cut alone ",
      "the log's second directory"},
+    {"--shared-log", " backup ", "the directory of the member's shared log"},
     {"--from", " dump ", a_record},
     {"--to", " dump ", a_record},
     {"--hex", " dump tail "},
@@ -103,6 +105,7 @@ struct arguments {
     std::map<std::string_view, std::uint64_t> numbers;
     std::optional<std::string> from; // Another copy.
     std::optional<std::string> second_directory;
+    std::optional<std::string> shared_log;
     std::optional<asked_time> time;
     std::optional<perdure::recovery_mode> mode;
     std::optional<perdure::wal_format::checksum_kind> checksum;
@@ -151,6 +154,8 @@ struct arguments {
             from = value;
         else if (o.name == "--second-directory")
             second_directory = value;
+        else if (o.name == "--shared-log")
+            shared_log = value;
         else {
             auto const* const end = value.data() + value.size();
             auto const [after, failure] = std::from_chars(value.data(), end, numbers[o.name]);

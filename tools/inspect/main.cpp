@@ -7,6 +7,7 @@
 #include "copying.hpp"
 #include "from_s3.hpp"
 #include "output.hpp"
+#include "shared_log.hpp"
 #include <perdure/repair/repair.hpp>
 #include <perdure/replicated/lone_member.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -66,6 +67,16 @@ public:
         }
         if (!find(args_.paths[0], args_.second_directory, at_))
             return input_output;
+        if (args_.shared_log && (!at_.binding || shared_log_id({*args_.shared_log, at_.second}) != at_.binding->log))
+            throw bad_usage{args_.paths[0] + " is no member of a shared log in " + *args_.shared_log};
+        if (args_.shared_log)
+            at_.log = args_.shared_log;
+        else if (at_.binding)
+            throw bad_usage{"the records of " + args_.paths[0] + " are in a shared log. Work on the copy that "
+                            "'backup DIR OUT --shared-log D' makes, which has its own log"};
+        else if (at_.log && !is_for(" verify stat dump tail ", c) && shared_log_id(at_.open_log()))
+            throw bad_usage{*at_.log + " is a shared log, which its program repairs. Copy each member with "
+                            "'backup DIR OUT --shared-log " + *at_.log + "'"};
         if (!at_.log && !at_.snapshots) {
             std::cerr << "perdure-inspect: there is neither a log nor a snapshot in "
                       << args_.paths[0] << '\n';
@@ -526,7 +537,8 @@ private:
                 return failed(snapshots->where(), ec);
             if (to_log.empty())
                 return clean;
-            c = copy_log(at_, to_log, range, mode());
+            c = at_.binding ? copy_stream(at_, std::filesystem::path(to_log).parent_path().string(), mode())
+                            : copy_log(at_, to_log, range, mode());
             if (c.error) {
                 print("log", c.source);
                 return failed(*at_.log, c.error);

@@ -8,6 +8,7 @@
 #include "snapshots.hpp"
 #include <perdure/durable/detail/recoverable.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/replicated/group/detail/log_place.hpp>
 #include <perdure/replicated/log.hpp>
 #include <perdure/standby/detail/backup_draft.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
@@ -49,6 +50,8 @@ struct places {
     /// The state whose directory this is, or whose log.
     std::optional<state_directory> state;
     std::optional<manifest> identity;
+    /// Of a member whose records are in a shared log. `log` is then that one, if it is known.
+    std::optional<perdure::detail::log_binding> binding;
 
     log_directory open_log() const { return log_directory(*log, second); }
 };
@@ -89,7 +92,9 @@ inline places find_places(std::string const& directory, error_code& ec)
     // The directory above a log may be anything, so its errors do not count.
     if (error_code above; !ec && p.state)
         p.identity = p.state->read_identity(fs, log ? above : ec).manifest;
-    if (p.identity)
+    if (!ec && !log && !snapshots)
+        p.binding = perdure::detail::log_place::find(fs, directory, ec).binding;
+    if (p.identity && !p.binding)
         p.second = p.identity->second_directory;
     return p;
 }

@@ -329,6 +329,7 @@ private:
         o.self = self_;
         o.group = "store-" + name;
         o.connections = connections_; // One port for all groups of this node.
+        o.log = log_;                 // And one log, so that they share each sync.
         o.patience = std::chrono::seconds(5);
         // A long value keeps an event loop busy for tenths of a second, which others must not take
         // for a failure.
@@ -429,7 +430,7 @@ private:
         for (auto const id : p.holders.empty() ? wanted : p.holders)
             members.emplace(id, host_of(id));
         auto const name = "shard-" + std::to_string(s);
-        // Each group has its own file thread, so that none waits for another's writes.
+        // Each group has its own file thread, so that the log never waits for its snapshots.
         perdure::system_world const world(executor_, disks_.get_executor());
         p.group = std::make_shared<shard_group>(world, options(name, members));
         p.group->async_open(
@@ -441,7 +442,7 @@ private:
             });
     }
 
-    /// The shard's files stay on disk, in case it comes back.
+    /// The shard's files and records stay on disk, in case it comes back.
     static void leave(part& p)
     {
         auto const g = std::exchange(p.group, nullptr);
@@ -499,6 +500,8 @@ private:
     perdure::hash_ring ring_; ///< Of shards.
     std::shared_ptr<perdure::shared_connections> connections_ =
         std::make_shared<perdure::shared_connections>();
+    std::shared_ptr<perdure::shared_log> log_ = std::make_shared<perdure::shared_log>(
+        perdure::wal_options{.directory = directory_ + "/log"});
     perdure::coordination shared_;
     transactions transactions_;
 

@@ -35,7 +35,7 @@ namespace perdure {
  *
  *  @param source   the state's execution context, executor or World.
  *  @param options  those of the basic_replicated that continues from here. `members` must list
- *                  only this member.
+ *                  only this member. It gets its own log, even if `log` is set.
  *  @throws std::invalid_argument naming field, value and rule.
  *  @par Completion signature        void(error_code)
  *  @par Errors                      file_exists: the directory already has a group's log. Also the

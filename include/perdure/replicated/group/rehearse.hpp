@@ -19,8 +19,10 @@
 #include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/replicated/consensus/log_record.hpp>
 #include <perdure/replicated/consensus/lone_member.hpp>
+#include <perdure/replicated/group/detail/log_place.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -247,6 +249,13 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
                                  std::uint64_t state_every, std::ostream& digests, error_code& ec)
 {
     state_directory const directory(options.directory);
+    posix_files<> files;
+    if (log_place::find(files, options.directory, ec).binding) {
+        ec = explained(errc::wrong_log,
+                       "a member whose records are in a shared log; rehearse on the copy that "
+                       "`perdure-inspect backup --shared-log` makes");
+        return {};
+    }
     options.log.directory = directory.log();
     options.log.read_only = true;
     closed_log_copy<posix_files<>> log({}, options.log, 0);
@@ -274,7 +283,6 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
             [&] { member.replay_gap(); }, ec);
         first = member.log().base() + 1;
     }
-    posix_files<> files;
     auto stored = ec ? state_directory::identity() : directory.read_identity(files, ec);
     if (ec)
         return {};
@@ -352,7 +360,8 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
  *  @param state_every  the state is also encoded after this many commands, and at the end; with 0,
  *                      only at the end. 1 takes long, and finds the first command that makes a
  *                      difference, whatever its result.
- *  @par Errors     no_such_file_or_directory, and the errors of opening a log.
+ *  @par Errors     no_such_file_or_directory, and the errors of opening a log. wrong_log: the
+ *                  directory is no copy, and its records are in a shared_log.
  *  @par Memory     the state; for a replicated one also the log.
  *  @par Blocks     until it is done.
  */

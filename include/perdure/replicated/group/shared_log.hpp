@@ -45,7 +45,7 @@ protected:
  *  records of closed groups until you call forget(). It moves the records of slow groups forward,
  *  so its size stays near twice the needed records plus four segments.
  *
- *  The groups must have names and run on one executor. Format: docs/formats/shared_log.md.
+ *  The groups must have names and run on one executor. The log uses the World of the first group that opens, and each member's metrics count the writes of all. Format: docs/formats/shared_log.md.
  *
  *  @par Failures       A failed write stops all its members, until each is opened again. A bound
  *                      directory fails to open with errc::wrong_log if it gets no shared log or

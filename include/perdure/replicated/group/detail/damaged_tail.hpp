@@ -7,7 +7,6 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/fields.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/recovery_report.hpp>
@@ -68,10 +67,14 @@ bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
     return end > size;
 }
 
-/// Whether the log in `directory` may have lost acknowledged records at its end, which the replay
-/// cannot see.
+/// The directories of a log; see wal_options.
+struct log_paths {
+    std::string directory, second_directory;
+};
+
+/// Whether the log may have lost acknowledged records at its end, which the replay cannot see.
 template <class Files>
-bool has_damaged_tail(Files& files, std::string const& directory, recovery_report const& found,
+bool has_damaged_tail(Files& files, log_paths const& log, recovery_report const& found,
                       error_code& ec)
 {
     if (found.outcome == recovery_outcome::damaged) // Lost positions leave a gap in the replay.
@@ -79,9 +82,14 @@ bool has_damaged_tail(Files& files, std::string const& directory, recovery_repor
     if (found.outcome != recovery_outcome::torn_tail || found.reason == wal_damage::blank ||
         found.reason == wal_damage::ends_inside)
         return false;
-    auto file = files.open(directory + '/' + found.segment, open_mode::read, ec);
+    auto file = files.open(log.directory + '/' + found.segment, open_mode::read, ec);
+    if (ec == boost::system::errc::no_such_file_or_directory && !log.second_directory.empty())
+        file = files.open(log.second_directory + '/' + found.segment, open_mode::read, ec);
     return !ec && !is_torn_write(file, found.offset, ec);
 }
+
+/// The name of the file that records a damaged tail.
+inline constexpr char damaged_tail_name[] = "damaged-tail";
 
 /** Whether this opening, or an earlier one, has found a damaged tail, and the member has written
  *  nothing since. Run it before the log cuts the tail off, because it records the finding in the
@@ -91,16 +99,17 @@ bool has_damaged_tail(Files& files, std::string const& directory, recovery_repor
  *                     the file obsolete.
  */
 template <class Files>
-bool note_damaged_tail(Files& files, std::string const& directory, recovery_report const& found,
-                       std::uint64_t disk, std::uint32_t boot, error_code& ec)
+bool note_damaged_tail(Files& files, std::string const& directory, log_paths const& log,
+                       recovery_report const& found, std::uint64_t disk, std::uint32_t boot,
+                       error_code& ec)
 {
-    std::string const name = "damaged-tail";
+    std::string const name = damaged_tail_name;
     auto const note = encode_fields(disk, boot);
     if (read_small_file(files, directory + '/' + name, ec) == note)
         return true;
     if (ec == boost::system::errc::no_such_file_or_directory)
         ec = {};
-    if (ec || !has_damaged_tail(files, state_directory(directory).log(), found, ec) || ec)
+    if (ec || !has_damaged_tail(files, log, found, ec) || ec)
         return false;
     write_small_file(files, directory, name, note, ec);
     return true;
@@ -117,14 +126,14 @@ struct shared_tail_note {
 
     /// @param next  the position after the log's last record
     template <class Files>
-    static shared_tail_note find(Files& files, std::string const& directory,
-                                 recovery_report const& found, position next, error_code& ec)
+    static shared_tail_note find(Files& files, log_paths const& log, recovery_report const& found,
+                                 position next, error_code& ec)
     {
         // The report of a log with losses says nothing about its tail.
-        if (found.outcome == recovery_outcome::damaged ||
-            has_damaged_tail(files, directory, found, ec) || ec)
+        if (found.outcome == recovery_outcome::damaged || has_damaged_tail(files, log, found, ec) ||
+            ec)
             return {next, false};
-        auto const bytes = read_small_file(files, directory + "/damaged-tail", ec);
+        auto const bytes = read_small_file(files, log.directory + '/' + damaged_tail_name, ec);
         if (ec == boost::system::errc::no_such_file_or_directory) {
             ec = {};
             return {};
@@ -140,7 +149,7 @@ struct shared_tail_note {
     void save(Files& files, std::string const& directory, error_code& ec) const
     {
         if (!is_saved)
-            write_small_file(files, directory, "damaged-tail", encoded(), ec);
+            write_small_file(files, directory, damaged_tail_name, encoded(), ec);
         else if (at != 0) // A process that was killed may not have synced its name.
             files.sync_directory(directory, ec);
     }

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_FOUNDING_MARK_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/replicated/group/detail/log_place.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
@@ -31,10 +32,11 @@ public:
     /// Marks a directory that is new. One that has a log may belong to a running member.
     void set_if_new(auto& files, error_code& ec) const
     {
-        files.list(directory_ + "/log", ec);
-        if (ec != boost::system::errc::no_such_file_or_directory)
+        auto const place = log_place::find(files, directory_, ec);
+        if (place.binding)
+            ec = make_error_code(boost::system::errc::file_exists);
+        if (ec || place.has_own_log)
             return;
-        ec = {};
         files.create_directories(directory_, ec);
         if (!ec)
             write_small_file(files, directory_, name, {}, ec);

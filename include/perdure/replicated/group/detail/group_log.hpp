@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_LOG_HPP
 
 #include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/backup_feed.hpp>
 #include <perdure/replicated/group/detail/damaged_tail.hpp>
@@ -86,10 +87,13 @@ public:
             unless_stopped([this](error_code ec) { parts_.owner->not_trimmed(ec); });
         auto const& last = core_.consensus().log();
         file_job(
-            [directory = parts_.options.directory, found = report.log, disk = last.disk(),
-             boot = last.boot()](auto& files, error_code& ec) {
+            [directory = parts_.options.directory,
+             second = parts_.options.storage.log.second_directory, found = report.log,
+             disk = last.disk(), boot = last.boot()](auto& files, error_code& ec) {
                 founding_mark(directory).remove_if_set(files);
-                return note_damaged_tail(files, directory, found, disk, boot, ec);
+                return note_damaged_tail(files, directory,
+                                         {state_directory(directory).log(), second}, found, disk,
+                                         boot, ec);
             },
             [this, &report, done](error_code ec, bool is_damaged) {
                 if (ec)

@@ -319,20 +319,22 @@ private:
         log()->defer_writing();
         log()->open(unless_gone([this](error_code ec, recovery_report const& found) {
                         report_ = found;
-                        if (ec)
-                            return changed(phase::failed, ec, to_string(found));
-                        world_.file_job(
-                            [directory = log()->directory(), found,
-                             next = log()->next()](auto& files, error_code& failed) {
-                                return shared_tail_note::find(files, directory, found, next,
-                                                              failed);
-                            },
-                            unless_gone([this](error_code failed, shared_tail_note const& note) {
-                                tail_note_ = note;
-                                failed ? changed(phase::failed, failed) : recover();
-                            }));
+                        ec ? changed(phase::failed, ec, to_string(found)) : examine_tail();
                     }),
                     executor_);
+    }
+
+    void examine_tail()
+    {
+        world_.file_job(
+            [in = log_paths{log()->directory(), options_.second_directory}, found = report_,
+             next = log()->next()](auto& files, error_code& ec) {
+                return shared_tail_note::find(files, in, found, next, ec);
+            },
+            unless_gone([this](error_code ec, shared_tail_note const& note) {
+                tail_note_ = note;
+                ec ? changed(phase::failed, ec) : recover();
+            }));
     }
 
     void recover()
@@ -576,19 +578,20 @@ private:
             [this, range, reached](position at, stream_batch const& batch, std::size_t) {
                 *reached = at;
                 if (at <= range.last && phase_ == phase::open)
-                    if (auto const copy = index_.copy(at, batch))
-                        write(*copy);
+                    if (auto const copy = index_.copy(at, batch); copy && write(*copy))
+                        pause_moves();
             },
             [this, range, reached] {
                 return *reached < range.last && !is_scan_in_the_way_ && !index_.is_congested();
             },
             [this](error_code ec) {
                 if (ec)
-                    moves_from_ = index_.bytes() + index_.slack();
+                    pause_moves();
                 not_trimmed(ec);
                 step();
             });
     }
+    void pause_moves() { moves_from_ = index_.bytes() + index_.slack(); }
 
     // -- events
 

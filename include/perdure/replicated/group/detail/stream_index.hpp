@@ -17,6 +17,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 
 namespace perdure::detail {
 
@@ -270,7 +271,7 @@ private:
                 release(*original);
                 all.erase(original);
             }
-        if (by.first <= s.stored_first && !by.is_removed)
+        if (by.first == s.stored_first && !by.is_removed)
             return;
         s.stored_first = by.first;
         auto const is_dead = [&](extent const& e) { return by.is_removed || e.end <= by.first; };

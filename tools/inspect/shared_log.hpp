@@ -1,0 +1,125 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TOOLS_INSPECT_SHARED_LOG_HPP
+#define PERDURE_TOOLS_INSPECT_SHARED_LOG_HPP
+
+#include "copying.hpp"
+#include <perdure/replicated/group/detail/damaged_tail.hpp>
+#include <perdure/replicated/group/detail/shared_log_format.hpp>
+#include <perdure/replicated/group/detail/stream_index.hpp>
+#include <perdure/replicated/group/detail/stream_records.hpp>
+#include <perdure/replicated/log_record.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace inspect {
+
+/// The log's id, if the header of a segment names it as a shared log.
+inline std::optional<perdure::wal_format::log_id> shared_log_id(log_directory source)
+{
+    error_code ec;
+    source.load(ec);
+    std::vector<std::byte> page(perdure::wal_format::page_bytes);
+    for (auto const& segment : source.segments()) {
+        bool is_damaged = false;
+        if (source.read(segment.sequence, 0, page, ec) != page.size())
+            continue;
+        auto const header = perdure::wal_format::decode_header(page, is_damaged, ec);
+        if (!ec && header.type() == perdure::detail::shared_log_type)
+            return header.log;
+    }
+    return std::nullopt;
+}
+
+/// A member's part of a shared log, as its opening would find it.
+struct found_stream {
+    perdure::detail::stream_index::stream extent;
+    perdure::detail::stream_records records;
+};
+
+inline found_stream read_stream(places const& from, perdure::recovery_mode mode, copied_log& c)
+{
+    using namespace perdure::detail;
+    auto source = from.open_log();
+    c.source = judge_log(source, mode);
+    c.error = c.source.error;
+    if (c.error)
+        return {};
+    files fs;
+    auto const note = shared_tail_note::find(fs, {*from.log, from.second}, c.source.report,
+                                             c.source.last + 1, c.error);
+    stream_index index(0);
+    index.begin_recovery(c.source.front, note.at);
+    found_stream found;
+    auto const again = read_log(
+        source, mode,
+        [&](position at, std::span<std::byte const> record, std::uint64_t) {
+            auto const batch = c.error ? stream_batch() : decode_stream_batch(record, c.error);
+            if (c.error)
+                return;
+            index.recover(at, batch, record.size());
+            if (batch.stream == from.binding->stream)
+                found.records.add(batch);
+        },
+        [](perdure::position_range) {});
+    index.end_recovery(c.source.last + 1);
+    auto const* const stream = index.find(from.binding->stream);
+    if (stream)
+        found.extent = *stream;
+    if (!c.error)
+        c.error = again.error;
+    if (!c.error && !stream)
+        c.error = perdure::errc::acknowledged_data_lost;
+    return found;
+}
+
+/// As copy_log, for a member of a shared log. The copy is an ordinary log with the same gaps, and
+/// the member's directory `root` gets the note of a damaged tail.
+inline copied_log copy_stream(places const& from, std::string const& root,
+                              perdure::recovery_mode mode)
+{
+    copied_log c;
+    found_stream found;
+    for (int attempt = 0; attempt == 0 || (is_gone(c.error) && attempt != attempts_max); ++attempt)
+        found = read_stream(from, mode, c);
+    auto const to = state_directory(root).log();
+    if (!c.error)
+        remove_log(to, c.error);
+    if (c.error)
+        return c;
+    c.positions = {found.extent.first, found.extent.next - 1};
+    log_writer out(to, c.source.log, c.positions.first, {}, c.error);
+    position next = c.positions.first;
+    perdure::log_record last;
+    while (!found.records.empty())
+        found.records.take_oldest([&](position at, std::span<std::byte const> record) {
+            if (at < next || c.error)
+                return;
+            out.record(at, record, 0, c.error);
+            next = at + 1;
+            if (error_code ignored; found.records.empty())
+                last = perdure::decode_log_record(record, ignored);
+        });
+    if (!c.error && next != found.extent.next)
+        out.gap({next, c.positions.last}, c.error);
+    if (!c.error)
+        out.finish(c.error);
+    c.records = out.records();
+    if (files fs; !c.error && found.extent.has_damaged_tail)
+        perdure::detail::write_small_file(fs, root, perdure::detail::damaged_tail_name,
+                                          perdure::detail::encode_fields(last.disk, last.boot),
+                                          c.error);
+    if (log_directory copy(to, {}); !c.error)
+        c.entries = entries_of(from, c.source.log, copy, mode);
+    return c;
+}
+
+} // namespace inspect
+
+#endif
