@@ -511,12 +511,14 @@ TEST_CASE("shared log: appends wait for space, but opening and closing do not", 
     s.open("leaves");
     s.open("stays");
     s.machines.run_for(1s);
-    // A binding still fits, but must not be written before its stream.
-    s.disk().put("others", std::vector<std::byte>(o.disk.capacity - s.disk().taken() - 8192));
+    s.disk().put("others", std::vector<std::byte>(o.disk.capacity - s.disk().taken()));
     s["leaves"].append(1, 30'000);
     s["stays"].append();
     CHECK(s.close("leaves") == errc::no_space);
     CHECK(s.try_open("leaves") == errc::no_space);
+    // A binding now fits, but must not be written before its stream.
+    replace_files(s.disk(), "others", {});
+    s.disk().put("others", std::vector<std::byte>(o.disk.capacity - s.disk().taken() - 8192));
     CHECK(s.try_open("new") == errc::no_space);
     CHECK(!s.disk().exists("new/log"));
     CHECK(s["stays"].log->is_full());
