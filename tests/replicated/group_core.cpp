@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <utility>
@@ -47,6 +48,9 @@ struct member {
     replicated_options options;
     detail::group_core core{options, 1000 * std::uint64_t{options.self}};
 
+    std::shared_ptr<detail::process_heartbeats> heartbeats =
+        std::make_shared<detail::process_heartbeats>();
+
     bool is_cut_off = false, disk_stalls = false, disk_is_full = false;
     position written = 0, syncing = 0, appended = 0;
     std::chrono::milliseconds sync_time{0};
@@ -62,13 +66,14 @@ struct member {
 /// Three members with a leader. Messages and writes take one millisecond.
 class group {
 public:
-    group()
+    /// @param shares_heartbeats  as on shared connections
+    explicit group(bool shares_heartbeats = false)
     {
         for (member_id id = 1; id <= 3; ++id) {
             auto& core = members_.emplace_back(id).core;
             core.on_program({}, {});
             core.on_recovered(now, false);
-            core.on_listening();
+            core.on_listening(shares_heartbeats ? members_.back().heartbeats : nullptr);
         }
         for (auto& m : members_)
             for (auto const& peer : members_)
@@ -139,6 +144,13 @@ private:
             m.written = m.syncing;
         }
         auto const& todo = m.core.step(now, m.disk_is_full);
+        for (auto& other : members_) {
+            if (&other == &m)
+                continue;
+            if (todo.idle)
+                other.core.on_idle(m.options.self, *todo.idle, now);
+            other.heartbeats->on_response(m.options.self, now, now);
+        }
         for (auto const& c : todo.control)
             send(m, c.to, c.bytes);
         for (auto const& c : todo.consensus) {
@@ -491,4 +503,26 @@ TEST_CASE("group core: disks that are slower than the timeout elect a leader", "
     g.run(30 * election_timeout);
     CHECK(slow.core.consensus().log().promised() == elected);
     CHECK(other.core.consensus().log().promised() == elected);
+}
+
+TEST_CASE("group core: steps without news do not wake an idle group", "[replicated][core]")
+{
+    group g(true);
+    auto& caller = g.follower();
+    auto const sent = [&g] {
+        return g.at(1).messages_sent + g.at(2).messages_sent + g.at(3).messages_sent;
+    };
+    REQUIRE(!g.propose(caller));
+    g.run(2s);
+    CHECK(caller.commands == outcomes{error_code()});
+    CHECK(caller.core.deadline() == (time_point::max)());
+
+    auto const before = sent();
+    g.run(1s);
+    CHECK(sent() == before);
+    // A read takes one round of heartbeats, which causes no others.
+    auto const read = caller.core.read(g.now);
+    g.run(1s);
+    CHECK(caller.confirmed_reads == read);
+    CHECK(sent() == before + 4);
 }

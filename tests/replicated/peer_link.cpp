@@ -1149,7 +1149,10 @@ TEST_CASE("peer_link: a lone message leaves at once, and those of a busy turn sh
     for (peer_message m; !two->try_receive(m);)
         io.run_one();
     CHECK(send(2) == "yn");
-    two.reset(); // It writes what waits for the end of the turn.
+    if (GENERATE(true, false)) // Both write what waits for the end of the turn.
+        two.reset();
+    else
+        two->remove_peer(1);
     while (one.status()[0].connected)
         io.run_one();
     int received = 0;

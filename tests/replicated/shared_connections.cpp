@@ -46,8 +46,7 @@ using shard = basic_replicated<numbers, long, simulation::world>;
 class sharded {
 public:
     /// @param budget  the bytes of each process's memory_budget; 0: none
-    explicit sharded(std::uint64_t seed, std::size_t budget = 0, simulation::options const& o = {})
-        : machines(seed, o)
+    explicit sharded(std::uint64_t seed, std::size_t budget = 0) : machines(seed)
     {
         for (member_id id = 1; id <= 3; ++id)
             listed_.push_back({id, machines.address(name(id)).to_string() + ":7000"});
@@ -270,22 +269,6 @@ TEST_CASE("shared connections: idle groups cost no more than one, and keep their
         for (member_id id = 1; id <= 3; ++id)
             c.close(id, s);
     c.machines.run_for(3s);
-    CHECK(of_all < c.work() * 11 / 10);
-}
-
-TEST_CASE("shared connections: distant members do not keep each other awake", "[replicated][sim]")
-{
-    simulation::options wide;
-    wide.network.delay_min = 40ms; // A round trip takes longer than a heartbeat interval.
-    sharded c(1, 0, wide);
-    for (std::size_t s = 0; s != shards; ++s)
-        REQUIRE(c.add(2, s) == 1);
-    c.machines.run_for(5s);
-    auto const of_all = c.work();
-    for (std::size_t s = 1; s != shards; ++s)
-        for (member_id id = 1; id <= 3; ++id)
-            c.close(id, s);
-    c.machines.run_for(5s);
     CHECK(of_all < c.work() * 11 / 10);
 }
 

@@ -44,7 +44,10 @@ public:
         auto const& c = args_.command;
         bool const two = c == "backup" || c == "restore" || c == "convert" || c == "compare";
         if (args_.paths.size() != (two ? 2u : 1u))
-            throw bad_usage{c + " takes " + (c == "compare" ? "two files" : two ? "two directories" : "one directory")};
+            throw bad_usage{c + " takes " +
+                            (c == "compare" ? "two files"
+                             : two          ? "two directories"
+                                            : "one directory")};
         if (c == "compare")
             return compare();
         bool const from_s3 = args_.paths[0].starts_with("s3://");
@@ -94,7 +97,8 @@ public:
             throw bad_usage{c + " is for logs, and there is none in " + args_.paths[0]};
         // The manifest of a copied directory names the original's second directory.
         if (args_.apply && !args_.second_directory && !at_.second.empty())
-            throw bad_usage{"this also changes " + at_.second + "; confirm with --second-directory"};
+            throw bad_usage{"this also changes " + at_.second +
+                            "; confirm with --second-directory"};
         if (c == "dump")
             return dump();
         if (c == "tail")
@@ -120,10 +124,12 @@ private:
         if (ec)
             failed(directory, ec);
         else if (is_unfinished(directory))
-            std::cerr << "perdure-inspect: " << directory << " is an unfinished copy; make it again\n";
+            std::cerr << "perdure-inspect: " << directory
+                      << " is an unfinished copy; make it again\n";
         else if (!found.second.empty() && (files().list(found.second, ec), ec))
-            std::cerr << "perdure-inspect: the second directory of " << directory << ", " << found.second << ": "
-                      << ec.message() << "; mount it, or name it with --second-directory\n";
+            std::cerr << "perdure-inspect: the second directory of " << directory << ", "
+                      << found.second << ": " << ec.message()
+                      << "; mount it, or name it with --second-directory\n";
         else
             return true;
         return false;
@@ -136,7 +142,8 @@ private:
         for (int i : {0, 1}) {
             files[i].open(args_.paths[i]);
             if (!files[i] || files[i].peek() < '0' || files[i].peek() > '9') {
-                std::cerr << "perdure-inspect: " << args_.paths[i] << " is no file that perdure::rehearse has written\n";
+                std::cerr << "perdure-inspect: " << args_.paths[i]
+                          << " is no file that perdure::rehearse has written\n";
                 return input_output;
             }
         }
@@ -169,8 +176,9 @@ private:
             return torn_tail;
         }
         if (state != 0)
-            out_.item("compare", {{"state_differs_after", state},
-                                  {"note", "all results are equal; the state's type may have changed"}});
+            out_.item("compare",
+                      {{"state_differs_after", state},
+                       {"note", "all results are equal; the state's type may have changed"}});
         else
             out_.item("compare", {{"equal_commands", commands}});
         return state != 0 ? torn_tail : clean;
@@ -222,14 +230,11 @@ private:
         std::string lost;
         for (auto const& range : r.lost)
             lost += (lost.empty() ? "" : ", ") + to_string(range);
-        std::vector<field> f{{"outcome", to_string(r.outcome)},
-                             {"mode", to_string(r.mode)},
-                             {"segments", r.segments},
-                             {"first", r.recovered.first},
-                             {"last", r.recovered.last},
-                             {"durable", r.durable},
-                             {"bytes_lost", r.bytes_lost},
-                             {"positions_lost", r.positions_lost()}};
+        std::vector<field> f{
+            {"outcome", to_string(r.outcome)}, {"mode", to_string(r.mode)},
+            {"segments", r.segments},          {"first", r.recovered.first},
+            {"last", r.recovered.last},        {"durable", r.durable},
+            {"bytes_lost", r.bytes_lost},      {"positions_lost", r.positions_lost()}};
         if (!lost.empty())
             f.emplace_back("lost", lost);
         if (r.reason != perdure::wal_damage::none) {
@@ -269,8 +274,8 @@ private:
                        std::vector<found_snapshot> const& all)
     {
         for (auto const& s : all)
-            if (auto const of = s.info.log_id; !s.error && of != perdure::hash128() &&
-                                               (of.high != id.high || of.low != id.low)) {
+            if (auto const of = s.info.log_id;
+                !s.error && of != perdure::hash128() && (of.high != id.high || of.low != id.low)) {
                 std::cerr << "perdure-inspect: " << s.name << " belongs to another log\n";
                 return corruption;
             }
@@ -283,7 +288,8 @@ private:
 
     int print_manifest(perdure::wal_format::log_id const& log)
     {
-        if (!at_.state || at_.log == args_.paths[0] || !exists(at_.state->path(state_directory::manifest_name)))
+        if (!at_.state || at_.log == args_.paths[0] ||
+            !exists(at_.state->path(state_directory::manifest_name)))
             return clean;
         auto const& m = at_.identity;
         if (!m) {
@@ -292,11 +298,14 @@ private:
         }
         // A log without segments has no id.
         bool const lost = at_.log && log == perdure::wal_format::log_id();
-        out_.item("manifest", {{"state", m->log == log ? "intact" : lost ? "its log is missing" : "of another log"},
-                               {"of", m->of == manifest::kind::member ? "a group member" : "a durable state"},
-                               {"type", m->type},
-                               {"second", m->second_directory},
-                               {"marks", m->history.size()}});
+        out_.item("manifest",
+                  {{"state", m->log == log ? "intact"
+                             : lost        ? "its log is missing"
+                                           : "of another log"},
+                   {"of", m->of == manifest::kind::member ? "a group member" : "a durable state"},
+                   {"type", m->type},
+                   {"second", m->second_directory},
+                   {"marks", m->history.size()}});
         return lost ? corruption : clean;
     }
 
@@ -386,10 +395,11 @@ private:
         bool printable = !args_.hex;
         for (char const c : text)
             printable = printable && static_cast<unsigned char>(c) >= 0x20 && c != 0x7f;
-        out_.row("record", {{"position", p},
-                            {"written_ms", ms},
-                            {"size", text.size()},
-                            {printable ? "text" : "hex", printable ? std::string(text) : hex(text)}});
+        out_.row("record",
+                 {{"position", p},
+                  {"written_ms", ms},
+                  {"size", text.size()},
+                  {printable ? "text" : "hex", printable ? std::string(text) : hex(text)}});
     }
 
     int dump()
@@ -414,8 +424,9 @@ private:
     {
         auto const last = args_.number("--last", 10);
         std::uint64_t const longest = 1u << 30;
-        auto const end = std::chrono::steady_clock::now() +
-                         std::chrono::seconds(std::min(args_.number("--seconds", longest), longest));
+        auto const end =
+            std::chrono::steady_clock::now() +
+            std::chrono::seconds(std::min(args_.number("--seconds", longest), longest));
         position next = 0;
         for (;;) {
             std::deque<std::tuple<position, std::string, std::uint64_t>> kept;
@@ -450,7 +461,9 @@ private:
         bool const is_state = at_.log != args_.paths[0] && at_.snapshots != args_.paths[0];
         files fs;
         draft target(fs, args_.paths[1],
-                     is_state ? draft_layout::state : at_.log ? draft_layout::log : draft_layout::snapshots);
+                     is_state  ? draft_layout::state
+                     : at_.log ? draft_layout::log
+                               : draft_layout::snapshots);
         target.check(ec);
         if (!ec && target.root() != args_.paths[1])
             std::filesystem::remove_all(target.root());
@@ -464,7 +477,8 @@ private:
         if (with_snapshots && at_.snapshots)
             snapshots.emplace(*at_.snapshots, target.snapshots());
         copied_log c;
-        if (int const broken = copy_parts(range, at_.log ? target.log() : "", c, snapshots); broken != clean) {
+        if (int const broken = copy_parts(range, at_.log ? target.log() : "", c, snapshots);
+            broken != clean) {
             target.discard();
             return broken;
         }
@@ -488,7 +502,8 @@ private:
         int verified = clean;
         if (snapshots) {
             auto const extent = extent_of(c.positions, c.entries);
-            snapshots->finish(c.entries && range.last != copy_range().last ? c.entries->next : range.last + 1,
+            snapshots->finish(c.entries && range.last != copy_range().last ? c.entries->next
+                                                                           : range.last + 1,
                               extent, ec);
             if (ec) {
                 target.discard();
@@ -520,8 +535,10 @@ private:
             return worse(verified, result);
         }
         target.publish(ec);
-        if (state_directory const made(args_.paths[1]); !ec && is_state && !(at_.log && at_.snapshots))
-            std::filesystem::remove(at_.log ? made.snapshots() : made.log()); // The source lacks it too.
+        if (state_directory const made(args_.paths[1]);
+            !ec && is_state && !(at_.log && at_.snapshots))
+            std::filesystem::remove(at_.log ? made.snapshots()
+                                            : made.log()); // The source lacks it too.
         return ec ? failed(args_.paths[1], ec) : result;
     }
     // Snapshots first: the log then reaches back to them, unless it was trimmed meanwhile. In that case there are newer
@@ -589,8 +606,8 @@ private:
     {
         copy_range range;
         range.checksum = args_.checksum;
-        range.segment_bytes = std::max<std::uint64_t>(
-            args_.number("--segment-bytes", range.segment_bytes), 8192);
+        range.segment_bytes =
+            std::max<std::uint64_t>(args_.number("--segment-bytes", range.segment_bytes), 8192);
         at_.snapshots.reset();
         if (at_.log != args_.paths[0])
             args_.paths[0] = *at_.log;
@@ -632,7 +649,8 @@ private:
 
     // Opens the log as a program would, so that it is locked and changed by the library's own rules. What `f` appends is compressed only
     // if the log is: its program may not be able to read that.
-    int change(recovery_mode mode, std::function<int(perdure::wal&, boost::asio::io_context&)> const& f,
+    int change(recovery_mode mode,
+               std::function<int(perdure::wal&, boost::asio::io_context&)> const& f,
                bool appends = false)
     {
         boost::asio::io_context io;
@@ -702,7 +720,8 @@ private:
         if (ec)
             return failed(*other.log, ec);
         if (mine.id() != theirs.id()) {
-            std::cerr << "perdure-inspect: " << *other.log << " is another log, no copy of " << *at_.log << '\n';
+            std::cerr << "perdure-inspect: " << *other.log << " is another log, no copy of "
+                      << *at_.log << '\n';
             return input_output;
         }
         out_.item("log", {{"report", to_string(before)}});
@@ -745,9 +764,11 @@ private:
         if (!damaged && found.items == given_up)
             return done("nothing: it has all that the other one has", clean);
         if (!args_.apply)
-            return done("nothing: --apply does it, and copies the log first", damaged ? corruption : clean);
+            return done("nothing: --apply does it, and copies the log first",
+                        damaged ? corruption : clean);
         if (!mine.lost().empty() && args_.mode != recovery_mode::salvage)
-            return done("nothing: both have lost some records. What was fetched is kept; repair it from a third "
+            return done("nothing: both have lost some records. What was fetched is kept; repair it "
+                        "from a third "
                         "copy too, or give up the rest with --mode salvage",
                         corruption);
         std::string copy;
@@ -786,8 +807,8 @@ private:
         if (!is_free() || !copy_aside(copy))
             return input_output;
         auto const result = change(mode, {});
-        out_.item("repair", {{"done", "opened in mode " + std::string(to_string(mode))},
-                             {"copy", copy}});
+        out_.item("repair",
+                  {{"done", "opened in mode " + std::string(to_string(mode))}, {"copy", copy}});
         return result;
     }
 
@@ -862,7 +883,8 @@ private:
         if (ec)
             return failed(args_.paths[0], ec);
         if (!member.has_state()) {
-            std::cerr << "perdure-inspect: " << args_.paths[0] << " has no snapshot that can be read, and its log begins behind entry "
+            std::cerr << "perdure-inspect: " << args_.paths[0]
+                      << " has no snapshot that can be read, and its log begins behind entry "
                       << member.log().base() << '\n';
             return input_output;
         }
@@ -885,24 +907,33 @@ private:
         out_.item("missing", {{"what", "commands behind entry " + std::to_string(member.kept()) +
                                            " that other members acknowledged"}});
         if (!args_.apply) {
-            out_.item("alone", {{"done", "nothing: --apply does it, and copies the log first. Of several members that "
-                                         "are left, take the one with the highest accepted_in, and then the one that has most"}});
+            out_.item(
+                "alone",
+                {{"done",
+                  "nothing: --apply does it, and copies the log first. Of several members that "
+                  "are left, take the one with the highest accepted_in, and then the one that has "
+                  "most"}});
             return clean;
         }
         std::string copy;
         if (!is_free() || !copy_aside(copy))
             return input_output;
-        auto const records = member.go_on_alone(std::random_device()() | std::uint64_t(std::random_device()()) << 32);
-        return change(recovery_mode::salvage, [&](perdure::wal& log, boost::asio::io_context&) {
-            std::vector<std::span<std::byte const>> const group(records.begin(), records.end());
-            error_code failure;
-            log.append_group(std::span(group), perdure::durability::disk, failure);
-            if (failure)
-                return failed(*at_.log, failure);
-            out_.item("alone", {{"done", "it goes on alone. Start it, empty the directories of the others, and add them"},
-                                {"copy", copy}});
-            return int{clean};
-        }, true);
+        auto const records = member.go_on_alone(std::random_device()() |
+                                                std::uint64_t(std::random_device()()) << 32);
+        return change(
+            recovery_mode::salvage,
+            [&](perdure::wal& log, boost::asio::io_context&) {
+                std::vector<std::span<std::byte const>> const group(records.begin(), records.end());
+                error_code failure;
+                log.append_group(std::span(group), perdure::durability::disk, failure);
+                if (failure)
+                    return failed(*at_.log, failure);
+                out_.item("alone", {{"done", "it goes on alone. Start it, empty the directories of "
+                                             "the others, and add them"},
+                                    {"copy", copy}});
+                return int{clean};
+            },
+            true);
     }
 
     arguments args_;

@@ -299,7 +299,12 @@ public:
     };
 
 private:
-    friend bool runs_files_on_loop(any_world const& w) { return w.inside_->blocks_loop(); }
+    // A template, because a derived World may have its own file jobs.
+    template <std::same_as<any_world> World>
+    friend bool runs_files_on_loop(World const& w)
+    {
+        return w.inside_->blocks_loop();
+    }
 
     void start(detail::world_operation* o, executor_type const& e, asio::cancellation_slot s) const
     {

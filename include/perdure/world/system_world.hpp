@@ -50,12 +50,12 @@ template <class Calls>
 class basic_system_world {
 public:
     using executor_type = asio::any_io_executor;
-    using files = posix_files<Calls>; ///< See has_files.
-    using timer = system_timer; ///< See has_time.
+    using files = posix_files<Calls>;               ///< See has_files.
+    using timer = system_timer;                     ///< See has_time.
     using datagram_socket = system_datagram_socket; ///< See has_datagrams.
-    using stream = system_stream; ///< See has_streams.
-    using acceptor = system_acceptor; ///< See has_streams.
-    static constexpr bool blocks_threads = true; ///< See the concept.
+    using stream = system_stream;                   ///< See has_streams.
+    using acceptor = system_acceptor;               ///< See has_streams.
+    static constexpr bool blocks_threads = true;    ///< See the concept.
     /// Lets other threads run.
     static void yield_thread() noexcept { std::this_thread::yield(); }
     /// For people: "process 1234 on host".
@@ -105,10 +105,7 @@ public:
     time_point now() const noexcept { return std::chrono::steady_clock::now(); }
 
     /// Comparable with itself only: its zero is another one than now()'s.
-    time_point now_with_suspend() const noexcept
-    {
-        return time_point(detail::time_with_suspend());
-    }
+    time_point now_with_suspend() const noexcept { return time_point(detail::time_with_suspend()); }
 
     /// @throws std::system_error if the system has no source of randomness.
     std::uint64_t entropy() const
@@ -148,7 +145,9 @@ public:
     }
 
 private:
-    friend bool runs_files_on_loop(basic_system_world const& w) noexcept
+    // A template, because a derived World may have its own file jobs.
+    template <std::same_as<basic_system_world> World>
+    friend bool runs_files_on_loop(World const& w) noexcept
     {
         return w.lane_->runs_on(w.executor_);
     }

@@ -309,7 +309,7 @@ public:
 
     /// Returns the effects of all inputs since the last step (etcd: `Tick` and `Ready`). They are
     /// valid until the next step.
-    replica_effects const& step(time_point now) { return step(now, nullptr); }
+    replica_effects const& step(time_point now) { return take_step(now, nullptr); }
 
     /// Moves `records` out of the last step's effects, for a driver that keeps them until they are
     /// on disk.
@@ -373,7 +373,7 @@ private:
     }
 
     // See outbox::finish for `planned`.
-    replica_effects const& step(time_point now, detail::planned_records* planned)
+    replica_effects const& take_step(time_point now, detail::planned_records* planned)
     {
         if (retention_.is_unfinished())
             retention_.compact(me(), log_, last_heartbeat_);

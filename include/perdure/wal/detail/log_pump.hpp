@@ -169,7 +169,8 @@ private:
             return false;
         admit();
         error_code ec;
-        auto r = (*next)(*files_on_loop_, ec);
+        // As in a file job, an exception ends the process. The log could never finish this write.
+        auto r = [&]() noexcept { return (*next)(*files_on_loop_, ec); }();
         end_job(ec, std::move(r));
         return true;
     }
@@ -414,14 +415,14 @@ private:
     any_world::timer pause_;
     std::optional<any_files> files_on_loop_; // Empty if file jobs run elsewhere.
     std::weak_ptr<log_listener> listener_;
-    group_news news_; // By the baton's holder.
+    group_news news_;        // By the baton's holder.
     bool may_count_ = false; // The same; see write_result.
 
     // Under the log's lock. Only the baton's holder changes `full_`, so it reads that without the lock.
-    bool may_wait_ = true; // Until the log closes, or its owner is in a hurry.
+    bool may_wait_ = true;                     // Until the log closes, or its owner is in a hurry.
     bool full_ = false;                        // The group in flight waits for space.
     std::optional<group_builder> behind_seal_; // That group, while a seal is written before it.
-    std::shared_ptr<group_plan> postponed_; // Or its continuation.
+    std::shared_ptr<group_plan> postponed_;    // Or its continuation.
     std::condition_variable stopped_waiting_;
 };
 

@@ -23,7 +23,7 @@ struct replica_access {
     /// As replica::step(), but the records go to `records`, for the log to encode into its buffer.
     static replica_effects const& step(replica& r, time_point now, planned_records& records)
     {
-        return r.step(now, &records);
+        return r.take_step(now, &records);
     }
 
     /// Before start(), for a member that keeps its vote although its last write is lost. Promises a

@@ -88,7 +88,7 @@ private:
         auto const size = 1 + encoded_size(m, m.entries);
         // A large buffer stays only while it is in use, because a process may have many groups.
         small_in_a_row_ = size < capacity_ / 4 ? small_in_a_row_ + 1 : 0;
-        if (size > capacity_ || small_in_a_row_ == 16) {
+        if (size > capacity_ || small_in_a_row_ >= 16) {
             buffer_ = std::make_unique_for_overwrite<std::byte[]>(size + size / 4);
             capacity_ = size + size / 4;
         }

@@ -166,8 +166,7 @@ public:
         acceptor_.close(ignored);
         tick_timer_.cancel();
         for (auto const& c : connections()) {
-            if (c->held != 0)
-                write_at_once(*c);
+            send_held(c);
             close_socket(*c);
         }
         incoming_.clear();
@@ -251,8 +250,10 @@ public:
     void remove_peer(member_id id) override
     {
         for (auto const& c : connections())
-            if (c->peer == id)
+            if (c->peer == id) {
+                send_held(c);
                 close_socket(*c);
+            }
         std::erase_if(incoming_, [](auto const& c) { return c->stage == stage::closed; });
         peers_.erase(id);
         if (state_ == state::closing) // close() may have waited for only this peer.
@@ -645,6 +646,14 @@ private:
         } else if (c->outbox.waiting() != 0) {
             write(c);
         }
+    }
+
+    /// Before a socket closes: begins the write that the end of the turn would have begun.
+    void send_held(connection_ptr const& c)
+    {
+        // The socket of a loop that has shut down is closed already.
+        if (c->held != 0 && c->stream.is_open() && !write_at_once(*c) && c->outbox.waiting() != 0)
+            write(c);
     }
 
     static error_code write_at_once(connection& c)

@@ -199,6 +199,7 @@ private:
     }
     block take_block()
     {
+        spare_.reserve(spare_max); // pop() must not throw.
         if (spare_.empty())
             return {.bytes = std::make_unique_for_overwrite<std::byte[]>(block_bytes)};
         auto b = std::move(spare_.back());
