@@ -390,7 +390,10 @@ TEST_CASE("shared log: a stream that the log lacks counts as lost, and a new one
     s.write("second");
     s.restart([&] { replace_files(s.disk(), "shared/", older); });
     for (int run = 0; run != 2; ++run) {
+        auto const binding = s.disk().contents("second/log");
         CHECK(s.open("second").report.lost == std::vector<position_range>{{1, 1}});
+        s.disk().put("second/copy/log", binding);
+        CHECK(s.try_open("second/copy") == errc::locked);
         s.restart();
     }
 }
@@ -460,12 +463,7 @@ TEST_CASE("shared log: each member learns of a damaged tail, however late it ope
     s.write("early");
     s.write("late");
     s.restart([&] { damage(s.disk(), "<late 2>"); });
-    for (int run = 0; run != 2; ++run) { // Until it appends.
-        CHECK(s.open("early").log->has_damaged_tail());
-        s.restart();
-    }
-    s.open("early");
-    s.write("early");
+    CHECK(s.open("early").log->has_damaged_tail());
     s.churn(GENERATE(0, 100));
     CHECK(vouches(s["busy"]));
     s.restart();
@@ -473,8 +471,9 @@ TEST_CASE("shared log: each member learns of a damaged tail, however late it ope
     CHECK(s.open("late").replayed == range(1, 1));
     CHECK(s["late"].log->has_damaged_tail());
 
-    s.restart([&] { replace_files(s.disk(), "shared/damaged-tail", {}); });
-    CHECK(vouches(s.open("late")));
+    s.machines.run_for(1s);
+    s.restart();
+    CHECK(vouches(s.open("late"))); // The member has noted it in its own directory.
 }
 
 TEST_CASE("shared log: damage that a move meets is reported, and the next run repairs it",
@@ -528,6 +527,26 @@ TEST_CASE("shared log: appends wait for space, but opening and closing do not", 
     s.flush();
     CHECK(s["stays"].durable == 1);
     CHECK(s.open("leaves").replayed == range(1, 1));
+    CHECK(s.log->unused().empty()); // The refused opening has left no stream.
+}
+
+TEST_CASE("shared log: a member closes and opens while another fills every sync",
+          "[replicated][sim]")
+{
+    streams s;
+    s.open("other");
+    auto& busy = s.open("busy");
+    std::function<void()> load = [&] {
+        if (busy.log->next_position() < busy.durable + 4)
+            busy.append(1, 8000);
+        s.machines.after(100us, load);
+    };
+    load();
+    s.machines.run_for(10ms);
+    auto const before = s.machines.now();
+    CHECK(!s.close("other"));
+    s.open("other");
+    CHECK(s.machines.now() - before < 500ms);
 }
 
 TEST_CASE("shared log: a failed sync stops all members, and each can open again on its own",
@@ -713,6 +732,27 @@ TEST_CASE("shared log: a member does not vouch for a command that the log has lo
     c.machines.run_for(3s);
     CHECK(c.add(2, 0) == 2);
     CHECK(c.add(2, 1) == 1);
+}
+
+TEST_CASE("shared log: an operator ends the wait of one member, not of all", "[replicated][sim]")
+{
+    three_groups c;
+    REQUIRE(c.add(2, 0, "<the last write>") == 1);
+    c.machines.run_for(20ms);
+    c.machines.crash("2");
+    c.machines.crash("1");
+    damage(c.disk(2), "<the last write>");
+    c.machines.restart("2");
+    c.machines.run_for(2s);
+    REQUIRE_THAT(c.at(2, 1).status().why_no_leader,
+                 Catch::Contains("delete the file damaged-tail"));
+
+    c.machines.crash("2");
+    replace_files(c.disk(2), "1/damaged-tail", {});
+    c.machines.restart("2");
+    c.machines.run_for(2s);
+    CHECK(c.add(2, 1) == 1);
+    CHECK_THAT(c.at(2, 0).status().why_no_leader, Catch::Contains("damaged"));
 }
 
 TEST_CASE("shared log: a directory stays with its log, and a refusal changes nothing",

@@ -577,9 +577,14 @@ void leave_shared_log()
 
     // A copy must not vouch for more than the member would.
     fs::copy(root / "shared1", root / "doubted");
-    std::ofstream(root / "doubted/damaged-tail") << "unreadable";
+    std::ofstream(root / "doubted/damaged-at") << "unreadable";
     auto r = expect("backup member1 doubts --shared-log doubted", 0);
     check(fs::exists(root / "doubts/damaged-tail"), "the copy has the damaged tail", r);
+
+    std::ofstream(root / "member1/damaged-tail") << "the member's note";
+    r = expect("backup member1 noted --shared-log shared1", 0);
+    check(fs::exists(root / "noted/damaged-tail"), "the copy has the member's note", r);
+    fs::remove(root / "member1/damaged-tail");
 
     r = expect("backup member1 own --shared-log shared1", 0);
     check(!fs::exists(root / "own/damaged-tail"), "an intact log casts no doubt", r);

@@ -70,16 +70,21 @@ public:
         }
         if (!find(args_.paths[0], args_.second_directory, at_))
             return input_output;
-        if (args_.shared_log && (!at_.binding || shared_log_id({*args_.shared_log, at_.second}) != at_.binding->log))
-            throw bad_usage{args_.paths[0] + " is no member of a shared log in " + *args_.shared_log};
+        if (args_.shared_log &&
+            (!at_.binding || shared_log_id({*args_.shared_log, at_.second}) != at_.binding->log))
+            throw bad_usage{args_.paths[0] + " is no member of a shared log in " +
+                            *args_.shared_log};
         if (args_.shared_log)
             at_.log = args_.shared_log;
         else if (at_.binding)
-            throw bad_usage{"the records of " + args_.paths[0] + " are in a shared log. Work on the copy that "
+            throw bad_usage{"the records of " + args_.paths[0] +
+                            " are in a shared log. Work on the copy that "
                             "'backup DIR OUT --shared-log D' makes, which has its own log"};
         else if (at_.log && !is_for(" verify stat dump tail ", c) && shared_log_id(at_.open_log()))
-            throw bad_usage{*at_.log + " is a shared log, which its program repairs. Copy each member with "
-                            "'backup DIR OUT --shared-log " + *at_.log + "'"};
+            throw bad_usage{*at_.log +
+                            " is a shared log, which its program repairs. Copy each member with "
+                            "'backup DIR OUT --shared-log " +
+                            *at_.log + "'"};
         if (!at_.log && !at_.snapshots) {
             std::cerr << "perdure-inspect: there is neither a log nor a snapshot in "
                       << args_.paths[0] << '\n';
@@ -485,6 +490,8 @@ private:
         if (is_state)
             copy_identity(*at_.state, state_directory(target.root()), c.source.log,
                           c.positions.last + 1, ec);
+        if (!ec && is_state && at_.log)
+            copy_damaged_tail_note(*at_.state, state_directory(target.root()), ec);
         if (ec) {
             target.discard();
             return failed(args_.paths[0], ec);
@@ -554,8 +561,9 @@ private:
                 return failed(snapshots->where(), ec);
             if (to_log.empty())
                 return clean;
-            c = at_.binding ? copy_stream(at_, std::filesystem::path(to_log).parent_path().string(), mode())
-                            : copy_log(at_, to_log, range, mode());
+            c = at_.binding
+                    ? copy_stream(at_, std::filesystem::path(to_log).parent_path().string(), mode())
+                    : copy_log(at_, to_log, range, mode());
             if (c.error) {
                 print("log", c.source);
                 return failed(*at_.log, c.error);

@@ -79,6 +79,21 @@ inline found_stream read_stream(places const& from, perdure::recovery_mode mode,
     return found;
 }
 
+/// A member that waits because of a damaged tail must also wait as a copy.
+inline void copy_damaged_tail_note(state_directory const& from, state_directory const& to,
+                                   error_code& ec)
+{
+    using perdure::detail::damaged_tail_name;
+    files fs;
+    if (perdure::detail::read_small_file(fs, to.path(damaged_tail_name), ec); !ec)
+        return; // copy_stream() has written a newer one.
+    auto const note = perdure::detail::read_small_file(fs, from.path(damaged_tail_name), ec);
+    if (!ec)
+        perdure::detail::write_small_file(fs, to.root(), damaged_tail_name, note, ec);
+    else if (ec == boost::system::errc::no_such_file_or_directory)
+        ec = {};
+}
+
 /// As copy_log, for a member of a shared log. The copy is an ordinary log with the same gaps, and
 /// the member's directory `root` gets the note of a damaged tail.
 inline copied_log copy_stream(places const& from, std::string const& root,

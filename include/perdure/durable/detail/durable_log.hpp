@@ -72,7 +72,8 @@ public:
     virtual bool is_full() const { return false; }
     /// Whether it has failed for good.
     virtual bool has_failed() const { return false; }
-    /// Whether it has dropped a damaged tail that the report of open() does not show.
+    /// Whether it has dropped a damaged tail that the report of open() does not show. Note that on
+    /// disk before begin_writing(), because later openings do not report it.
     virtual bool has_damaged_tail() const { return false; }
 
     /// Null for a log of the program's own.

@@ -97,11 +97,12 @@ inline constexpr char damaged_tail_name[] = "damaged-tail";
  *
  *  @param disk, boot  of the last intact record. The next start changes one of them, which makes
  *                     the file obsolete.
+ *  @param is_known    A shared log has found one.
  */
 template <class Files>
 bool note_damaged_tail(Files& files, std::string const& directory, log_paths const& log,
                        recovery_report const& found, std::uint64_t disk, std::uint32_t boot,
-                       error_code& ec)
+                       bool is_known, error_code& ec)
 {
     std::string const name = damaged_tail_name;
     auto const note = encode_fields(disk, boot);
@@ -109,18 +110,20 @@ bool note_damaged_tail(Files& files, std::string const& directory, log_paths con
         return true;
     if (ec == boost::system::errc::no_such_file_or_directory)
         ec = {};
-    if (ec || !has_damaged_tail(files, log, found, ec) || ec)
+    if (ec || !(is_known || has_damaged_tail(files, log, found, ec)) || ec)
         return false;
     write_small_file(files, directory, name, note, ec);
     return true;
 }
 
-/** The file `damaged-tail` of a shared log: the position at which it last dropped a damaged tail.
+/** The file `damaged-at` of a shared log: the position at which it last dropped a damaged tail.
  *
  *  Any stream may have lost records there, and its member may open much later. So the file stays,
- *  and stream_index works out which members have yet to learn of it.
+ *  and stream_index works out which members have yet to note it in their own directories.
  */
 struct shared_tail_note {
+    static constexpr char const* name = "damaged-at";
+
     position at = 0; ///< 0: there is no such file.
     bool is_saved = true;
 
@@ -133,7 +136,7 @@ struct shared_tail_note {
         if (found.outcome == recovery_outcome::damaged || has_damaged_tail(files, log, found, ec) ||
             ec)
             return {next, false};
-        auto const bytes = read_small_file(files, log.directory + '/' + damaged_tail_name, ec);
+        auto const bytes = read_small_file(files, log.directory + '/' + name, ec);
         if (ec == boost::system::errc::no_such_file_or_directory) {
             ec = {};
             return {};
@@ -149,7 +152,7 @@ struct shared_tail_note {
     void save(Files& files, std::string const& directory, error_code& ec) const
     {
         if (!is_saved)
-            write_small_file(files, directory, damaged_tail_name, encoded(), ec);
+            write_small_file(files, directory, name, encoded(), ec);
         else if (at != 0) // A process that was killed may not have synced its name.
             files.sync_directory(directory, ec);
     }

@@ -107,7 +107,8 @@ public:
         if (tail_)
             return "the end of this disk's log is damaged, so it waits for member " +
                    tail_->silent_voters() +
-                   "; if that one is gone for good, delete the file damaged-tail and restart, "
+                   "; if that one is gone for good, delete the file damaged-tail in this member's "
+                   "directory and restart, "
                    "which may lose commands";
         return begins_at_ == (time_point::max)()
                    ? "the log of this disk is lost, and no other member has called"

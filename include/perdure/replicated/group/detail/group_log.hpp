@@ -89,16 +89,17 @@ public:
         file_job(
             [directory = parts_.options.directory,
              second = parts_.options.storage.log.second_directory, found = report.log,
-             disk = last.disk(), boot = last.boot()](auto& files, error_code& ec) {
+             disk = last.disk(), boot = last.boot(),
+             is_known = parts_.log->has_damaged_tail()](auto& files, error_code& ec) {
                 founding_mark(directory).remove_if_set(files);
                 return note_damaged_tail(files, directory,
                                          {state_directory(directory).log(), second}, found, disk,
-                                         boot, ec);
+                                         boot, is_known, ec);
             },
             [this, &report, done](error_code ec, bool is_damaged) {
                 if (ec)
                     return done(ec);
-                if (is_damaged || parts_.log->has_damaged_tail())
+                if (is_damaged)
                     core_.on_damaged_tail(parts_.replay.newest_members(), parts_.now());
                 parts_.log->begin_writing(report.log, done);
             });

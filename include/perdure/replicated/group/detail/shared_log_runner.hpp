@@ -190,6 +190,8 @@ private:
             at != users_.end() && at->second == &user) {
             users_.erase(at);
             owners_.erase(user.stream);
+            if (user.place.binding)
+                owners_.erase(user.place.binding->stream);
         }
     }
 
@@ -242,7 +244,7 @@ private:
         if (!s) {
             // A stream is on disk before its binding, so this one is lost. A gap reports that.
             user.next = binding ? 2 : 1;
-            owners_.erase(std::exchange(user.stream, 0));
+            user.stream = 0; // It stays the owner of the lost one, which keeps copies out.
             return error_code();
         }
         if (s->in_flight != 0)
@@ -268,6 +270,8 @@ private:
                 begin_writing();
             return std::nullopt;
         }
+        if (user.stream == 0 && log()->is_full())
+            return errc::no_space; // Each attempt would leave a stream.
         if (user.stream == 0) {
             do
                 user.stream = world_.entropy();
@@ -277,6 +281,9 @@ private:
                     write({.stream = user.stream, .next = user.next, .group = user.group}))
                 return ec;
         }
+        if (auto noted = index_.mark(user.stream); std::exchange(noted.has_damaged_tail, false))
+            if (auto const ec = write(noted)) // The member's own file has it now.
+                return ec;
         return index_.find(user.stream)->extents.empty() ? unless_full() : error_code();
     }
 
@@ -517,7 +524,7 @@ private:
     void write_marks()
     {
         for (auto const& [id, s] : index_.streams())
-            if (!s.is_removed)
+            if (!s.is_removed && s.in_flight == 0) // Else a close might never find it at rest.
                 write(index_.mark(id));
     }
 
@@ -560,10 +567,12 @@ private:
             write_marks();
         if (index_.bytes() > loaded_until_)
             loaded_.clear();
-        if (auto const needed = index_.first_needed(); needed > trimmed_before_) {
+        // A log that was opened on a full disk may hold copies that are not durable yet.
+        if (auto const needed = index_.first_needed();
+            needed > trimmed_before_ && log()->durable() + 1 >= index_.next()) {
             trimmed_before_ = needed;
-            log()->trim((std::min)(needed - 1, log()->durable()),
-                        unless_gone([this](error_code ec) { not_trimmed(ec); }), executor_);
+            log()->trim(needed - 1, unless_gone([this](error_code ec) { not_trimmed(ec); }),
+                        executor_);
         }
         if (!is_scanning_ && index_.bytes() >= moves_from_ && !log()->is_full())
             if (auto const range = index_.to_move(); !range.empty())

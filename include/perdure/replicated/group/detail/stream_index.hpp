@@ -118,11 +118,9 @@ public:
                 .next = s.next,
                 .group = s.group};
     }
-    /// A member appends only after it has dealt with a damaged tail.
     stream_batch append(stream_id id, std::size_t count, std::string_view group) const
     {
         auto batch = mark(id);
-        batch.has_damaged_tail = false;
         batch.at = batch.next;
         batch.count = static_cast<std::uint32_t>(count);
         batch.next += count;
