@@ -46,7 +46,7 @@ PEERS = ("dragonboat", "hashicorp/raft")
 MANY_GROUPS = {
     "perdure, 1 group": (1, [PERDURE]),
     "perdure, 64 groups": (64, [PERDURE]),
-    "perdure, 64 groups, 16 file threads": (64, [Contender("perdure", "ELECTION_MS=1000 FILE_THREADS=16")]),
+    "perdure, 64 groups, own logs": (64, [Contender("perdure", "ELECTION_MS=1000 OWN_LOGS=1")]),
     "perdure, 64 groups, sync on the loop": (64, [ON_THE_LOOP]),
     "dragonboat, 64 groups": (64, tuned_go("dragonboat", "WORKERS=1")),
     "floor": (1, [Contender("floor")]),

@@ -330,6 +330,7 @@ private:
         o.group = "store-" + name;
         o.connections = connections_; // One port for all groups of this node.
         o.log = log_;                 // And one log, so that they share each sync.
+        o.memory = memory_;
         o.patience = std::chrono::seconds(5);
         // A long value keeps an event loop busy for tenths of a second, which others must not take
         // for a failure.
@@ -502,6 +503,8 @@ private:
         std::make_shared<perdure::shared_connections>();
     std::shared_ptr<perdure::shared_log> log_ = std::make_shared<perdure::shared_log>(
         perdure::wal_options{.directory = directory_ + "/log"});
+    std::shared_ptr<perdure::memory_budget> memory_ =
+        std::make_shared<perdure::memory_budget>(std::size_t{512} << 20);
     perdure::coordination shared_;
     transactions transactions_;
 
