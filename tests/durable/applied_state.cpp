@@ -63,7 +63,7 @@ struct program {
         error_code ec, refused;
         auto const record = detail::encode_command(types, given, {}, 0, nullptr, ec);
         table_command done;
-        std::string reason;
+        char const* reason = "";
         state.apply_record(done, at, record, ec, reason, refused);
         CHECK(!refused);
         return {ec, std::get<1>(done.result)};

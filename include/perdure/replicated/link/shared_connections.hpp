@@ -23,8 +23,9 @@ class link_share;
  *      perdure::replicated<shard, change> first(io, {.directory = "0", .self = 1, .members = all, .group = "0", .connections = one_port});
  *      perdure::replicated<shard, change> second(io, {.directory = "1", .self = 1, .members = all, .group = "1", .connections = one_port});
  *
- *  Each group has its own log, leader and members, and opens and closes independently. The port is
- *  open while any group is open.
+ *  Each group has its own leader and members, and opens and closes independently. The port is open
+ *  while any group is open. Idle groups send nothing, because one heartbeat serves each pair of
+ *  processes. To share a log too, see shared_log.
  *
  *  The groups must run on one executor and have different names. A process has the same id and
  *  address in all of them. The connections use the `network` options of the group that was
