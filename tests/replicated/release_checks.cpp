@@ -51,7 +51,7 @@ TEST_CASE("release checks: the log is trimmed only up to a safe snapshot", "[rep
     r.restore({.index = 4});
     r.start({});
     detail::replica_writer writer(r);
-    auto const& todo = r.step({});
+    auto const& todo = writer.step({});
     REQUIRE(todo.trim);
     CHECK(writer.check(todo, 3) == errc::broken_invariant);
     CHECK(!writer.check(todo, 4));
