@@ -433,7 +433,7 @@ private:
     /// Calls `take(position, batch, size)` for the records from `from` on while `wants_more()`, and
     /// then `done`.
     void scan(position from, shared_function<void(position, stream_batch const&, std::size_t)> take,
-              shared_function<bool()> wants_more, shared_function<void(error_code)> done)
+              shared_function<bool()> wants_more, shared_function<void(error_code)> const& done)
     {
         struct visitor final : record_visitor {
             bool visit(position at, bytes record) override
