@@ -230,7 +230,7 @@ private:
             return wait_for_space();
         auto const news = std::exchange(news_, {});
         bool const writes = log_.collector.has_much() && write_group();
-        // What is appended in answer to it shares the next sync.
+        // The listener's next appends share the next sync.
         if (auto const to = news.count != 0 || news.ec ? listener_.lock() : nullptr)
             to->written(news.ec, news.first, news.count);
         if (!writes)
