@@ -51,6 +51,8 @@ inline void draw(run const& r, cluster& c, perdure::wal_options& o)
     r.draw("log.type", o.type, {"ledger"});
     r.draw("log.owner", o.owner, {"the search"});
     r.draw("log.waits_for_space", o.waits_for_space, {true});
+    if (bool direct = false; r.draw("log.direct_io", direct, {true, true, true, false}, 6))
+        o.direct_io = direct;
     if (r.draw("log.after_failure", o.after_failure, {perdure::after_failure::continue_elsewhere},
                2))
         r.draw("log.second_directory", o.second_directory, {"disk2/log"}, 4);

@@ -45,8 +45,8 @@ template <class Files = disk_files>
 struct life {
     using world = simulation::basic_disk_world<Files>;
 
-    explicit life(Files files, std::uint64_t seed = 1)
-        : log(world(io, std::move(files), seed), options())
+    explicit life(Files files, std::uint64_t seed = 1, wal_options o = options())
+        : log(world(io, std::move(files), seed), std::move(o))
     {
     }
 
@@ -289,6 +289,82 @@ TEST_CASE("wal: a synced record makes all before it durable, in earlier segments
     INFO(search.report());
     CHECK(search.report().ok());
     CHECK(p.acknowledged == 9);
+}
+
+TEST_CASE("wal: no power cut loses what direct writes repeat", "[wal][sim]")
+{
+    disk d;
+    promises p;
+    simulation::crash_search search(d, [&](disk& left) { return check(left, p, false); },
+                                    {thorough() ? 300u : 8u, 4, 1});
+    auto o = options();
+    o.direct_io = true;
+    o.segment_bytes = 24'000; // Its last block is not whole.
+    life l{search.files(), 1, o};
+    l.log.open();
+    l.run();
+    // The second group ends with its block. The record of 7 bytes is not synced.
+    for (std::size_t const size : {80, 3'568, 10, 7, 20, 8'000, 30, 5'000, 8'100, 40}) {
+        std::string const text(size, static_cast<char>('a' + size % 26));
+        auto const how = size == 7 ? durability::os : durability::disk;
+        p.appended[l.log.next_position()] = text;
+        l.log.async_append(as_bytes(text), how, [&](error_code ec, position at) {
+            CHECK(!ec);
+            if (how == durability::disk)
+                p.acknowledged = at;
+        });
+        l.run();
+    }
+    search.cut();
+    INFO(search.report());
+    CHECK(search.report().ok());
+    CHECK(p.acknowledged == 10);
+}
+
+TEST_CASE("wal: direct writes leave the same files as others", "[wal][sim]")
+{
+    struct run {
+        disk d;
+        std::size_t whole_blocks = 0; // Writes of one block.
+    };
+    auto const write = [](run& r, bool direct, std::uint64_t segment_bytes) {
+        auto o = options();
+        o.direct_io = direct;
+        o.segment_bytes = segment_bytes;
+        o.record_bytes_max = 20'000;
+        disk_files const files(r.d, [&](std::string_view what) {
+            r.whole_blocks += what.starts_with("write of 4096 bytes");
+        });
+        for (std::uint64_t seed = 1; seed != 3; ++seed) {
+            life l{files, seed, o};
+            l.log.open();
+            for (std::size_t i = 1; i != 150; ++i) {
+                auto const size = i * i * 7919 % (i % 8 == 0 ? 20'000 : 900);
+                std::string const text(size, static_cast<char>(i));
+                l.log.async_append(as_bytes(text), i % 11 < 2 ? durability::os : durability::disk,
+                                   [](error_code ec, position) { CHECK(!ec); });
+                if (i % 7 != 0)
+                    l.run();
+                if (i == 100)
+                    CHECK(!l.wait([&](auto h) { l.log.async_truncate(90, h); }));
+            }
+            l.run();
+        }
+    };
+    auto const segment_bytes = GENERATE(std::uint64_t{8192}, 50'000, 262'144);
+    run cached, direct;
+    write(cached, false, segment_bytes);
+    write(direct, true, segment_bytes);
+    CHECK(direct.whole_blocks > cached.whole_blocks + 100);
+    error_code ec;
+    auto const files = cached.d.list("log", ec);
+    REQUIRE(files.size() > 2);
+    REQUIRE(direct.d.list("log", ec) == files);
+    for (auto const& file : files) {
+        INFO(file.name);
+        auto const path = "log/" + file.name;
+        CHECK((direct.d.contents(path) == cached.d.contents(path)));
+    }
 }
 
 TEST_CASE("wal: no power cut while recovering from a power cut loses anything", "[wal][sim]")

@@ -664,6 +664,44 @@ TEST_CASE("scenario P1, P3, P4, P5, P6, P7: any one system call fails, and no ac
     }
 }
 
+TEST_CASE("wal: a direct write that fails or stops halfway harms no other record", "[wal][asio]")
+{
+    // The nth write takes only so many bytes, and the next one fails with that error.
+    using fault = std::pair<std::uint64_t, int>;
+    auto const planned = GENERATE(fault{100, 0}, fault{512, 0}, fault{4096, ENOSPC},
+                                  fault{4096, EIO}, fault{4096, EINVAL});
+    for (std::uint64_t n = 1; n != 10; ++n) {
+        CAPTURE(planned.first, planned.second, n);
+        temporary_directory d;
+        auto o = fixture::options(d, 32'768);
+        o.direct_io = true;
+        o.after_failure = after_failure::continue_elsewhere;
+        std::map<position, std::string> acknowledged;
+        {
+            fixture f(o);
+            f.log.open();
+            f.run();
+            f.faults->shorten(system_call::pwritev, planned.first, n);
+            if (planned.second != 0)
+                f.faults->fail(system_call::pwritev, planned.second, n + 1);
+            for (std::size_t const size : {4'000, 10, 9'000, 20, 30, 13'000, 9'001, 40, 50}) {
+                auto const result = f.appended(std::string(size, static_cast<char>(size % 251)));
+                CHECK((!result.ec || (planned.second == ENOSPC && result.at == 0)));
+                // This fills the cache, which the next write must not leave stale.
+                CHECK((read_all(f.log) == f.acknowledged));
+            }
+            CHECK(f.faults->all_happened());
+            CHECK((planned.second != 0 || f.events.empty()));
+            acknowledged = f.acknowledged;
+        }
+        o.verify_everything = true;
+        fixture again(o);
+        again.log.open();
+        CHECK(acknowledged.size() >= 8);
+        CHECK((read_all(again.log) == acknowledged));
+    }
+}
+
 TEST_CASE("wal: a stalled disk does not block the loop, and appends wait for room", "[wal][asio]")
 {
     temporary_directory d;

@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <thread>
+#include <vector>
 
 using namespace posix_test;
 namespace posix = boost::system::errc;
@@ -28,6 +29,40 @@ static_assert(!system_calls<int>);
 static_assert(world_file_operations<posix_files<>>);
 static_assert(world_file_operations<posix_files<faulty_calls>>);
 static_assert(!std::copyable<posix_file<>>);
+
+#if defined(__linux__)
+TEST_CASE("posix_files: direct writes and others share one descriptor", "[world][core]")
+{
+    using detail::direct_io;
+    temporary_directory const dir;
+    posix_files<> files;
+    error_code ec;
+    std::vector<std::byte> memory(2 * direct_io::block, std::byte{'d'});
+    auto const block = std::span<std::byte const>(memory).subspan(
+        direct_io::distance(memory.data(), 0), direct_io::block);
+    auto const is_direct = [](posix_file<> const& f) {
+        return (::fcntl(f.native_handle(), F_GETFL) & O_DIRECT) != 0;
+    };
+
+    auto first = files.open(dir / "file", open_mode::create_new, ec);
+    bool const offered = posix_calls().set_direct(first.native_handle(), true) == 0;
+    posix_calls().set_direct(first.native_handle(), false);
+    CHECK(direct_io::write(first, 0, {&block, 1}, ec) == offered);
+    CHECK(!ec);
+    auto f = std::move(first);
+    CHECK(is_direct(f) == offered);
+    f.write_at(1, bytes("x"), ec);
+    CHECK(!ec);
+    CHECK(!is_direct(f));
+    CHECK(direct_io::write(f, direct_io::block, {&block, 1}, ec) == offered);
+    CHECK(read(f).substr(1, 2) == (offered ? "xd" : "x"));
+
+    struct derived : posix_file<> {};
+    derived other{std::move(f)};
+    CHECK(!direct_io::write(other, 0, {&block, 1}, ec));
+    CHECK(!ec);
+}
+#endif
 
 TEST_CASE("posix_files: the modes of open create, refuse and never truncate", "[world][core]")
 {

@@ -4,8 +4,11 @@
 #ifndef PERDURE_SIMULATION_DISK_FILES_HPP
 #define PERDURE_SIMULATION_DISK_FILES_HPP
 
+#include <perdure/detail/direct_io.hpp>
 #include <perdure/simulation/disk.hpp>
 #include <perdure/world/files.hpp>
+
+#include <boost/assert.hpp>
 
 #include <functional>
 #include <memory>
@@ -188,11 +191,19 @@ public:
 
 private:
     friend class disk_files;
+    friend perdure::detail::direct_io;
     file(std::shared_ptr<place> p, std::string path, disk::file_id id, bool writable)
         : place_(std::move(p)), path_(std::move(path)), id_(id), writable_(writable)
     {
     }
 
+    // Before its sync, a direct write is no safer than any other.
+    bool write_direct(std::uint64_t offset, perdure::detail::direct_io::parts parts, error_code& ec)
+    {
+        BOOST_ASSERT(perdure::detail::direct_io::is_aligned(offset, parts));
+        write_at(offset, parts, ec);
+        return true;
+    }
     bool begin(bool to_write, error_code& ec) const
     {
         ec = {};

@@ -4,11 +4,13 @@
 #ifndef PERDURE_SIMULATION_FILES_HPP
 #define PERDURE_SIMULATION_FILES_HPP
 
+#include <perdure/detail/direct_io.hpp>
 #include <perdure/simulation/detail/incarnation.hpp>
 #include <perdure/simulation/disk.hpp>
 #include <perdure/world/files.hpp>
 
 #include <boost/asio/error.hpp>
+#include <boost/assert.hpp>
 #include <boost/system/errc.hpp>
 
 #include <algorithm>
@@ -319,11 +321,19 @@ public:
 
 private:
     friend class files;
+    friend perdure::detail::direct_io;
     file(files owner, disk::file_id id, bool writable) noexcept
         : owner_(std::move(owner)), id_(id), writable_(writable)
     {
     }
 
+    // Before its sync, a direct write is no safer than any other.
+    bool write_direct(std::uint64_t offset, perdure::detail::direct_io::parts parts, error_code& ec)
+    {
+        BOOST_ASSERT(perdure::detail::direct_io::is_aligned(offset, parts));
+        write_at(offset, parts, ec);
+        return true;
+    }
     bool require_open(error_code& ec) const
     {
         if (id_ == 0)

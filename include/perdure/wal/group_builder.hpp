@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_GROUP_BUILDER_HPP
 #define PERDURE_WAL_GROUP_BUILDER_HPP
 
+#include <perdure/detail/direct_io.hpp>
 #include <perdure/wal/format.hpp>
 
 #include <boost/assert.hpp>
@@ -15,6 +16,7 @@
 namespace perdure {
 
 namespace detail {
+class direct_writer;
 class log_collector;
 } // namespace detail
 
@@ -82,11 +84,11 @@ public:
     /// Becomes a copy.
     void assign(group_builder const& other)
     {
-        size_ = 0;
+        size_ = shift_ = 0;
         reserve(other.size_); // No more: many small copies may be kept.
         size_ = other.size_;
         if (size_ != 0)
-            std::memcpy(data_.get(), other.data_.get(), size_);
+            std::memcpy(start(), other.start(), size_);
         count_ = other.count_;
         records_ = other.records_;
         headers_crc_ = other.headers_crc_;
@@ -124,11 +126,11 @@ public:
         epoch_ = segment.epoch();
         headers_crc_ = 0;
         for (std::size_t at = 0; at != size_;) {
-            auto h = *wal_format::decode_frame(data_.get() + at);
+            auto h = *wal_format::decode_frame(start() + at);
             BOOST_ASSERT(h.frame_size() <= size_ - at);
             h.epoch = epoch_;
-            encode(h, data_.get() + at);
-            headers_crc_ = wal_format::chain_header(headers_crc_, data_.get() + at);
+            encode(h, start() + at);
+            headers_crc_ = wal_format::chain_header(headers_crc_, start() + at);
             at += h.frame_size();
         }
     }
@@ -165,7 +167,7 @@ public:
     }
 
     /// What was collected, as it goes into the file; with the seal after finish().
-    std::span<std::byte const> bytes() const noexcept { return {data_.get(), size_}; }
+    std::span<std::byte const> bytes() const noexcept { return {start(), size_}; }
     /// Bytes so far, without the seal until finish().
     std::size_t size() const noexcept { return size_; }
     /// What the seal will add.
@@ -179,7 +181,21 @@ public:
     bool empty() const noexcept { return size_ == 0; }
 
 private:
+    friend detail::direct_writer;
     friend detail::log_collector;
+
+    std::byte* start() const noexcept { return data_.get() + shift_; }
+    std::size_t room() const noexcept { return capacity_ - shift_; }
+
+    // Moves the bytes within the buffer, so that direct I/O can write them to `offset` of a file.
+    void align_with(std::uint64_t offset)
+    {
+        reserve(size_ + detail::direct_io::block);
+        auto const* const from = start();
+        shift_ = detail::direct_io::distance(data_.get(), offset);
+        if (start() != from)
+            std::memmove(start(), from, size_);
+    }
 
     // As add_record(), for a record that `encode(std::byte*)` writes in its place.
     void emplace_record(std::size_t size, auto const& encode)
@@ -227,16 +243,16 @@ private:
 
     void make_room(std::size_t n)
     {
-        if (capacity_ - size_ < n)
+        if (room() - size_ < n)
             enlarge((std::max)(2 * capacity_, padded_capacity(size_ + n)));
     }
 
     std::byte* grow(std::size_t n)
     {
         make_room(n);
-        BOOST_ASSERT(data_ && size_ + n <= capacity_);
+        BOOST_ASSERT(data_ && size_ + n <= room());
         fetch_ahead(n);
-        return data_.get() + std::exchange(size_, size_ + n);
+        return start() + std::exchange(size_, size_ + n);
     }
 
     // Another thread reads the buffer when it writes it to the file, so that its lines are in the
@@ -245,9 +261,9 @@ private:
     void fetch_ahead(std::size_t n) const noexcept
     {
         constexpr std::size_t distance = 512, most = 1024, line = 64;
-        std::size_t const end = (std::min)(size_ + distance + (std::min)(n, most), capacity_);
+        std::size_t const end = (std::min)(size_ + distance + (std::min)(n, most), room());
         for (std::size_t at = size_ + distance; at < end; at += line)
-            fetch_for_writing(data_.get() + at);
+            fetch_for_writing(start() + at);
     }
     static void fetch_for_writing(std::byte const* at) noexcept
     {
@@ -263,8 +279,9 @@ private:
     {
         auto data = std::make_unique_for_overwrite<std::byte[]>(capacity);
         if (size_ != 0)
-            std::memcpy(data.get(), data_.get(), size_);
+            std::memcpy(data.get(), start(), size_);
         data_ = std::move(data);
+        shift_ = 0;
         capacity_ = capacity;
     }
 
@@ -272,6 +289,7 @@ private:
 
     std::unique_ptr<std::byte[]> data_;
     std::size_t capacity_ = 0;
+    std::size_t shift_ = 0; // Unused bytes at the front; see align_with().
     std::size_t size_ = 0;
     std::uint32_t count_ = 0;
     std::uint32_t records_ = 0;

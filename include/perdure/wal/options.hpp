@@ -15,6 +15,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 namespace perdure {
@@ -93,6 +94,10 @@ struct wal_options {
     /// run meanwhile. `on_event` is told when it begins to wait. Else what waits fails with errc::no_space, unless it shares a group with
     /// an append to memory that has completed. A lack of file descriptors or memory counts as a full disk.
     bool waits_for_space = false;
+    /// Whether synced groups bypass the system's cache (O_DIRECT), which takes less processor time. Readers of the log then
+    /// wait for the disk. It has no effect except on Linux, nor where the file system refuses it. Unset: on for the log of a
+    /// group's member and for a shared_log, off for all others.
+    std::optional<bool> direct_io{};
 };
 
 /// @throws std::invalid_argument that names the field, its value and the rule.

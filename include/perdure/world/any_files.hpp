@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORLD_ANY_FILES_HPP
 #define PERDURE_WORLD_ANY_FILES_HPP
 
+#include <perdure/detail/direct_io.hpp>
 #include <perdure/world/files.hpp>
 
 #include <boost/system/errc.hpp>
@@ -31,6 +32,7 @@ struct file_inside {
     virtual bool is_open() const = 0;
     virtual void write_at(std::uint64_t offset, bytes, error_code&) = 0;
     virtual void write_at(std::uint64_t offset, std::span<bytes const>, error_code&) = 0;
+    virtual bool write_direct(std::uint64_t offset, direct_io::parts, error_code&) = 0;
     virtual std::size_t read_at(std::uint64_t offset, std::span<std::byte>, error_code&) = 0;
     virtual void sync(sync_mode, error_code&) = 0;
     virtual void start_write_back(std::uint64_t offset, std::uint64_t size) = 0;
@@ -65,6 +67,10 @@ struct file_adapter final : file_inside {
     void write_at(std::uint64_t at, std::span<bytes const> b, error_code& ec) override
     {
         file.write_at(at, b, ec);
+    }
+    bool write_direct(std::uint64_t at, direct_io::parts b, error_code& ec) override
+    {
+        return direct_io::write(file, at, b, ec);
     }
     std::size_t read_at(std::uint64_t at, std::span<std::byte> to, error_code& ec) override
     {
@@ -225,7 +231,13 @@ public:
 
     private:
         friend class any_files;
+        friend detail::direct_io;
         explicit file(std::unique_ptr<detail::file_inside> f) : inside_(std::move(f)) {}
+
+        bool write_direct(std::uint64_t offset, detail::direct_io::parts parts, error_code& ec)
+        {
+            return inside_ && inside_->write_direct(offset, parts, ec);
+        }
 
         bool opened(error_code& ec) const
         {

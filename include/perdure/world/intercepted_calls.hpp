@@ -167,6 +167,12 @@ public:
     {
         return calls_.unlock(fd);
     }
+    /// Without the hooks: it belongs to the read or write that follows.
+    int set_direct(int fd, bool on) const
+        requires requires(Calls const& c) { c.set_direct(fd, on); }
+    {
+        return calls_.set_direct(fd, on);
+    }
     int rename(char const* from, char const* to) const
     {
         return around(system_call::rename, [&] { return calls_.rename(from, to); });

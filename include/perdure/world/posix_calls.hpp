@@ -46,6 +46,7 @@ namespace perdure {
  *  | `c.list(path, entries)`             | opendir, readdir, fstatat: appends, in any order;  |
  *  |                                     | with size 0 what cannot be looked at               |
  *  | `c.unlock(fd)`                      | optional: flock with LOCK_UN                       |
+ *  | `c.set_direct(fd, on)`              | optional: fcntl, to set or clear O_DIRECT          |
  */
 // It would break every compound requirement into three lines.
 // clang-format off

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORLD_POSIX_FILES_HPP
 #define PERDURE_WORLD_POSIX_FILES_HPP
 
+#include <perdure/detail/direct_io.hpp>
 #include <perdure/world/detail/forks.hpp>
 #include <perdure/world/posix_calls.hpp>
 
@@ -63,7 +64,8 @@ public:
     posix_file(posix_file&& other) noexcept
         : calls_(other.calls_),
           descriptor_(std::exchange(other.descriptor_, -1)),
-          locked_by_(std::exchange(other.locked_by_, 0))
+          locked_by_(std::exchange(other.locked_by_, 0)),
+          direct_(std::exchange(other.direct_, false))
     {
     }
     posix_file& operator=(posix_file&& other) noexcept
@@ -74,6 +76,7 @@ public:
             calls_ = other.calls_;
             descriptor_ = std::exchange(other.descriptor_, -1);
             locked_by_ = std::exchange(other.locked_by_, 0);
+            direct_ = std::exchange(other.direct_, false);
         }
         return *this;
     }
@@ -95,48 +98,14 @@ public:
     void write_at(std::uint64_t offset, std::span<std::span<std::byte const> const> parts,
                   error_code& ec)
     {
-        ec = {};
-        // One call takes so many buffers at most; the system guarantees 1024 and 64 fit the stack
-        // well.
-        std::array<iovec, 64> vectors;
-        std::size_t next = 0;  // the part behind those in `vectors`
-        std::size_t first = 0; // what is not yet written of `vectors`
-        std::size_t last = 0;
-        for (;;) {
-            if (first == last) {
-                for (first = last = 0; last < vectors.size() && next < parts.size(); ++next)
-                    if (!parts[next].empty())
-                        vectors[last++] = {const_cast<std::byte*>(parts[next].data()),
-                                           parts[next].size()};
-                if (last == 0)
-                    return;
-            }
-            if (offset > max_offset) {
-                ec = detail::error_of(-EFBIG);
-                return;
-            }
-            auto const written = detail::uninterrupted([&] {
-                return calls_.pwritev(descriptor_, &vectors[first], static_cast<int>(last - first),
-                                      static_cast<std::int64_t>(offset));
-            });
-            // A write of nothing would be repeated for ever.
-            if (!detail::report(written == 0 ? -EIO : written, ec))
-                return;
-            offset += static_cast<std::uint64_t>(written);
-            for (auto left = static_cast<std::size_t>(written); left > 0;) {
-                std::size_t const n = (std::min)(left, vectors[first].iov_len);
-                vectors[first].iov_base = static_cast<std::byte*>(vectors[first].iov_base) + n;
-                vectors[first].iov_len -= n;
-                left -= n;
-                if (vectors[first].iov_len == 0)
-                    ++first;
-            }
-        }
+        if (detail::report(set_direct(false), ec))
+            write_all(offset, parts, ec);
     }
 
     std::size_t read_at(std::uint64_t offset, std::span<std::byte> bytes, error_code& ec)
     {
-        ec = {};
+        if (!detail::report(set_direct(false), ec))
+            return 0;
         std::size_t size = 0;
         while (size < bytes.size()) {
             if (offset + size > max_offset)
@@ -247,6 +216,7 @@ public:
             if (locked_by_ == detail::process_id() && detail::forks_under_way() == 0)
                 calls_.unlock(descriptor_);
         locked_by_ = 0;
+        direct_ = false;
         // Linux has closed the descriptor also when it was interrupted: a second close would hit a
         // stranger's.
         auto const result = calls_.close(std::exchange(descriptor_, -1));
@@ -254,8 +224,78 @@ public:
     }
 
 private:
+    friend detail::direct_io;
+
     // The limit of system calls: 32 bits without _FILE_OFFSET_BITS=64 would cut off more.
     static constexpr std::uint64_t max_offset = (std::numeric_limits<detail::file_offset>::max)();
+
+    bool write_direct(std::uint64_t offset, detail::direct_io::parts parts, error_code& ec)
+    {
+        if (set_direct(true) < 0)
+            return false;
+        write_all(offset, parts, ec);
+        // The device has larger blocks, or a short write has ended within one.
+        bool const refused = ec == boost::system::errc::invalid_argument ||
+                             ec == boost::system::errc::operation_not_supported;
+        if (refused)
+            ec = {};
+        return !refused;
+    }
+
+    // One descriptor serves both kinds of writes, and keeps its mode until the other kind comes.
+    int set_direct(bool on)
+    {
+        if (on == direct_)
+            return 0;
+        int result = -EOPNOTSUPP;
+        if constexpr (requires { calls_.set_direct(descriptor_, on); })
+            result = calls_.set_direct(descriptor_, on);
+        if (result >= 0)
+            direct_ = on;
+        return result;
+    }
+
+    void write_all(std::uint64_t offset, std::span<std::span<std::byte const> const> parts,
+                   error_code& ec)
+    {
+        ec = {};
+        // One call takes so many buffers at most; the system guarantees 1024 and 64 fit the stack
+        // well.
+        std::array<iovec, 64> vectors;
+        std::size_t next = 0;  // the part behind those in `vectors`
+        std::size_t first = 0; // what is not yet written of `vectors`
+        std::size_t last = 0;
+        for (;;) {
+            if (first == last) {
+                for (first = last = 0; last < vectors.size() && next < parts.size(); ++next)
+                    if (!parts[next].empty())
+                        vectors[last++] = {const_cast<std::byte*>(parts[next].data()),
+                                           parts[next].size()};
+                if (last == 0)
+                    return;
+            }
+            if (offset > max_offset) {
+                ec = detail::error_of(-EFBIG);
+                return;
+            }
+            auto const written = detail::uninterrupted([&] {
+                return calls_.pwritev(descriptor_, &vectors[first], static_cast<int>(last - first),
+                                      static_cast<std::int64_t>(offset));
+            });
+            // A write of nothing would be repeated for ever.
+            if (!detail::report(written == 0 ? -EIO : written, ec))
+                return;
+            offset += static_cast<std::uint64_t>(written);
+            for (auto left = static_cast<std::size_t>(written); left > 0;) {
+                std::size_t const n = (std::min)(left, vectors[first].iov_len);
+                vectors[first].iov_base = static_cast<std::byte*>(vectors[first].iov_base) + n;
+                vectors[first].iov_len -= n;
+                left -= n;
+                if (vectors[first].iov_len == 0)
+                    ++first;
+            }
+        }
+    }
 
     // Behind the last data from `from` on; negative if that is not to be known.
     std::int64_t end_of_data(std::int64_t from)
@@ -285,6 +325,7 @@ private:
     [[no_unique_address]] Calls calls_{};
     int descriptor_ = -1;
     int locked_by_ = 0; // The process that took the lock.
+    bool direct_ = false; // The descriptor has O_DIRECT.
 };
 
 /** The blocking file operations of the real world; models `world_file_operations`.

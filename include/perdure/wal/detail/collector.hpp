@@ -213,8 +213,12 @@ public:
 
     /** Gives the holder of the baton what was collected, and puts what need not wait for the disk
      *  into `at_once`. False if there is nothing to do.
+     *
+     *  For direct I/O, `offset` is the likely place of `out` in its segment. The next group is then
+     *  collected at an address from which it can be written without a copy.
      */
-    bool take(group_builder& out, bool& sync, completion_batch& at_once)
+    bool take(group_builder& out, bool& sync, std::optional<std::uint64_t> offset,
+              completion_batch& at_once)
     {
         std::lock_guard lock(mutex_);
         BOOST_ASSERT(held_);
@@ -231,6 +235,8 @@ public:
         sync = last_sync_ = std::exchange(sync_, false);
         group_.begin(segment_, out.last() + 1);
         group_.reserve(reserved());
+        if (offset)
+            group_.align_with(*offset + out.size() + group_builder::seal_size);
         last_threads_ = std::exchange(threads_, 0);
         if (std::exchange(memory_only_, false))
             flying_.for_each([&](log_waiter& w) {

@@ -98,13 +98,13 @@ private:
         // Packed groups share memory: those of a continuation are written one after the other.
         bool const at_once = before.empty() || !seal.packs;
         std::vector<std::span<std::byte const>> parts;
-        std::span<std::byte const> own;
+        group_builder* own = nullptr;
         if (at_once) {
             for (auto& g : before)
-                parts.push_back(sealed(g, r, ec));
-            own = sealed(group, r, ec);
+                parts.push_back(sealed(g, r, ec).bytes());
+            own = &sealed(group, r, ec);
             if (!parts.empty()) // The usual group is alone, and needs no list.
-                parts.push_back(own);
+                parts.push_back(own->bytes());
             if (ec) {
                 r.failed = true;
                 return;
@@ -114,8 +114,15 @@ private:
             enter_next(fs, r, ec);
         if (ec)
             return;
-        if (at_once) {
-            disk->write(at + link.size(), parts.empty() ? std::span(&own, 1) : std::span(parts), ec);
+        auto const start = at + link.size();
+        if (!link.empty())
+            disk->leave_room_for_link(start);
+        if (before.empty() && sync) {
+            disk->write_for_sync(start, *own, ec);
+        } else if (before.empty()) {
+            disk->write(start, std::array{own->bytes()}, ec);
+        } else if (at_once) {
+            disk->write(start, parts, ec);
         } else {
             for (auto& g : before)
                 write_packed(g, r, ec);
@@ -150,25 +157,25 @@ private:
         if (ec)
             return;
         auto const to = at + link.size() + r.size;
-        auto const bytes = sealed(g, r, ec);
+        auto const bytes = sealed(g, r, ec).bytes();
         if (!ec)
             disk->write(to, std::array{bytes}, ec);
     }
 
-    // What is written of a group. Once there was an error, nothing.
-    std::span<std::byte const> sealed(group_builder& g, write_result& r, error_code& ec)
+    // What is written of a group. After an error, do not write the result.
+    group_builder& sealed(group_builder& g, write_result& r, error_code& ec)
     {
         if (ec)
-            return {};
+            return g;
         g.rebind(seal.segment);
         group_builder* out = &g;
         if (seal.packs)
             out = &disk->pack(g, seal.segment, ec);
         if (ec)
-            return {};
+            return g;
         r.digest = out->finish(r.digest, seal.claimed, seal.front, seal.now_ms);
         r.size += out->size();
-        return out->bytes();
+        return *out;
     }
 };
 

@@ -5,6 +5,7 @@
 #define PERDURE_WAL_DETAIL_LOG_FILES_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/wal/detail/direct_writer.hpp>
 #include <perdure/wal/detail/ending_logs.hpp>
 #include <perdure/wal/detail/log_opening.hpp>
 #include <perdure/wal/truncation.hpp>
@@ -63,6 +64,7 @@ public:
     opened_log read(Files& fs, wal_options const& o, opening_entropy const& entropy, bool serves,
                     error_code& ec)
     {
+        writes_directly_ = o.direct_io.value_or(false);
         opening_.emplace(o, entropy, segments_, lock_, salvage_);
         opening_->take(fs, ec);
         if (!ec)
@@ -232,28 +234,38 @@ public:
     void write(std::uint64_t at, std::span<std::span<std::byte const> const> parts, error_code& ec)
     {
         written_ = at;
-        for (auto const& p : parts)
+        for (auto const& p : parts) {
+            direct_.appended(written_, p);
             written_ += p.size();
+        }
         grow_to(written_, ec);
+        if (!ec)
+            write_to_cache(at, parts, ec);
         if (ec)
-            return;
-        if (written_ - at <= 2 * write_back_bytes)
-            return active_.write_at(at, parts, ec);
-        // The device begins with what is there of much while the rest is copied.
-        for (auto p : parts)
-            while (!p.empty() && !ec) {
-                auto const part = p.first((std::min)(p.size(), write_back_bytes));
-                active_.write_at(at, part, ec);
-                write_back::start(active_, at, part.size());
-                at += part.size();
-                p = p.subspan(part.size());
-            }
+            direct_.stop();
     }
+
+    /// As write(), for a sealed group that is synced next.
+    void write_for_sync(std::uint64_t at, group_builder& group, error_code& ec)
+    {
+        if (!direct_.write(active_, at, group, ec))
+            return write(at, std::array{group.bytes()}, ec);
+        written_ = at + group.size();
+        if (ec)
+            direct_.stop();
+    }
+
+    /// The segment in use has no link yet, and its first group will begin at `at`.
+    void leave_room_for_link(std::uint64_t at) { direct_.leave_room_for_link(at); }
 
     /// What a segment begins with, before what was written.
     void write_link(std::uint64_t at, std::span<std::byte const> bytes, error_code& ec)
     {
         active_.write_at(at, bytes, ec);
+        if (ec)
+            direct_.stop();
+        else
+            direct_.linked(bytes);
     }
 
     /// What was written is left to the system for now. The sync that ends the segment must not find
@@ -264,6 +276,7 @@ public:
     {
         active_.sync(sync_mode::data, ec);
         write_back_.synced(written_);
+        direct_.synced();
     }
 
     /** After a write for which there was no space: whether all that was written before it, up to `written`, is on disk.
@@ -407,6 +420,24 @@ private:
         active_ = std::move(f);
         in_use_ = header;
         write_back_ = {};
+        direct_ = writes_directly_ ? direct_writer(header.allocated_bytes) : direct_writer();
+    }
+
+    // `parts` end at written_.
+    void write_to_cache(std::uint64_t at, std::span<std::span<std::byte const> const> parts,
+                        error_code& ec)
+    {
+        if (written_ - at <= 2 * write_back_bytes)
+            return active_.write_at(at, parts, ec);
+        // The device begins with what is there of much while the rest is copied.
+        for (auto p : parts)
+            while (!p.empty() && !ec) {
+                auto const part = p.first((std::min)(p.size(), write_back_bytes));
+                active_.write_at(at, part, ec);
+                write_back::start(active_, at, part.size());
+                at += part.size();
+                p = p.subspan(part.size());
+            }
     }
 
     // A write that lengthens the file and stops halfway could leave the length of an ended segment.
@@ -419,6 +450,7 @@ private:
 
     void write_footer(std::uint64_t at, std::span<std::byte const> footer, error_code& ec)
     {
+        direct_.stop();
         grow_to(at + footer.size(), ec);
         if (!ec)
             active_.write_at(at, footer, ec);
@@ -450,6 +482,8 @@ private:
     std::optional<log_opening<Files>> opening_; // Until the log has a segment to write to.
     std::uint64_t written_ = 0;
     write_back write_back_;
+    bool writes_directly_ = false;
+    direct_writer direct_; // Stopped by a failed write, so rewrite() and retract() need not tell it.
     static constexpr std::size_t write_back_bytes = 1 << 20;
     std::mutex next_mutex_; // A thread may write while a file job makes the next segment.
     file next_;

@@ -185,11 +185,20 @@ private:
             auto& flight = log_.core.flight();
             BOOST_ASSERT(!log_.core.is_working());
             BOOST_ASSERT(!log_.core.writes() || (!full_ && !behind_seal_));
-            if (log_.core.writes() && log_.collector.take(flight.group, flight.sync, at_once))
+            if (log_.core.writes() &&
+                log_.collector.take(flight.group, flight.sync, direct_offset(), at_once))
                 next = plan();
         }
         at_once.post();
         return next;
+    }
+
+    std::optional<std::uint64_t> direct_offset() const
+    {
+        auto const& chain = log_.core.writing().chain();
+        if (!log_.options.direct_io.value_or(false) || chain.empty())
+            return std::nullopt;
+        return chain.back().used_bytes;
     }
 
     job plan()

@@ -39,6 +39,12 @@ struct file_calls : posix_file_calls {
         return 0;
 #endif
     }
+    int set_direct(int fd, bool on) const noexcept
+    {
+        int const flags = ::fcntl(fd, F_GETFL);
+        return call_result(
+            flags < 0 ? flags : ::fcntl(fd, F_SETFL, on ? flags | O_DIRECT : flags & ~O_DIRECT));
+    }
     int fallocate(int fd, std::int64_t o, std::int64_t n) const noexcept
     {
         return call_result(::fallocate(fd, 0, o, n));

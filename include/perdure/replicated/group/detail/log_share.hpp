@@ -33,6 +33,8 @@ inline wal_options for_members(wal_options o)
     o.waiting_bytes_max = wal_format::record_bytes_limit;
     // Other members may accept longer commands than this one.
     o.record_bytes_max = wal_format::record_bytes_limit;
+    // A member syncs every group, and rarely reads one again.
+    o.direct_io = o.direct_io.value_or(true);
     return o;
 }
 

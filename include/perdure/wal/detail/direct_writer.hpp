@@ -1,0 +1,165 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WAL_DETAIL_DIRECT_WRITER_HPP
+#define PERDURE_WAL_DETAIL_DIRECT_WRITER_HPP
+
+#include <perdure/detail/direct_io.hpp>
+#include <perdure/wal/group_builder.hpp>
+
+#include <boost/assert.hpp>
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <span>
+#include <vector>
+
+namespace perdure::detail {
+
+/** Appends groups to one segment with direct I/O, which writes only whole blocks.
+ *
+ *      | head_, group... | ...group... | ...group, zeros | zeros ahead |
+ *            copied         in place         copied
+ *
+ *  The first block of a write repeats the end of the group before. Those bytes come from memory,
+ *  never from the file, so the owner must report every other write to the segment. Where they are
+ *  unknown, as after an opening, groups go through the cache until one reaches a new block.
+ *
+ * Invariants:
+ *   1. head_ has the bytes of the file from the start of end_'s block up to end_;
+ *   2. no write reaches beyond length_, so the file's length never changes here.
+ */
+class direct_writer {
+    static constexpr std::size_t block = direct_io::block;
+    using bytes = std::span<std::byte const>;
+
+public:
+    /// Writes nothing.
+    direct_writer() = default;
+    /// For a segment with so many allocated bytes.
+    explicit direct_writer(std::uint64_t allocated) : length_(allocated / block * block) {}
+
+    /** Writes the last group of the segment, which the caller syncs next. Returns false, without an
+     *  error, if the caller must write it through the cache. After an error, call stop().
+     */
+    template <class File>
+    bool write(File& file, std::uint64_t at, group_builder& group, error_code& ec)
+    {
+        ec = {};
+        auto const end = at + group.size();
+        // A direct write would first wait for the unsynced pages that it overlaps.
+        if (end > length_ || has_unsynced_ || (at % block != 0 && at != end_))
+            return false;
+        auto const before = static_cast<std::size_t>(at % block);
+        auto const in_first = (std::min)(group.size(), block - before);
+        auto const in_last = (group.size() - in_first) % block;
+        auto const in_place = group.size() - in_first - in_last;
+        if (in_place != 0)
+            group.align_with(at);
+
+        std::array<std::byte, 4 * block> memory;
+        auto* const first = memory.data() + direct_io::distance(memory.data(), 0);
+        auto* const last = first + block;
+        auto* const zeros = last + block;
+        std::array<bytes, 3 + blocks_ahead_max> parts;
+        std::size_t count = 0;
+        parts[count++] = fill(first, bytes(head_).first(before), group.bytes().first(in_first));
+        if (in_place != 0)
+            parts[count++] = group.bytes().subspan(in_first, in_place);
+        if (in_last != 0)
+            parts[count++] = fill(last, {}, group.bytes().last(in_last));
+        auto const blocks_end = (end + block - 1) / block * block;
+        auto const ahead = blocks_ahead(blocks_end, group.size());
+        if (ahead != 0)
+            std::fill_n(parts.data() + count, ahead, fill(zeros, {}, {}));
+
+        if (!direct_io::write(file, at - before, std::span(parts).first(count + ahead), ec)) {
+            stop();
+            return false;
+        }
+        written_end_ = (std::max)(written_end_, blocks_end + ahead * block);
+        remember(at, group.bytes());
+        return true;
+    }
+
+    /// These bytes were appended through the cache.
+    void appended(std::uint64_t at, bytes written)
+    {
+        has_unsynced_ = true;
+        if (length_ != 0)
+            remember(at, written);
+    }
+
+    /// The first group of the segment will begin at `at`, and its link comes later.
+    void leave_room_for_link(std::uint64_t at)
+    {
+        BOOST_ASSERT(at / block == wal_format::page_bytes / block);
+        head_.assign(static_cast<std::size_t>(at % block), std::byte{});
+        end_ = at;
+    }
+    /// The link was written through the cache.
+    void linked(bytes link)
+    {
+        has_unsynced_ = true;
+        if (length_ == 0 || end_ / block != wal_format::page_bytes / block)
+            return;
+        BOOST_ASSERT(link.size() <= head_.size());
+        std::copy(link.begin(), link.end(), head_.begin());
+    }
+
+    void synced() noexcept { has_unsynced_ = false; }
+
+    /// The rest of the segment goes through the cache.
+    void stop() noexcept { length_ = 0; }
+
+private:
+    static_assert(wal_format::page_bytes % block == 0);
+
+    // A file system must record the first write to an allocated block, which makes that sync much
+    // dearer. So small groups write zeros ahead: at most as many as the segment has bytes.
+    static constexpr std::size_t small_group = std::size_t{32} * 1024, blocks_ahead_max = 60;
+
+    std::size_t blocks_ahead(std::uint64_t end, std::size_t group_size) const noexcept
+    {
+        if (end <= written_end_ || group_size > small_group)
+            return 0;
+        auto const room = (std::min)(end - wal_format::page_bytes, length_ - end);
+        return static_cast<std::size_t>(std::min<std::uint64_t>(room / block, blocks_ahead_max));
+    }
+
+    // Makes a block of `a`, `b` and zeros.
+    static bytes fill(std::byte* to, bytes a, bytes b) noexcept
+    {
+        auto* const rest = std::copy(b.begin(), b.end(), std::copy(a.begin(), a.end(), to));
+        std::memset(rest, 0, block - a.size() - b.size());
+        return {to, block};
+    }
+
+    void remember(std::uint64_t at, bytes written)
+    {
+        auto const end = at + written.size();
+        if (auto const in_last = static_cast<std::size_t>(end % block); in_last <= written.size()) {
+            head_.clear();
+            written = written.last(in_last);
+        } else if (at != end_) {
+            head_.clear();
+            end_ = 0;
+            return;
+        }
+        head_.insert(head_.end(), written.begin(), written.end());
+        end_ = end;
+    }
+
+    std::vector<std::byte> head_;
+    std::uint64_t end_ = 0;
+    std::uint64_t length_ = 0;
+    std::uint64_t written_end_ = 0; // Of direct writes, with their zeros.
+    bool has_unsynced_ = false;     // In the cache.
+};
+
+} // namespace perdure::detail
+
+#endif
