@@ -6,9 +6,14 @@
  * The first member makes one batch of all commands in flight, and sends it to the others. Each
  * member computes its checksum, appends it to a file, syncs that, and counts the commands. They end
  * when the first member and one other have synced. There are no elections, snapshots or recovery.
+ *
+ * Two variables give other limits:
+ *
+ *   DIRECT  it writes with direct I/O, into blocks that were written before
+ *   THREAD  it waits in poll, while a second thread writes and syncs: a loop that the disk never blocks
  */
 
-#include "../wal/setup.hpp"
+#include "floor_log.hpp"
 #include "member.hpp"
 #include <perdure/bytes/crc32c.hpp>
 
@@ -23,6 +28,7 @@
 #include <cstring>
 #include <filesystem>
 #include <iostream>
+#include <memory>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -31,11 +37,12 @@
 #include <sys/socket.h>
 #include <thread>
 #include <unistd.h>
-#include <vector>
 
 namespace {
 
+using benchmark::batch_buffer;
 using benchmark::fail;
+using benchmark::floor_log;
 using benchmark::load;
 
 std::atomic<std::size_t> applied{0};
@@ -92,27 +99,37 @@ std::size_t receive(int socket, std::span<std::byte> into)
     return static_cast<std::size_t>(count);
 }
 
-/// Syncs all complete batches that have arrived, and answers with one byte for each.
-[[noreturn]] void follow(int leader, benchmark::raw_file& log)
+/// Waits as an event loop does, if the log has a thread. Otherwise the next call blocks.
+void wait_for(int descriptor, floor_log const& log)
 {
-    std::vector<std::byte> buffer(16U << 20);
+    if (pollfd wanted{descriptor, POLLIN, 0}; log.has_thread())
+        ::poll(&wanted, 1, -1);
+}
+
+/// Syncs all complete batches that have arrived, and answers with one byte for each.
+[[noreturn]] void follow(int leader, floor_log& log)
+{
+    auto const memory = std::make_unique<batch_buffer>();
+    std::span<std::byte> const buffer = *memory;
     for (std::size_t filled = 0;;) {
-        filled += receive(leader, std::span(buffer).subspan(filled));
+        wait_for(leader, log);
+        filled += receive(leader, buffer.subspan(filled));
         std::size_t complete = 0, batches = 0, commands = 0;
         for (batch_header h; filled - complete >= sizeof h; ++batches) {
             std::memcpy(&h, &buffer[complete], sizeof h);
             if (filled - complete < sizeof h + h.bytes)
                 break;
-            if (perdure::crc32c(std::span(buffer).subspan(complete + sizeof h, h.bytes)) !=
-                h.checksum)
+            if (perdure::crc32c(buffer.subspan(complete + sizeof h, h.bytes)) != h.checksum)
                 fail("checking a batch");
             complete += sizeof h + h.bytes;
             commands += h.commands;
         }
         if (batches == 0)
             continue;
-        log.append(buffer.data(), complete, true);
-        send_all(leader, std::span(buffer).first(batches));
+        log.begin_append(*memory, complete);
+        wait_for(log.descriptor(), log);
+        log.end_append();
+        send_all(leader, buffer.first(batches));
         applied += commands;
         filled -= complete;
         std::memmove(buffer.data(), buffer.data() + complete, filled);
@@ -121,21 +138,22 @@ std::size_t receive(int socket, std::span<std::byte> into)
 
 class leader {
 public:
-    leader(benchmark::member_arguments const& given, benchmark::raw_file& log)
+    leader(benchmark::member_arguments const& given, floor_log& log)
         : command_(std::as_bytes(std::span(given.command))),
           log_(log),
-          followers_{{{connection(given.ports[1], false), POLLIN, 0},
-                      {connection(given.ports[2], false), POLLIN, 0}}}
+          awaited_{{{connection(given.ports[1], false), POLLIN, 0},
+                    {connection(given.ports[2], false), POLLIN, 0},
+                    {log.descriptor(), POLLIN, 0}}}
     {
     }
 
     void run(load commands)
     {
         while (auto const count = make_batch(commands)) {
-            for (auto const& f : followers_)
-                send_all(f.fd, batch_);
-            log_.append(batch_.data(), batch_.size(), true);
-            wait_for_one_follower();
+            for (std::size_t i = 0; i != synced_.size(); ++i)
+                send_all(awaited_[i].fd, batch_);
+            log_.begin_append(*memory_, batch_.size());
+            wait_for_log_and_one_follower();
             applied += count;
             auto const given_at = commands.now(), now = load::clock::now();
             for (std::size_t i = 0; i != count; ++i)
@@ -148,29 +166,39 @@ private:
     std::size_t make_batch(load& commands)
     {
         batch_header h;
-        batch_.resize(sizeof h);
-        for (; commands.give(); ++h.commands)
-            batch_.insert(batch_.end(), command_.begin(), command_.end());
-        h.bytes = static_cast<std::uint32_t>(batch_.size() - sizeof h);
-        h.checksum = perdure::crc32c(std::span(batch_).subspan(sizeof h));
+        std::size_t size = sizeof h;
+        for (; commands.give(); ++h.commands, size += command_.size()) {
+            if (size + command_.size() > memory_->size())
+                fail("fitting the commands in flight into 16 MiB");
+            std::memcpy(memory_->data() + size, command_.data(), command_.size());
+        }
+        batch_ = {memory_->data(), size};
+        h.bytes = static_cast<std::uint32_t>(size - sizeof h);
+        h.checksum = perdure::crc32c(batch_.subspan(sizeof h));
         std::memcpy(batch_.data(), &h, sizeof h);
         return h.commands;
     }
 
-    void wait_for_one_follower()
+    void wait_for_log_and_one_follower()
     {
-        for (++sent_; std::max(synced_[0], synced_[1]) != sent_;) {
-            ::poll(followers_.data(), followers_.size(), -1);
-            for (std::size_t i = 0; i != followers_.size(); ++i)
-                if (followers_[i].revents != 0)
-                    synced_[i] += receive(followers_[i].fd, answers_);
+        bool writing = log_.has_thread();
+        for (++sent_; writing || std::max(synced_[0], synced_[1]) != sent_;) {
+            ::poll(awaited_.data(), awaited_.size(), -1);
+            for (std::size_t i = 0; i != synced_.size(); ++i)
+                if (awaited_[i].revents != 0)
+                    synced_[i] += receive(awaited_[i].fd, answers_);
+            if (awaited_.back().revents != 0) {
+                log_.end_append();
+                writing = false;
+            }
         }
     }
 
     std::span<std::byte const> command_;
-    benchmark::raw_file& log_;
-    std::array<pollfd, 2> followers_;
-    std::vector<std::byte> batch_;
+    floor_log& log_;
+    std::array<pollfd, 3> awaited_; // The two followers, and the log.
+    std::unique_ptr<batch_buffer> memory_ = std::make_unique<batch_buffer>();
+    std::span<std::byte> batch_;
     std::array<std::byte, 256> answers_{};
     std::size_t sent_ = 0; // These two count batches.
     std::array<std::size_t, 2> synced_{};
@@ -182,7 +210,7 @@ int main(int, char** argv)
 {
     benchmark::member_arguments const given(argv);
     std::filesystem::create_directories(given.directory);
-    benchmark::raw_file log(given.directory);
+    floor_log log(given.directory);
     std::string order;
     if (given.self != 1) {
         std::jthread const following(
