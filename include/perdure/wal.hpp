@@ -13,6 +13,7 @@
  *   detail/log_core.hpp     decides what is written where (log_writing.hpp), what may go (log_keeping.hpp), what is next. No I/O
  *   detail/group_job.hpp    seals, writes and syncs one group, off the loop
  *   detail/log_files.hpp    the files: writing, the next segment, closing; log_opening.hpp reads them first, then changes them
+ *   detail/direct_writer.hpp  makes whole blocks of a group, for wal_options::direct_io
  *
  *   recovery.hpp            decides what a log is after a crash, from segment_survey.hpp and detail/log_end.hpp
  *   log_reader.hpp          reads records; backward_reader.hpp, the newest first; log_follower.hpp, as they come
