@@ -87,6 +87,7 @@ private:
     void add(quorum_system const&) {}
     void add(replica_effects const&) {}
     void add(detail::byte_arena const&) {}
+    void add(detail::ballot_runs const&) {} // Empty in a bare replica.
 
     // A structured binding names all members of a struct, or does not compile.
     template <class T>
@@ -188,8 +189,8 @@ template struct fields<dc, &dc::timeout_, &dc::listens_until_, &dc::founds_from_
 template struct fields<read_queue, &read_queue::rounds_, &read_queue::last_ticket_,
                        &read_queue::requested_, &read_queue::confirmed_, &read_queue::as_of_>;
 using lr = detail::log_retention;
-template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::waits_for_member_,
-                       &lr::is_unfinished_>;
+template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::drops_until_,
+                       &lr::ballots_, &lr::waits_for_member_, &lr::is_unfinished_>;
 using cu = detail::catch_up;
 template struct fields<cu, &cu::applied_at_tick_, &cu::unknown_peer_>;
 using cf = detail::command_forwarder;

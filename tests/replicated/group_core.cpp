@@ -28,7 +28,7 @@ namespace {
 constexpr std::chrono::milliseconds election_timeout{100};
 constexpr std::chrono::seconds patience{2};
 
-replicated_options options_of(member_id self)
+replicated_options options_of(member_id self, std::size_t bytes_kept)
 {
     replicated_options o;
     o.directory = "member";
@@ -38,12 +38,13 @@ replicated_options options_of(member_id self)
     o.patience = patience;
     o = detail::checked(std::move(o));
     o.consensus.bytes_waiting_max = 10'000;
+    o.consensus.bytes_kept = bytes_kept;
     return o;
 }
 
 /// A core, and all that its effects have done.
 struct member {
-    explicit member(member_id self) : options(options_of(self)) {}
+    member(member_id self, std::size_t bytes_kept) : options(options_of(self, bytes_kept)) {}
 
     replicated_options options;
     detail::group_core core{options, 1000 * std::uint64_t{options.self}};
@@ -67,10 +68,10 @@ struct member {
 class group {
 public:
     /// @param shares_heartbeats  as on shared connections
-    explicit group(bool shares_heartbeats = false)
+    explicit group(bool shares_heartbeats = false, std::size_t bytes_kept = 1 << 24)
     {
         for (member_id id = 1; id <= 3; ++id) {
-            auto& core = members_.emplace_back(id).core;
+            auto& core = members_.emplace_back(id, bytes_kept).core;
             core.on_program({}, {});
             core.on_recovered(now, false);
             core.on_listening(shares_heartbeats ? members_.back().heartbeats : nullptr);
@@ -194,6 +195,78 @@ TEST_CASE("group core: a command commits only on the disks of a quorum", "[repli
     caller.disk_stalls = false;
     g.run(10ms);
     CHECK(caller.commands == outcomes{error_code()});
+}
+
+TEST_CASE("group core: entries stay in memory while a snapshot or a backup may need them",
+          "[replicated][core]")
+{
+    group g(false, 0);
+    auto& m = g.leader();
+    auto const& log = m.core.consensus().log();
+    auto const work = [&] {
+        for (int i = 0; i != 5; ++i, g.run(30ms))
+            REQUIRE(!g.propose(m));
+        return m.core.consensus().point().index;
+    };
+    work();
+    CHECK(log.base() == 0); // As with a shared log.
+    m.core.older().enable();
+    auto const point = work();
+    CHECK(log.base() + 1 == point);
+    SECTION("a snapshot")
+    {
+        m.core.begin_saving();
+        work();
+        CHECK(log.base() == point);
+        bool const is_saved = GENERATE(true, false);
+        is_saved ? m.core.on_saved({}) : m.core.on_not_saved();
+        CHECK(log.snapshot() == (is_saved ? point : 0));
+    }
+    SECTION("a backup")
+    {
+        auto const stream = m.core.older().follow(point + 1, nullptr);
+        work();
+        CHECK(log.base() == point);
+    }
+    SECTION("a disk that stalls")
+    {
+        m.disk_stalls = true;
+        work();
+        CHECK(log.base() <= point);
+        m.disk_stalls = false;
+    }
+    auto const last = work();
+    CHECK(log.base() + 1 == last);
+    CHECK(!m.failed);
+}
+
+TEST_CASE("entry scan: it finds the committed entries in order, in as many passes as it takes",
+          "[replicated][core]")
+{
+    auto const entries = [](std::uint64_t round, std::size_t count) {
+        return std::vector<log_entry>(count, {.proposed = {round, 1}});
+    };
+    replicated_log log;
+    log.begin(7);
+    log.learn(1, entries(1, 2));
+    log.learn(3, entries(3, 4));
+    detail::entry_scan scan{.disk = 7, .next = 2};
+    scan.committed.extend(log, 6);
+    auto const take = [&](log_index first, std::vector<log_entry> some, std::uint64_t disk = 7) {
+        scan.take(encode_log_record(
+            {.disk = disk, .length = 9, .first = first, .entries = std::move(some)}));
+        return scan.next;
+    };
+    CHECK(take(1, entries(1, 2), 8) == 2);
+    CHECK(take(1, entries(1, 4)) == 3); // A later leader has replaced two of them.
+    CHECK(take(3, entries(2, 1)) == 3);
+    CHECK(take(5, entries(3, 2)) == 3); // The log has begun anew, and the parts follow.
+    CHECK(take(3, entries(3, 1)) == 4);
+    CHECK(scan.can_find(4));
+    CHECK(take(4, entries(3, 1)) == 5);
+    CHECK(!scan.can_find(5));
+    CHECK(take(5, entries(3, 4)) == 7); // Two of them may not be committed.
+    CHECK(scan.found.size() == 5);
 }
 
 TEST_CASE("group core: the commit index waits for the next command, unless somebody needs it",

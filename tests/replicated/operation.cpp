@@ -5,6 +5,7 @@
 
 #include "replicated/site.hpp"
 #include "support/catch.hpp"
+#include <perdure/replicated/memory_budget.hpp>
 #include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
@@ -330,6 +331,200 @@ TEST_CASE("operation: a member learns that it was removed while it was down")
     s.pass(5s);
     auto const listed = s[gone].status().members;
     CHECK(std::ranges::count(listed, gone, &member_status::id) == 0);
+}
+
+namespace {
+
+/// A group that keeps few entries in memory, and takes no snapshots by itself.
+struct forgetful_site : site {
+    static constexpr std::size_t kept = 20'000;
+
+    /// The budget only counts.
+    explicit forgetful_site(member_id count, simulation::options const& o = {},
+                            std::shared_ptr<memory_budget> const& budget = nullptr)
+        : site(
+              count,
+              [budget](replicated_options& to) {
+                  to.storage.snapshot_every_bytes = 0;
+                  to.storage.log.segment_bytes = 1 << 20;
+                  to.consensus.bytes_kept = kept;
+                  to.consensus.bytes_waiting_max = 200'000;
+                  to.consensus.message_bytes = to.consensus.rewrite_bytes = 1000;
+                  to.memory = to.self == 1 ? budget : nullptr;
+              },
+              o)
+    {
+    }
+
+    void write(member_id on, int commands, std::size_t size = 20'000)
+    {
+        for (int i = 0; i != commands; ++i)
+            total = result(execute(on, size));
+    }
+    pending snapshot(member_id on)
+    {
+        return call([&](auto done) {
+            (*this)[on].async_snapshot([done](error_code ec, auto const&) { done(ec); });
+        });
+    }
+    bool catches_up(member_id id)
+    {
+        return machines.run_until([this, &m = (*this)[id]] { return m.state().count == total; },
+                                  20s);
+    }
+    bool has_snapshot(member_id id)
+    {
+        return std::ranges::any_of(machines.disk(name(id)).paths(),
+                                   [](std::string const& p) { return p.ends_with(".snap"); });
+    }
+
+    long total = 0;
+};
+
+} // namespace
+
+TEST_CASE("older entries: they leave memory without a snapshot, and come from the disk")
+{
+    auto const budget = std::make_shared<memory_budget>(std::size_t{1} << 30);
+    forgetful_site s(3, {}, budget);
+    s.crash(3);
+    s.pass(1s);
+    for (int i = 0; i != 10; ++i) {
+        s.write(1, 8);
+        s.pass(100ms);
+        REQUIRE(budget->used() <= 2 * s.kept);
+    }
+    SECTION("from members that have run since") {}
+    SECTION("from members that have restarted")
+    {
+        s.start(1);
+        s.start(2);
+        s.write(1, 2);
+        s.pass(1s);
+        CHECK(budget->used() <= 2 * s.kept);
+    }
+    s.start(3);
+    REQUIRE(s.catches_up(3));
+    s.pass(1s);
+    CHECK(budget->used() <= 2 * s.kept);
+    CHECK(!(s.has_snapshot(1) || s.has_snapshot(2) || s.has_snapshot(3)));
+}
+
+TEST_CASE("older entries: those that a later leader has replaced are not sent")
+{
+    forgetful_site s(5);
+    s.crash(5);
+    s.write(1, 5);
+    s.machines.isolate(s.name(1));
+    auto const replaced = s.execute(1, 7);
+    s.pass(2s);
+    s.write(2, 5);
+    s.machines.heal();
+    s.wait(replaced);
+    s.pass(3s);
+    s.write(2, 5);
+    REQUIRE(s.catches_up(1));
+    for (member_id const id : {2U, 3U, 4U})
+        s.crash(id);
+    s.pass(1s);
+    s.start(5);
+    CHECK(s.catches_up(5));
+    CHECK(!(s.has_snapshot(1) || s.has_snapshot(5)));
+}
+
+TEST_CASE("older entries: a distant member overtakes the load, and then counts for the quorum")
+{
+    simulation::options o;
+    o.network.delay_min = 10ms; // One message for each round trip would be a quarter of the load.
+    forgetful_site s(3, o);
+    s.crash(3);
+    auto const load_until = [&](int commands, auto const& done) {
+        for (; commands != 0 && !done(); --commands, s.pass(5ms))
+            s.execute(1, 1000);
+        return done();
+    };
+    load_until(400, [] { return false; });
+    s.start(3);
+    REQUIRE(load_until(1000, [&] { return s[3].state().count + 30'000 > s[1].state().count; }));
+    CHECK(!s.has_snapshot(3));
+    s.crash(2);
+    auto const before = s.machines.now();
+    s.write(1, 1);
+    CHECK(s.machines.now() - before < 300ms);
+}
+
+TEST_CASE("older entries: a member gets a snapshot if the disk cannot supply them")
+{
+    simulation::options o;
+    o.disk.read_min = 20ms; // A read is in flight most of the time.
+    forgetful_site s(3, o);
+    s.crash(3);
+    s.pass(1s);
+    s.write(1, 100);
+    auto const [segment, end] = s.log_end(1);
+    s.write(1, 300);
+    s.crash(2);
+    auto& disk = s.machines.disk(s.name(1));
+    auto const start_reading = [&] {
+        s.start(3);
+        REQUIRE(s.machines.run_until([&m = s[3]] { return m.state().count > 500'000; }, 10s));
+    };
+    SECTION("they are damaged")
+    {
+        disk.flip(segment, end - 200);
+        start_reading();
+    }
+    SECTION("they are unreadable")
+    {
+        disk.spoil(segment, end - 200);
+        start_reading();
+    }
+    SECTION("a snapshot trims the log during a read")
+    {
+        start_reading();
+        s.result(s.snapshot(1));
+    }
+    CHECK(s.catches_up(3));
+    CHECK(s.has_snapshot(3));
+    s.write(3, 1);
+}
+
+TEST_CASE("older entries: a member may close, or be destroyed, during a read")
+{
+    simulation::options o;
+    o.disk.read_min = 20ms;
+    forgetful_site s(3, o);
+    s.crash(3);
+    s.pass(1s);
+    s.write(1, 60);
+    s.crash(2);
+    s.start(3);
+    REQUIRE(s.machines.run_until([&m = s[3]] { return m.state().count != 0; }, 10s));
+    for (long seen = 0; std::exchange(seen, s[3].state().count) != s[3].state().count;)
+        s.pass(3ms); // Until it waits for the next read.
+    if (GENERATE(true, false))
+        s.result(site::call([&](auto done) { s[1].async_close(done); }));
+    else
+        s.destroy(1);
+    s.pass(1s);
+    CHECK(s[3].state().count < s.total);
+    s.start(2);
+    CHECK(s.catches_up(3));
+    CHECK(!s.has_snapshot(3));
+}
+
+TEST_CASE("older entries: a lone member keeps those after the snapshot that its log needs next")
+{
+    forgetful_site s(1);
+    auto const first_segment = s.log_end(1).first;
+    for (int i = 0; i != 6; ++i) {
+        s.write(1, 20);
+        s.result(s.snapshot(1));
+    }
+    s.pass(1s);
+    CHECK(!s.machines.disk(s.name(1)).exists(first_segment));
+    s.start(1);
+    CHECK(s.catches_up(1));
 }
 
 TEST_CASE("operation: founders that have lost their disks join their group again")

@@ -624,6 +624,36 @@ TEST_CASE("backup of a group: it follows the leader, and has only committed comm
     CHECK(g.complaints.empty());
 }
 
+TEST_CASE("backup of a group: a new leader sends entries that have left its memory",
+          "[replicated][sim]")
+{
+    backed_up_group<sliced_numbers> g(1);
+    g.tune = [earlier = g.tune](replicated_options& o) {
+        earlier(o);
+        o.storage.snapshot_every_bytes = 0;
+    };
+    g.start_all();
+    auto const old = g.leader();
+    REQUIRE(g.add(old, 1) == no_error);
+    REQUIRE(g.reach(old) == no_error);
+    g.store->fail_at = g.store->calls + 1;
+    g.store->fail_count = 1'000'000;
+    restore_point middle;
+    for (long i = 2; i <= 20; ++i) {
+        REQUIRE(g.add(old, i) == no_error);
+        if (i == 10)
+            middle.last = g.process_at(old)->first.status().applied;
+    }
+    g.run_for(1s);
+    g.machines.crash(g.name(old));
+    g.store->fail_at = 0;
+    g.run_for(3s);
+    REQUIRE(g.reach(g.leader()) == no_error);
+    g.restore(g.store, 1, middle); // No snapshot could replace these entries.
+    g.start_all();
+    CHECK(count_of(g.process_at(1)->first.state()) == 10);
+}
+
 TEST_CASE("backup of a group: a restore remembers keys, and no token goes back",
           "[replicated][sim]")
 {

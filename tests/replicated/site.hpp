@@ -70,7 +70,9 @@ struct site {
             auto m = std::make_shared<member>(w, std::move(o));
             members[id] = m;
             m->async_open([this, id](error_code ec, replicated_report const&) { opened[id] = ec; });
-            return m;
+            auto owner = std::make_shared<std::shared_ptr<member>>(std::move(m));
+            owners[id] = owner;
+            return owner;
         });
     }
     member& operator[](member_id id)
@@ -84,6 +86,8 @@ struct site {
         machines.restart(name(id));
     }
     void crash(member_id id) { machines.crash(name(id)); }
+    /// Its process continues.
+    void destroy(member_id id) { owners.at(id).lock()->reset(); }
     void wipe(member_id id)
     {
         crash(id);
@@ -187,6 +191,7 @@ struct site {
     tuning tune;
     std::vector<member_address> listed;
     std::map<member_id, std::weak_ptr<member>> members;
+    std::map<member_id, std::weak_ptr<std::shared_ptr<member>>> owners;
     std::map<member_id, error_code> opened;
     simulation::cluster machines;
 };

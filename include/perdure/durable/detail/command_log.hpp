@@ -109,7 +109,7 @@ public:
 
     /// The forms that all copies read; null: those of this program.
     virtual command_forms const* readers() const { return nullptr; }
-    /// Whether commands stay in memory until a snapshot covers them.
+    /// Whether commands may stay in memory until a snapshot covers them.
     virtual bool holds_commands_in_memory() const { return false; }
     /// The limits that new records state, given this process's options.
     virtual session_options sessions(session_options const& own) const { return own; }
@@ -135,6 +135,8 @@ public:
     /// @param whole  see applied_state::whole
     /// @param kept   see durable_snapshots::kept
     virtual void snapshot_taken(position, bool whole, kept_snapshots const& kept) = 0;
+    /// The last snapshot has failed, or was cancelled.
+    virtual void snapshot_failed() {}
 
     // -- the end
 

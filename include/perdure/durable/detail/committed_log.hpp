@@ -61,7 +61,9 @@ public:
     virtual bool leads(time_point now) const = 0;
     /// Why this member's state must not be backed up. No error if it may.
     virtual error_code refusal() const = 0;
-    virtual std::shared_ptr<committed_reader> follow(position from) = 0;
+    /// A reader returns no entries while it waits for the disk. `wake` is called on the loop afterwards.
+    virtual std::shared_ptr<committed_reader> follow(position from,
+                                                     shared_function<void()> wake) = 0;
 
 protected:
     ~committed_log() = default;

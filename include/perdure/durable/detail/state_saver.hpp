@@ -206,6 +206,8 @@ private:
             last_bytes_ = info.raw_size;
         if (!ec && !core_.life().failure())
             parts_.log->snapshot_taken(info.position, whole, parts_.snapshots->kept());
+        else
+            parts_.log->snapshot_failed();
         if (ec && ec != asio::error::operation_aborted && core_.is_running()) {
             info.detail = "state " + boost::core::demangle(parts_.codec.types.state->name()) +
                           (info.detail.empty() ? "" : ": ") + info.detail;

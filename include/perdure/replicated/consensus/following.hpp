@@ -91,7 +91,7 @@ public:
         auto m = out.make(message_kind::learned, log);
         m.first = first;
         if (first <= log.base())
-            m.snapshot = log.snapshot();
+            m.snapshot = first <= log.snapshot() ? log.snapshot() : log.base();
         else
             m.entries = log.entries(first, log.chosen(), message_bytes_);
         BOOST_ASSERT(m.entries.empty() || first + m.entries.size() - 1 <= log.chosen());

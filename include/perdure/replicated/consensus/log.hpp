@@ -23,6 +23,7 @@
 namespace perdure {
 
 namespace detail {
+class log_retention;
 class planned_records;
 } // namespace detail
 
@@ -358,7 +359,17 @@ public:
     }
 
 private:
+    friend detail::log_retention;
     friend detail::planned_records;
+
+    // As release(), but also drops entries after the snapshot, unless records must still get them.
+    // Precondition: go_on_from() will get no index before `last`.
+    void release_stored(std::size_t bytes, log_index last)
+    {
+        if (!begins_anew_ && !rewrites())
+            while (base_ < (std::min)(last, first_unwritten_ - 1) && memory() > bytes)
+                drop_oldest();
+    }
 
     // The number of the first invariant that does not hold; 0 if all do.
     int check_invariants() const
@@ -524,7 +535,7 @@ private:
         last_lost_ = (std::max)(last_lost_, i);
     }
 
-    // Drops the oldest entry, which a snapshot covers.
+    // Drops the oldest entry, which a snapshot or the disk has.
     void drop_oldest()
     {
         BOOST_ASSERT(!entries_.empty() && bytes_ >= entries_.front().bytes.size());

@@ -89,6 +89,7 @@ enum class change_outcome : std::uint8_t {
  *
  *  Invariants, of which each step asserts the first three:
  *  1. The log reaches back to the snapshot, and snapshot <= applied index <= commit index.
+ *     In perdure's own driver, stored entries may leave memory sooner, except during a rewrite.
  *     Raft: lastApplied <= commitIndex. Paxos: a learner executes only chosen values.
  *  2. A candidate or leader uses its own ballot, and has promised no higher one.
  *     Raft: Election Safety. Paxos: no two proposers share a ballot.
@@ -234,7 +235,7 @@ public:
     /// memory, and frees the disk with the next records.
     void snapshot_taken(log_point const& p)
     {
-        if (p.index <= log_.snapshot())
+        if (p.index <= log_.snapshot() || p.index < log_.base())
             return;
         retention_.before_snapshot(log_);
         log_.go_on_from(p.index, p.proposed);
@@ -360,8 +361,9 @@ private:
     // The number of the first invariant that does not hold; 0 if all do.
     int check_invariants() const
     {
-        if (log_.base() > log_.snapshot() || log_.snapshot() > applied_.index ||
-            applied_.index > log_.chosen())
+        bool const needs_all = !retention_.drops_stored() || log_.begins_anew() || log_.rewrites();
+        if (log_.base() > (needs_all ? log_.snapshot() : applied_.index) ||
+            log_.snapshot() > applied_.index || applied_.index > log_.chosen())
             return 1;
         if (!me().is_follower() &&
             (role_.attempt() != log_.promised() || role_.attempt().member != options_.self))
@@ -377,6 +379,7 @@ private:
     {
         if (retention_.is_unfinished())
             retention_.compact(me(), log_, last_heartbeat_);
+        retention_.drop_stored(me(), log_, outbox_.stored_chosen(), last_heartbeat_);
         // A member is silent until its disk has stored a new start, or the founding of the group.
         if (!outbox_.silent()) {
             if (now >= next_tick_)
@@ -711,6 +714,8 @@ private:
         command_memory_.shrink();
         role_.look_after(log_); // Resends lost entries.
         role_.ask_for_promises(log_, outbox_);
+        if (retention_.drops_stored() && role_.leading())
+            resync_caught_up();
         promote_learners(now);
         catch_up_.tick(me(), group_to_follow(now), follower_, outbox_, now);
         forwarder_.tick(commands_);
@@ -805,6 +810,20 @@ private:
             step_down(); // A later leader has committed other entries.
     }
 
+    // A follower that has caught up from the disk counts again only after a sync, which it does not
+    // request at the ballot that it has accepted. Its promise does.
+    void resync_caught_up()
+    {
+        for (auto const& f : role_.followers()) {
+            auto const* const r = heartbeats_.find(f.id);
+            if (!f.answered || f.synced || f.chosen >= log_.base() || !r || r->chosen < log_.base())
+                continue;
+            detail::prepare_request const request{.accepted_ballot = log_.accepted()};
+            outbox_.send_stored(f.id, request.into(outbox_.make(message_kind::prepare, log_)),
+                                log_);
+        }
+    }
+
     // The group from which this member may catch up; 0: none yet.
     std::uint64_t group_to_follow(time_point now) const
     {
@@ -858,9 +877,10 @@ private:
     bool contradicts_committed_entry(message const& m) const
     {
         auto const theirs = detail::commit_ballot(m);
-        if (!theirs || m.chosen < log_.base() || m.chosen > log_.chosen())
+        if (!theirs || m.chosen > log_.chosen())
             return false;
-        auto const own = log_.proposed(m.chosen);
+        auto const own =
+            m.chosen < log_.base() ? retention_.ballots().of(m.chosen) : log_.proposed(m.chosen);
         return own && own != theirs;
     }
     void report_divergence(message const& m)

@@ -56,9 +56,13 @@ struct replica_options {
     /// A message or record takes no more entries once it has this many bytes; at least 1.
     std::size_t message_bytes = std::size_t{256} << 10;
     unsigned messages_under_way = 32; ///< The most messages in flight to each follower; at least 1.
-    /// Commands that a snapshot covers are kept in memory for members that lag, up to this many
-    /// bytes. After the first 1024, each command counts 128 bytes more than its size. While a
-    /// member catches up from a snapshot, up to bytes_waiting_max are kept for it.
+    /** Applied commands are kept in memory for members that lag, up to this many bytes. While a
+     *  member catches up, up to bytes_waiting_max are kept for it. After the first 1024, each
+     *  command counts 128 bytes more than its size.
+     *
+     *  A `replicated` state with its own log reads older commands from its disk, back to its last
+     *  snapshot. With a shared_log, and in a bare replica, commands stay until a snapshot has them.
+     */
     std::size_t bytes_kept = std::size_t{16} << 20;
     /// After a snapshot, the entries that follow it are written to the log again, this many bytes
     /// at a time. 0: all at once; a `replicated` state then takes 4 MiB.

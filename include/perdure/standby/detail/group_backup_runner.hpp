@@ -195,8 +195,9 @@ private:
             [this](error_code ec, backup_end end) {
                 if (ec)
                     return end_term(ec);
-                term_->reader = log()->follow(term_->core.on_inspected(
-                    std::move(end), log()->entries(), world_.now(), options_.unix_time_ms()));
+                auto const first = term_->core.on_inspected(std::move(end), log()->entries(),
+                                                            world_.now(), options_.unix_time_ms());
+                term_->reader = log()->follow(first, this->on_loop([this] { this->run_later(); }));
             });
     }
 

@@ -4,20 +4,25 @@
 #ifndef PERDURE_REPLICATED_CONSENSUS_DETAIL_LOG_RETENTION_HPP
 #define PERDURE_REPLICATED_CONSENSUS_DETAIL_LOG_RETENTION_HPP
 
+#include <perdure/replicated/consensus/detail/ballot_runs.hpp>
 #include <perdure/replicated/consensus/detail/member_view.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/log.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
+#include <optional>
 
 namespace perdure::detail {
 
-/* Decides which of the entries that a snapshot covers stay in memory (Raft: log compaction).
+/* Decides which of the applied entries stay in memory (Raft: log compaction).
  *
  * The newest `bytes_kept` stay for members that lag. A member that lags by more than a snapshot
  * needs the entries after the one that it fetches. Without them it would fetch snapshots as long as
  * the load lasts, so they stay too, up to `bytes_waiting_max`.
+ *
+ * Entries go only once a snapshot covers them, unless the driver can read them from the disk; see
+ * older_entries. Then those that an active member lacks stay, again up to `bytes_waiting_max`.
  *
  * Under a memory_budget, all entries go that no active member lacks.
  *
@@ -51,20 +56,51 @@ public:
         log.release(me.options.bytes_kept, (std::min)(last, limit));
         log.release((std::max)(me.options.bytes_kept, me.options.bytes_waiting_max), limit);
         if (log.base() < reclaims_until_) {
-            for (auto const& r : me.heartbeats.reports())
-                if (r.round != 0 && me.is_active(r, last_heartbeat))
-                    last = (std::min)(last, r.chosen);
-            log.release(0, (std::min)(last, limit));
+            log.release(0, (std::min)({last, limit, reached_by_all(me, last_heartbeat)}));
             waits_for_member_ = log.base() < log.snapshot();
         }
         is_unfinished_ = log.base() == limit;
     }
 
+    /// Lets the entries up to `last` go before a snapshot covers them.
+    void drop_stored_until(log_index last) { drops_until_ = last; }
+    /// Whether that was ever allowed.
+    bool drops_stored() const { return drops_until_.has_value(); }
+    /// Includes all entries that drop_stored() has dropped since the snapshot.
+    ballot_runs const& ballots() const { return ballots_; }
+
+    /// Call it in each step. @param stored  the commit index on this member's disk
+    void drop_stored(member_view const& me, replicated_log& log, log_index stored,
+                     time_point last_heartbeat)
+    {
+        auto const limit = log.base() + entries_per_call;
+        auto const last = (std::min)({drops_until_.value_or(0), stored, me.applied.index, limit});
+        if (last <= log.base() || log.memory() <= me.options.bytes_kept)
+            return;
+        ballots_.extend(log, me.applied.index);
+        log.release_stored(me.options.bytes_kept,
+                           (std::min)(last, reached_by_all(me, last_heartbeat)));
+        log.release_stored((std::max)(me.options.bytes_kept, me.options.bytes_waiting_max), last);
+        is_unfinished_ = is_unfinished_ || log.base() == limit;
+    }
+
 private:
     static constexpr log_index entries_per_call = 16384;
 
+    // The lowest commit index of the other members that are active.
+    static log_index reached_by_all(member_view const& me, time_point last_heartbeat)
+    {
+        auto lowest = ~log_index(0);
+        for (auto const& r : me.heartbeats.reports())
+            if (r.round != 0 && me.is_active(r, last_heartbeat))
+                lowest = (std::min)(lowest, r.chosen);
+        return lowest;
+    }
+
     log_index previous_snapshot_ = 0;
     log_index reclaims_until_ = 0;
+    std::optional<log_index> drops_until_;
+    ballot_runs ballots_;
     bool waits_for_member_ = false;
     bool is_unfinished_ = false;
 };

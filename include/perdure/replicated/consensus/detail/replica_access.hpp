@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_CONSENSUS_DETAIL_REPLICA_ACCESS_HPP
 
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/ballot_runs.hpp>
 #include <perdure/replicated/consensus/detail/planned_records.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/time.hpp>
@@ -87,6 +88,33 @@ struct replica_access {
     static void reclaim_log(replica& r) { r.retention_.reclaim(r.log_); }
     /// The size of this member's commands that are not applied yet.
     static std::size_t waiting_bytes(replica const& r) { return r.commands_.bytes(); }
+
+    // -- for a member that reads entries from its disk; see older_entries
+
+    /// See log_retention::drop_stored_until. The log must not continue from an earlier snapshot.
+    static void drop_stored_until(replica& r, log_index last)
+    {
+        r.retention_.drop_stored_until(last);
+    }
+    static ballot_runs const& dropped_ballots(replica const& r) { return r.retention_.ballots(); }
+    /// Removes from the last step's messages the catch-up responses that name a snapshot after the
+    /// log's, if `serves(member, first entry)` returns true.
+    template <class F>
+    static void withhold_answers(replica& r, F const& serves)
+    {
+        std::erase_if(r.effects_.messages, [&](outgoing_message const& m) {
+            return m.message.kind == message_kind::learned &&
+                   m.message.snapshot > r.log_.snapshot() && serves(m.to, m.message.first);
+        });
+    }
+    /// Adds a catch-up response to the last step's messages.
+    static void answer(replica& r, member_id to, log_index first, std::vector<log_entry> entries)
+    {
+        auto m = r.outbox_.make(message_kind::learned, r.log_);
+        m.first = first;
+        m.entries = std::move(entries);
+        r.effects_.messages.push_back({to, std::move(m)});
+    }
 
     // -- for a member whose process sends the heartbeats; see quiescence
 

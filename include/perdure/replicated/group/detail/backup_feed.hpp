@@ -6,15 +6,16 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/detail/older_entries.hpp>
 #include <perdure/replicated/group/detail/result_exchange.hpp>
 #include <perdure/time.hpp>
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -22,21 +23,23 @@
 
 namespace perdure::detail {
 
-/// Gives a replica's committed entries to continuous backups.
+/// Gives a replica's committed entries to continuous backups, from memory or from the disk.
 class backup_feed final : public committed_log {
 public:
     /// @param kept_max  the bytes of entries that a reader may keep after the log has dropped them
+    /// @param step      makes the member take a step
     backup_feed(std::shared_ptr<replica const> r, result_exchange const& results,
-                std::size_t kept_max)
-        : replica_(std::move(r)), results_(results), kept_max_(kept_max)
+                older_entries& older, std::size_t kept_max, shared_function<void()> step)
+        : replica_(std::move(r)),
+          results_(results),
+          older_(older),
+          kept_max_(kept_max),
+          step_(std::move(step))
     {
     }
 
     wal_format::log_id id() const override { return {replica_->members().group, 0}; }
-    log_extent entries() const override
-    {
-        return {replica_->log().base() + 1, replica_->point().index + 1};
-    }
+    log_extent entries() const override { return {older_.first(), replica_->point().index + 1}; }
     bool leads(time_point now) const override
     {
         return replica_->lead().settled(replica_->log()) && replica_->leader(now) != 0;
@@ -49,10 +52,10 @@ public:
                          "the state of this member, which differs from that of a majority and "
                          "gives no backup; hand over, and start it with an empty directory");
     }
-    std::shared_ptr<committed_reader> follow(position from) override
+    std::shared_ptr<committed_reader> follow(position from, shared_function<void()> wake) override
     {
         std::erase_if(readers_, [](auto const& r) { return r.expired(); });
-        auto made = std::make_shared<reader>(replica_, from);
+        auto made = std::make_shared<reader>(*this, older_.follow(from, std::move(wake)));
         readers_.push_back(made);
         return made;
     }
@@ -66,41 +69,50 @@ public:
     }
 
 private:
+    /// A backup calls it only while the member takes part, and so while the feed exists.
     class reader final : public committed_reader {
     public:
-        reader(std::shared_ptr<replica const> r, position from)
-            : replica_(std::move(r)), next_(from)
+        reader(backup_feed& feed, std::shared_ptr<entry_stream> stream)
+            : feed_(feed), stream_(std::move(stream))
         {
         }
 
-        /// Shares the bytes of the next entries, until it has this many.
+        /// Shares the bytes of the next entries in memory, until it has this many.
         void keep(std::size_t bytes)
         {
-            auto const& log = replica_->log();
-            for (auto i = next_ + kept_.size();
-                 kept_bytes_ < bytes && i > log.base() && i <= replica_->point().index &&
+            auto const& log = feed_.replica_->log();
+            std::size_t kept = 0;
+            for (auto e = stream_->entries.begin(); e != stream_->entries.end() && kept < bytes;
+                 ++e)
+                kept += size_of(*e);
+            for (auto i = stream_->end();
+                 kept < bytes && i > log.base() && i <= feed_.replica_->point().index &&
                  log[i].kind != entry_kind::lost;
                  ++i)
-                kept_bytes_ += size_of(kept_.emplace_back(log[i]));
+                kept += size_of(stream_->entries.emplace_back(log[i]));
         }
 
         std::optional<std::size_t> read(std::size_t bytes, visitor const& visit) override
         {
             keep(bytes);
-            if (kept_.empty() && next_ <= replica_->point().index)
-                return std::nullopt;
+            auto& s = *stream_;
+            if (s.entries.empty() && s.first <= feed_.replica_->point().index) {
+                if (!feed_.older_.is_only_on_disk(s.first))
+                    return std::nullopt;
+                s.wants_more = true;
+                feed_.step_();
+            }
             std::size_t count = 0;
             std::vector<std::byte> record;
-            for (std::size_t taken = 0; taken < bytes && !kept_.empty(); ++count) {
-                auto const& e = kept_.front();
+            for (std::size_t taken = 0; taken < bytes && !s.entries.empty(); ++count) {
+                auto const& e = s.entries.front();
                 record.assign(1, backup_entry_tag);
                 byte_writer out(record);
                 field_writer<byte_writer>{out}(e.kind, e.from.disk, e.from.boot, e.from.number,
                                                e.bytes.view());
-                visit(next_++, record);
+                visit(s.first++, record);
                 taken += size_of(e);
-                kept_bytes_ -= size_of(e);
-                kept_.pop_front();
+                s.entries.pop_front();
             }
             return count;
         }
@@ -108,15 +120,15 @@ private:
     private:
         static std::size_t size_of(log_entry const& e) { return entry_overhead + e.bytes.size(); }
 
-        std::shared_ptr<replica const> replica_;
-        position next_;
-        std::deque<log_entry> kept_; ///< From next_ on.
-        std::size_t kept_bytes_ = 0;
+        backup_feed& feed_;
+        std::shared_ptr<entry_stream> stream_;
     };
 
     std::shared_ptr<replica const> replica_;
     result_exchange const& results_;
+    older_entries& older_;
     std::size_t kept_max_;
+    shared_function<void()> step_;
     std::vector<std::weak_ptr<reader>> readers_;
 };
 

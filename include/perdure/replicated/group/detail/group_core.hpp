@@ -17,6 +17,7 @@
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/detail/group_status.hpp>
+#include <perdure/replicated/group/detail/older_entries.hpp>
 #include <perdure/replicated/group/detail/peer_identities.hpp>
 #include <perdure/replicated/group/detail/pending_changes.hpp>
 #include <perdure/replicated/group/detail/pending_requests.hpp>
@@ -83,6 +84,8 @@ public:
     }
     /// The opening restores the snapshot and replays the log into it.
     replica& recovering_replica() noexcept { return replica_; }
+    /// See replica_writer::note_record.
+    void on_record(position at, std::size_t size) { writer_.note_record(at, size); }
     /// The log has dropped a damaged tail. `newest` is the last configuration on this disk.
     void on_damaged_tail(configuration newest, time_point now)
     {
@@ -256,6 +259,8 @@ public:
     }
     /// The disk of a shared log may fill up while this member takes no steps.
     void on_disk_space(bool is_full) noexcept { voters_.set_full(is_full); }
+    /// The runner reports its reads of the log here.
+    older_entries& older() noexcept { return older_; }
     /// The state reports the results of its commands here.
     result_exchange& results() noexcept { return results_; }
 
@@ -286,6 +291,7 @@ public:
         if (auto const ec = snapshots_.on_saved(kept))
             fail({ec, "the snapshot of this member"});
     }
+    void on_not_saved() noexcept { snapshots_.on_not_saved(); }
     /// See snapshot_points::on_fetched.
     log_index on_fetched(bytes resume)
     {
@@ -432,12 +438,14 @@ private:
         negotiate(settings_, replica_, options_.consensus, now);
         if (is_quiescent_)
             quiescence_.skip_tick(now);
+        older_.limit_dropping(snapshots_.next_beginning());
         auto const& todo = writer_.step(now);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
             return fail({ec, "the records of this member"});
         if (auto const ec = requests_.check(todo))
             return fail({ec, "the entries that this member has decided"});
         voters_.update(now, disk_is_full);
+        older_.step(now, next_);
         next_.consensus = todo.messages;
         if (writer_.has_records()) {
             writer_.write(todo, now, next_);
@@ -468,7 +476,7 @@ private:
 
     bool has_own_work() const
     {
-        return !life_.is(phase::open) || !changes_.empty() || wants_snapshot_ ||
+        return !life_.is(phase::open) || !changes_.empty() || wants_snapshot_ || older_.is_busy() ||
                !settings_.is_ready() || (settings_.proposal() && replica_.lead().leading());
     }
 
@@ -545,6 +553,7 @@ private:
 
     group_beginning beginning_{replica_, options_};
     replica_writer writer_{replica_};
+    older_entries older_{replica_, writer_.positions()};
     snapshot_points snapshots_{replica_};
     pending_requests requests_{replica_};
     pending_changes changes_{replica_, options_.self};

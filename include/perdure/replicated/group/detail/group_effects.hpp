@@ -15,12 +15,15 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
 namespace perdure::detail {
+
+struct entry_scan;
 
 /// The actions that a group_core asks of its runner, in the order in which they must happen. Views
 /// are valid until the next step.
@@ -59,6 +62,8 @@ struct group_effects {
     /// Append these as one group, and call group_core::on_written().
     planned_records records;
     std::vector<std::byte> forms_file; ///< Replace that file, unless this is empty.
+    /// Read the next records into each of these, and call older_entries::on_read().
+    std::vector<std::shared_ptr<entry_scan>> reads;
     /// Stop or resume reading from the network.
     std::optional<bool> reading;
 
@@ -94,6 +99,7 @@ struct group_effects {
         idle.reset();
         records.clear();
         forms_file.clear();
+        reads.clear();
         reading.reset();
         changes.clear();
         differences.clear();

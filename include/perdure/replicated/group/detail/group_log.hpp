@@ -63,6 +63,7 @@ public:
             return replayed(error_code(), first);
         parts_.log->replay(first,
                            unless_stopped([this](position at, std::span<std::byte const> record) {
+                               core_.on_record(at, record.size());
                                parts_.replay.take(at, record, *parts_.owner);
                            }),
                            std::move(replayed));
@@ -162,6 +163,7 @@ public:
         feed_.keep_unread();
         runner_->on_saved(whole, kept ? std::span(*kept) : std::span<log_index const>());
     }
+    void snapshot_failed() override { core_.on_not_saved(); }
 
     // -- the end
 
@@ -257,8 +259,8 @@ private:
     std::shared_ptr<group_runner<World>> runner_;
     member_parts<World>& parts_ = runner_->parts();
     group_core& core_ = parts_.core;
-    backup_feed feed_{core_.shared_consensus(), core_.results(),
-                      parts_.options.consensus.bytes_waiting_max};
+    backup_feed feed_{core_.shared_consensus(), core_.results(), core_.older(),
+                      parts_.options.consensus.bytes_waiting_max, [this] { runner_->run_later(); }};
 };
 
 } // namespace perdure::detail

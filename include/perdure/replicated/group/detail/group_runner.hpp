@@ -6,10 +6,12 @@
 
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/record_cursor.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/durable/detail/usual_snapshots.hpp>
 #include <perdure/replicated/clients/detail/client_service.hpp>
 #include <perdure/replicated/group/detail/admin_service.hpp>
+#include <perdure/replicated/group/detail/entry_scan.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/detail/group_operations.hpp>
@@ -100,6 +102,8 @@ public:
     error_code listen()
     {
         begin_exchanging();
+        if (parts_.log->wal()) // In a shared log, the records of all groups would have to be read.
+            core_.older().enable();
         core_.on_recovered(parts_.now(), parts_.replay.incomplete());
         peers_.set_identity(parts_.options.joins);
         error_code ec;
@@ -229,8 +233,31 @@ private:
         }
         if (!todo.forms_file.empty())
             parts_.forms->write(todo.forms_file);
+        for (auto const& scan : todo.reads)
+            read(scan);
         if (todo.reading)
             peers_.set_reading(*todo.reading);
+    }
+
+    void read(std::shared_ptr<entry_scan> const& scan)
+    {
+        auto const& log = *parts_.log->wal();
+        if (!scan->cursor) {
+            scan->from = (std::max)(scan->from, log.first_position());
+            scan->cursor = std::make_shared<record_cursor>(log, scan->from);
+        }
+        scan->cursor->refresh(log);
+        parts_.world.file_job(
+            [scan](any_files& files, error_code& ec) {
+                scan->cursor->read(
+                    files, [&](position, bytes record) { scan->take(record); }, ec);
+            },
+            this->on_loop([this, scan](error_code ec) {
+                if (auto const wake =
+                        core_.older().on_read(*scan, ec, parts_.log->first_position()))
+                    wake();
+                run();
+            }));
     }
 
     void follow_members()

@@ -11,6 +11,7 @@
 #include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/on_disk.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/detail/entry_positions.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/position.hpp>
@@ -34,6 +35,12 @@ class replica_writer {
 public:
     explicit replica_writer(replica& r) : replica_(r) {}
 
+    entry_positions const& positions() const noexcept { return positions_; }
+    /// Call it before the replica replays this record.
+    void note_record(position at, std::size_t bytes)
+    {
+        positions_.add(replica_.log().length(), at, bytes);
+    }
     /// Notes the replica's state as that of the disk. Call it once the log is replayed.
     void note_state()
     {
@@ -41,6 +48,7 @@ public:
         disk_ = log.disk();
         promised_ = log.promised();
         chosen_ = log.chosen();
+        length_ = log.length();
     }
 
     /// Steps the replica. Its records wait here, until write() lets them go to the disk.
@@ -70,7 +78,7 @@ public:
         BOOST_ASSERT(in_flight_.empty() || in_flight_.back().number < todo.change);
         BOOST_ASSERT(out.records.empty() && has_records());
         std::swap(out.records, records_);
-        pending_write w{todo.change, todo.begins_anew, todo.trim, out.records.size()};
+        pending_write w{todo.change, length_, todo.begins_anew, todo.trim, out.records.size()};
         for (std::size_t i = 0; i != w.records; ++i)
             w.bytes += out.records.bytes_of(i);
         note_state();
@@ -94,6 +102,7 @@ public:
                 began_anew_ = first;
             if (w.trim)
                 needed = began_anew_;
+            positions_.add(w.earlier_length, first, w.bytes);
             first += w.records;
             count -= w.records;
             BOOST_ASSERT(bytes_in_flight_ >= w.bytes);
@@ -102,8 +111,10 @@ public:
         BOOST_ASSERT(!in_flight_.empty() || bytes_in_flight_ == 0);
         silent_since_ = now;
         replica_.stored(on_disk(number));
-        if (needed > 1)
+        if (needed > 1) {
             out.trim = needed - 1;
+            positions_.trim(needed);
+        }
         return {};
     }
 
@@ -118,6 +129,7 @@ private:
     /// See replica_effects.
     struct pending_write {
         std::uint64_t number = 0;
+        log_index earlier_length = 0; ///< Of the log before these records.
         bool begins_anew = false, trim = false;
         std::size_t records = 0, bytes = 0;
     };
@@ -128,7 +140,9 @@ private:
     std::uint64_t disk_ = 0;
     ballot promised_{};
     log_index chosen_ = 0;
+    log_index length_ = 0;
 
+    entry_positions positions_;
     position began_anew_ = 0; ///< The record at which the log last began anew.
     fifo<pending_write> in_flight_;
     std::size_t bytes_in_flight_ = 0;

@@ -25,6 +25,7 @@ namespace perdure::detail {
  * Invariants:
  * 1. The newest snapshot only advances, and is never ahead of the state.
  * 2. The log continues from a snapshot that is safe.
+ * 3. The replica has in memory the entries after each snapshot from which the log may yet continue.
  */
 class snapshot_points {
 public:
@@ -37,20 +38,37 @@ public:
     /// The last entry of the snapshot that was begun last.
     log_index saving() const noexcept { return saving_.index; }
 
+    /// The replica must keep the entries after this one in memory, because they are written again
+    /// if the log continues from a snapshot at this entry.
+    log_index next_beginning() const
+    {
+        auto const present = replica_.log().snapshot();
+        for (auto const& p : older_)
+            if (p.index > present)
+                return p.index;
+        if (newest_.index > present)
+            return newest_.index;
+        return is_saving_ ? saving_.index : ~log_index(0);
+    }
+
     /// @returns the bytes that the snapshot must carry.
     std::vector<std::byte> begin_saving()
     {
         saving_ = replica_.point();
+        is_saving_ = true;
         BOOST_ASSERT(saving_.index >= newest_.index);
         return encode(saving_);
     }
 
+    void on_not_saved() noexcept { is_saving_ = false; }
     /// @param kept  the last entries of the snapshots that the store keeps
     /// @returns broken_invariant if the log does not continue from the new snapshot.
     error_code on_saved(std::span<log_index const> kept)
     {
+        is_saving_ = false;
         if (saving_.index < newest_.index)
             return {}; // A newer one was fetched meanwhile.
+        BOOST_ASSERT(replica_.log().base() <= saving_.index);
         older_.push_back(std::exchange(newest_, saving_));
         // If the new snapshot rots, other voters have its entries. A lone member keeps them itself.
         bool const is_alone = replica_.members().voters().size() <= 1;
@@ -65,6 +83,7 @@ public:
         else if (older_.front().index <= *needed)
             replica_.snapshot_taken(older_.front());
         BOOST_ASSERT(replica_.log().snapshot() <= newest_.index);
+        BOOST_ASSERT(replica_.log().base() <= next_beginning());
         return {};
     }
 
@@ -99,6 +118,7 @@ private:
     std::deque<log_point>
         older_; ///< Earlier snapshots of this process that the store may still have.
     log_point saving_{};
+    bool is_saving_ = false;
 };
 
 } // namespace perdure::detail
