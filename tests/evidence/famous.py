@@ -33,7 +33,7 @@ FAMOUS = [
         "Entries that conflicted with an installed snapshot could be replicated, and damage data."),
     Bug("openraft-append", "group", "A follower drops all entries after those of a message, even if they match.",
         [("if (first > length() + 1) return false;",
-          "SAME if (BUG && !entries.empty()) truncate((std::max)(chosen_, (std::min)(length(), first - 1)));")],
+          "SAME if (BUG && entries.size() + received.count != 0) truncate((std::max)(chosen_, (std::min)(length(), first - 1)));")],
         "openraft, in Databend 3914", "https://github.com/databendlabs/databend/pull/3914",
         "A follower deleted matching entries before it appended, so a committed entry could be lost."),
     Bug("nuraft-57", "group", "A follower takes a new leader's commit index before its log matches that leader's.",

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <map>
 #include <ranges>
 #include <type_traits>
 #include <vector>
@@ -82,12 +83,19 @@ private:
         add(b.size());
         raw(b.view().data(), b.size());
     }
+    void add(detail::entry_store const& entries)
+    {
+        add(entries.size());
+        for (std::size_t i = 0; i != entries.size(); ++i)
+            raw(entries[i].data(), entries[i].encoded().size());
+    }
     // These follow from the rest, or never change. A step has given its effects out.
     void add(replica_options const&) {}
     void add(quorum_system const&) {}
     void add(replica_effects const&) {}
     void add(detail::byte_arena const&) {}
     void add(detail::ballot_runs const&) {} // Empty in a bare replica.
+    void add(std::map<log_index, log_entry> const&) {}
 
     // A structured binding names all members of a struct, or does not compile.
     template <class T>
@@ -160,14 +168,14 @@ using held = after_write<outgoing_message>;
 template struct fields<held, &held::message_, &held::change_>;
 using rl = replicated_log;
 template struct fields<rl, &rl::disk_, &rl::boot_, &rl::promised_, &rl::accepted_, &rl::chosen_,
-                       &rl::base_, &rl::base_ballot_, &rl::memory_, &rl::entries_, &rl::bytes_,
-                       &rl::last_lost_, &rl::snapshot_, &rl::snapshot_ballot_,
-                       &rl::first_unwritten_, &rl::changed_, &rl::begins_anew_,
-                       &rl::rewrites_at_once_, &rl::rewritten_, &rl::rewrite_until_,
-                       &rl::part_is_due_, &rl::trim_is_due_, &rl::has_gap_>;
-template struct fields<outbox, &outbox::self_, &outbox::group_, &outbox::change_,
-                       &outbox::silent_until_, &outbox::last_rewrite_, &outbox::written_,
-                       &outbox::in_flight_, &outbox::stored_, &outbox::held_, &outbox::next_>;
+                       &rl::base_, &rl::base_ballot_, &rl::entries_, &rl::decoded_, &rl::last_lost_,
+                       &rl::snapshot_, &rl::snapshot_ballot_, &rl::first_unwritten_, &rl::changed_,
+                       &rl::begins_anew_, &rl::rewrites_at_once_, &rl::rewritten_,
+                       &rl::rewrite_until_, &rl::part_is_due_, &rl::trim_is_due_, &rl::has_gap_>;
+template struct fields<outbox, &outbox::self_, &outbox::sends_batches_, &outbox::group_,
+                       &outbox::change_, &outbox::silent_until_, &outbox::last_rewrite_,
+                       &outbox::written_, &outbox::in_flight_, &outbox::stored_, &outbox::held_,
+                       &outbox::next_>;
 template struct fields<pulse, &pulse::reports_, &pulse::initial_round_, &pulse::round_>;
 template struct fields<election, &election::timeout_, &election::random_, &election::leader_,
                        &election::quorum_contact_, &election::unreachable_since_, &election::turn_,

@@ -39,6 +39,16 @@ void check(std::span<std::byte const> in, Read read, Write write)
     fuzz::require(write(again) == once, "and means the same");
 }
 
+/// A member leaves the entries of an accept encoded, which must not change what it accepts.
+void check_received(std::span<std::byte const> in)
+{
+    error_code ec, decoded_ec;
+    bytes received, decoded;
+    encode_message(detail::decode_received(in, ec), received);
+    encode_message(decode_message(shared_bytes::copy(in), decoded_ec), decoded);
+    fuzz::require(ec == decoded_ec && received == decoded, "both readers agree");
+}
+
 template <class Decode>
 auto or_error(Decode decode)
 {
@@ -84,6 +94,7 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
                 encode_message(m, all);
                 return all;
             });
+        check_received(in);
         break;
     case 1:
         check(in, decode_log_record, encode_log_record);

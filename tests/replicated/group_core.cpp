@@ -385,39 +385,40 @@ TEST_CASE("group core: requests end at their deadlines", "[replicated][core]")
     CHECK(caller.changes.at(change) == errc::timed_out);
 }
 
-TEST_CASE("member sender: members that share an encoding get their own messages, in order",
-          "[replicated][core]")
+TEST_CASE("member sender: a batch arrives as the entries that it holds", "[replicated][core]")
 {
     using bytes = std::vector<std::byte>;
     struct peers {
         std::map<member_id, std::vector<bytes>> got;
-        std::vector<member_id> order;
 
         static detail::channel_progress progress(member_id, std::uint8_t) { return {}; }
-        error_code send(member_id to, std::uint8_t, std::span<std::byte const> message)
+        error_code send_parts(member_id to, std::uint8_t, detail::message_parts message)
         {
-            got[to].emplace_back(message.begin() + 1, message.end());
-            order.push_back(to);
+            bytes all(detail::total_size(message));
+            detail::parts_reader(message).read(all.data(), all.size());
+            got[to].emplace_back(all.begin() + 1, all.end());
             return {};
         }
     } network;
-    auto const accept = [](log_index first, std::size_t count, log_index chosen = 0) {
-        message m{.kind = message_kind::accept, .chosen = chosen, .first = first};
-        for (auto i = first; i != first + count; ++i)
-            m.entries.push_back({.bytes = shared_bytes(bytes(100 * i, static_cast<std::byte>(i)))});
-        return m;
-    };
-    std::vector<outgoing_message> const all{
-        {2, accept(3, 2)}, {2, accept(5, 2)},    {3, accept(1, 2)}, {3, accept(3, 2)},
-        {4, accept(3, 1)}, {5, accept(3, 2, 1)}, {6, accept(3, 2)}, {6, accept(5, 2)}};
-    detail::member_sender<peers> sender(network);
-    sender.send(all);
-
+    replicated_log log;
+    for (std::size_t i = 1; i != 200; ++i)
+        log.append({.bytes = shared_bytes(bytes(i, static_cast<std::byte>(i)))});
+    std::vector<outgoing_message> all;
     std::map<member_id, std::vector<bytes>> expected;
-    for (auto const& [to, m] : all)
+    auto const accept = [&](member_id to, log_index first, log_index last) {
+        message m{.kind = message_kind::accept, .first = first};
+        all.push_back({to, m});
+        all.back().message.batch = log.batch(first, last, 1 << 20);
+        m.entries = log.entries(first, last);
         encode_message(m, expected[to].emplace_back());
+    };
+    accept(2, 1, 150);
+    accept(3, 3, 3);
+    accept(2, 151, 199);
+    accept(3, 4, 3);
+    REQUIRE(all.front().message.batch.parts.size() > 1);
+    detail::member_sender<peers>(network).send(all);
     CHECK(network.got == expected);
-    CHECK(network.order == std::vector<member_id>{2, 6, 2, 6, 3, 3, 4, 5});
 }
 
 TEST_CASE("group core: records that pile up stop the reading of messages", "[replicated][core]")

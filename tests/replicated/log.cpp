@@ -5,6 +5,7 @@
 #include "support/seeds.hpp"
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/consensus/detail/byte_arena.hpp>
+#include <perdure/replicated/consensus/detail/entry_store.hpp>
 #include <perdure/replicated/consensus/detail/planned_records.hpp>
 #include <perdure/replicated/log.hpp>
 #include <perdure/replicated/log_point.hpp>
@@ -433,7 +434,8 @@ TEST_CASE("the log keeps no message alive, and needs none", "[replicated][core]"
     auto const m = detail::decode_received(received, ec);
     REQUIRE(!ec);
     replicated_log log;
-    REQUIRE(log.extend(1, m.entries));
+    CHECK(m.batch.count == 3);
+    REQUIRE(log.extend(1, m.entries, m.batch));
     std::ranges::fill(received, std::byte{});
     CHECK(as_text(log[1].bytes.view()) == "one");
     CHECK(log[2].bytes.size() == 0);
@@ -447,6 +449,126 @@ TEST_CASE("the log keeps no message alive, and needs none", "[replicated][core]"
     REQUIRE(!ec);
     std::ranges::fill(received, std::byte{});
     CHECK(as_text(submitted.entries.at(0).bytes.view()) == "x");
+}
+
+TEST_CASE("an accept that stays encoded means the same, whatever is wrong with it",
+          "[replicated][core]")
+{
+    std::vector<std::byte> sent;
+    encode_message({.kind = message_kind::accept,
+                    .from = 1,
+                    .disk = 7,
+                    .entries = {entry(1, "one"), entry(2, ""), entry(2, "three")}},
+                   sent);
+    auto const check = [](std::vector<std::byte> const& bytes) {
+        error_code ec, expected_ec;
+        std::vector<std::byte> got, expected;
+        encode_message(detail::decode_received(bytes, ec), got);
+        encode_message(decode_message(shared_bytes(bytes), expected_ec), expected);
+        CHECK(ec == expected_ec);
+        CHECK(got == expected);
+        return !ec;
+    };
+    for (std::size_t at = 0; at != sent.size(); ++at) {
+        CAPTURE(at);
+        CHECK(!check({sent.data(), &sent[at]}));
+        for (auto const value : {0, 1, 3, 34, 255}) {
+            auto changed = sent;
+            changed[at] = static_cast<std::byte>(value);
+            check(changed);
+        }
+    }
+
+    // A newer version has added a field to the last entry.
+    auto const fields = sent.size() - 5 - detail::entry_overhead;
+    sent[fields] = std::byte{detail::entry_fields + 1};
+    sent.insert(sent.end() - 5 - 4, std::byte{9});
+    CHECK(check(sent));
+}
+
+TEST_CASE("a reference to an entry lasts while the log grows and drops others",
+          "[replicated][core]")
+{
+    replicated_log log;
+    log.append(entry(1, "first"));
+    log.append(entry(1, "second"));
+    auto const first = log[1];
+    auto const* const second = &log[2];
+    for (int i = 0; i != 1000; ++i)
+        log.append(entry(2));
+    log.go_on_from(1, {1, 1});
+    log.release(0);
+    CHECK(&log[2] == second);
+    CHECK(as_text(second->bytes.view()) == "second");
+    log = {};
+    CHECK(as_text(first.bytes.view()) == "first");
+}
+
+TEST_CASE("the store of entries acts as a deque of them", "[replicated][core]")
+{
+    using bytes = std::vector<std::byte>;
+    auto const encoded = [](auto const& entries) {
+        bytes all;
+        detail::append_with_entries(log_record(), entries, all);
+        return all;
+    };
+    for (auto const seed : searched_seeds(30)) {
+        INFO("again: PERDURE_SEED=" << seed << " tests/run.sh replicated/log -- '*as a deque*'");
+        std::mt19937_64 random(seed);
+        auto const below = [&](std::size_t n) { return static_cast<std::size_t>(random() % n); };
+        log_entry const lost{.kind = entry_kind::lost};
+        detail::entry_store store, earlier;
+        std::deque<log_entry> model;
+        for (std::uint64_t step = 1; step != 600; ++step) {
+            auto const e = entry(step, std::string(below(below(8) == 0 ? 3000 : 90), 'c'));
+            auto const at = below(model.size() + 1);
+            switch (at == model.size() ? 0 : below(24)) {
+            case 1:
+                store.replace(at, model[at] = e);
+                break;
+            case 2:
+                store.mark_lost(at);
+                model[at] = lost;
+                break;
+            case 3:
+                for (auto n = below(at + 1) / 2; n != 0; --n, model.pop_front())
+                    store.pop_front();
+                break;
+            case 4:
+                for (auto n = below(at + 1) / 2; n != 0; --n, model.pop_back())
+                    store.pop_back();
+                break;
+            case 5:
+                store.push_front_lost(1);
+                model.push_front(lost);
+                break;
+            case 6: // Copies share their blocks, and must not write into them.
+                earlier = store;
+                earlier.push_back(entry(1, "other"));
+                store.shrink(below(2) == 0);
+                break;
+            default:
+                store.push_back(model.emplace_back(e));
+            }
+
+            REQUIRE(store.size() == model.size());
+            auto const first = below(model.size() + 1), size = below(4000);
+            auto const count = below(model.size() - first + 1);
+            std::vector<log_entry> expected;
+            for (std::size_t i = first, taken = 0;
+                 i != first + count && taken < size && model[i].kind != entry_kind::lost; ++i)
+                taken += detail::entry_overhead + expected.emplace_back(model[i]).bytes.size();
+            auto const batch = store.batch(first, count, size);
+            REQUIRE(encoded(batch) == encoded(expected));
+            REQUIRE(encoded(batch.decoded()) == encoded(expected));
+        }
+        std::size_t total = 0;
+        for (std::size_t i = 0; i != model.size(); ++i) {
+            REQUIRE(encoded(std::vector{store.decoded(i)}) == encoded(std::vector{model[i]}));
+            total += model[i].bytes.size();
+        }
+        CHECK(store.bytes() == total);
+    }
 }
 
 TEST_CASE("planned records have the bytes of those that are encoded at once", "[replicated][core]")

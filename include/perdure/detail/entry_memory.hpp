@@ -8,8 +8,8 @@
 
 namespace perdure::detail {
 
-/// The memory that a log entry of a group takes besides its command: the log_entry itself, and the
-/// header of its allocation or its header in a message. It is the same on all platforms, so that a
+/// The memory that a log entry of a group takes besides its command, at most: its header, its
+/// place in the log's index, and unused room. It is the same on all platforms, so that a
 /// seed of the simulator is too.
 inline constexpr std::uint64_t memory_per_entry = 128;
 

@@ -168,33 +168,47 @@ template <class T>
  *     1 major version (1), 1 minor version (0), the struct's fields (detail/fields.hpp),
  *     4 number of entries, and of each: its fields, 4 size of its bytes, and the bytes
  */
-template <class T, class Entries>
-[[gnu::flatten]] void encode_with_entries(T const& value, Entries const& entries,
-                                          unchecked_writer out)
+template <class T>
+[[gnu::flatten]] void encode_head(T const& value, std::size_t entries, unchecked_writer& out)
 {
-    field_writer<unchecked_writer> put{out};
-    put(std::uint8_t{1}, std::uint8_t{0}, size_of_fields(value), value,
-        static_cast<std::uint32_t>(entries.size()));
-    for (auto const& e : entries)
-        put(entry_fields, e, static_cast<std::uint32_t>(e.bytes.size()), e.bytes.view());
+    field_writer<unchecked_writer>{out}(std::uint8_t{1}, std::uint8_t{0}, size_of_fields(value),
+                                        value, static_cast<std::uint32_t>(entries));
 }
 
-template <class T, class Entries>
-std::size_t encoded_size(T const& value, Entries const& entries)
+template <class T>
+std::size_t size_of_head(T const& value)
 {
-    std::size_t size = std::size_t{2} + 2 + size_of_fields(value) + 4;
+    return std::size_t{2} + 2 + size_of_fields(value) + 4;
+}
+
+[[gnu::flatten]] inline void encode_entry(log_entry const& e, unchecked_writer& out)
+{
+    field_writer<unchecked_writer>{out}(entry_fields, e, static_cast<std::uint32_t>(e.bytes.size()),
+                                        e.bytes.view());
+}
+
+template <class T>
+void encode_with_entries(T const& value, std::vector<log_entry> const& entries,
+                         unchecked_writer out)
+{
+    encode_head(value, entries.size(), out);
+    for (auto const& e : entries)
+        encode_entry(e, out);
+}
+
+template <class T>
+std::size_t encoded_size(T const& value, std::vector<log_entry> const& entries)
+{
+    auto size = size_of_head(value);
     for (auto const& e : entries)
         size += entry_overhead + e.bytes.size();
     return size;
 }
 
-/// Appends to `to`.
-template <class T, class Entries>
-void encode_with_entries(T const& value, Entries const& entries, std::vector<std::byte>& to)
+/// Whether messages and records may have entries of this kind.
+constexpr bool is_sent(entry_kind kind) noexcept
 {
-    auto const begin = to.size();
-    to.resize(begin + encoded_size(value, entries));
-    encode_with_entries(value, entries, unchecked_writer{&to[begin]});
+    return kind == entry_kind::command || kind == entry_kind::configuration;
 }
 
 /// Returns false if the entry is malformed. Fields that a newer version has added are skipped.
@@ -206,7 +220,22 @@ void encode_with_entries(T const& value, Entries const& entries, std::vector<std
     byte_reader known(fields.first(entry_fields)); // The compiler drops the checks of this one.
     field_reader{known}(e);
     e.bytes = whole.part(in.sized_bytes(in.remaining()));
-    return e.kind == entry_kind::command || e.kind == entry_kind::configuration;
+    return is_sent(e.kind);
+}
+
+/// Reads up to the entries, and sets `count` to their number.
+/// @param ec  success, unsupported_version or malformed.
+template <class T>
+T decode_head(byte_reader& in, std::size_t& count, error_code& ec)
+{
+    auto const major = in.u8();
+    in.u8();
+    ec = in.ok() && major != 1 ? errc::unsupported_version : errc::malformed;
+    auto value = get_fields<T>(in);
+    count = in.u32();
+    if (in.ok() && major == 1 && count <= in.remaining() / entry_overhead)
+        ec = {};
+    return value;
 }
 
 /// The entries' bytes are parts of `whole`. @param ec  success, unsupported_version or malformed.
@@ -214,13 +243,11 @@ template <class T>
 T decode_with_entries(shared_bytes const& whole, error_code& ec)
 {
     byte_reader in(whole.view());
-    auto const major = in.u8();
-    in.u8();
-    ec = in.ok() && major != 1 ? errc::unsupported_version : errc::malformed;
-    auto value = get_fields<T>(in);
-    std::size_t const count = in.u32();
-    if (major != 1 || count > in.remaining() / entry_overhead)
+    std::size_t count = 0;
+    auto value = decode_head<T>(in, count, ec);
+    if (ec)
         return {};
+    ec = errc::malformed;
     value.entries.resize(count);
     for (auto& e : value.entries)
         if (!decode_entry(in, whole, e))

@@ -49,10 +49,10 @@ public:
     {
         BOOST_ASSERT(m.attempt >= log.promised());
         if (log.accepted() == m.attempt) {
-            bool const fits = log.extend(m.first, m.entries);
+            bool const fits = log.extend(m.first, m.entries, m.batch);
             log.choose(m.chosen);
             owes_promise_ |= !log.tells_all();
-            owes_accepted_ |= !fits || !m.entries.empty() || m.kind == message_kind::sync;
+            owes_accepted_ |= !fits || detail::entry_count(m) != 0 || m.kind == message_kind::sync;
         } else if (m.kind == message_kind::sync && m.first <= log.chosen() + 1) {
             log.adopt(m.attempt, m.first, m.entries);
             log.choose(m.chosen);

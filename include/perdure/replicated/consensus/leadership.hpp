@@ -23,6 +23,7 @@
 #include <cstdint>
 #include <iterator>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -237,9 +238,11 @@ public:
         if (!end_of_log_) {
             end_of_log_ = applied;
             for (auto i = applied.index; i++ < log.length();)
-                advance_end_of_log(log[i]);
+                advance_end_of_log(log.at(i).kind(), log.at(i).from(), log.at(i).bytes());
         }
-        std::erase_if(to_append_, [this](log_entry const& e) { return !advance_end_of_log(e); });
+        std::erase_if(to_append_, [this](log_entry const& e) {
+            return !advance_end_of_log(e.kind, e.from, e.bytes.view());
+        });
     }
 
     /// Appends the queued commands, and replicates the log: sends each follower the entries that
@@ -382,12 +385,13 @@ private:
     }
 
     // Advances end_of_log_ by an entry. Returns whether that entry takes effect.
-    bool advance_end_of_log(log_entry const& e)
+    bool advance_end_of_log(entry_kind kind, command_source const& from,
+                            std::span<std::byte const> bytes)
     {
-        if (e.kind == entry_kind::command)
-            return end_of_log_->take(e.from);
+        if (kind == entry_kind::command)
+            return end_of_log_->take(from);
         error_code ec;
-        if (auto members = decode_configuration(e.bytes.view(), ec); !ec)
+        if (auto members = decode_configuration(bytes, ec); !ec)
             end_of_log_->members = std::move(members);
         return !ec;
     }
@@ -419,21 +423,21 @@ private:
                              std::size_t size, std::size_t in_flight_max)
     {
         while (f.next <= log.length() && f.under_way.size() < in_flight_max)
-            send_accept(f, log.entries(f.next, log.length(), size), log, out);
+            send_accept(f, log.batch(f.next, log.length(), size), log, out);
     }
 
     // Every accept carries the commit index, even one without entries.
-    static void send_accept(follower_progress& f, std::vector<log_entry> entries,
+    static void send_accept(follower_progress& f, detail::entry_batch entries,
                             replicated_log const& log, outbox& out)
     {
         auto m = out.make(message_kind::accept, log);
         m.first = f.next;
-        m.entries = std::move(entries);
-        if (!m.entries.empty()) {
-            f.next += m.entries.size();
+        m.batch = std::move(entries);
+        if (m.batch.count != 0) {
+            f.next += m.batch.count;
             f.under_way.push_back(f.next - 1);
         }
-        BOOST_ASSERT(m.entries.empty() || f.next <= log.length() + 1);
+        BOOST_ASSERT(m.batch.count == 0 || f.next <= log.length() + 1);
         f.told = m.chosen;
         out.send(f.id, std::move(m));
     }

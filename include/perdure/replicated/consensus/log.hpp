@@ -8,14 +8,16 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
-#include <perdure/replicated/consensus/detail/byte_arena.hpp>
+#include <perdure/replicated/consensus/detail/entry_batch.hpp>
+#include <perdure/replicated/consensus/detail/entry_store.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/log_record.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
+#include <deque> // Released programs may count on it.
+#include <map>
 #include <span>
 #include <utility>
 #include <vector>
@@ -38,8 +40,8 @@ class planned_records;
  *  a snapshot the log begins anew, and the entries that follow the snapshot are written again: at
  *  once, or in parts.
  *
- *  The log copies the bytes of the entries that it keeps. So its memory is what its limits count,
- *  and no entry keeps a message or a withdrawn command alive.
+ *  The log keeps a copy of each entry, in the form of messages and records. So its memory is what
+ *  its limits count, and no entry keeps a message or a withdrawn command alive.
  *
  *  Invariants:
  *  1. accepted() <= promised().
@@ -72,28 +74,37 @@ public:
     /// The index of the snapshot from which the disk's log continues.
     log_index snapshot() const { return snapshot_; }
 
-    /// Precondition: base() < i <= length().
+    /// Decodes an entry, and keeps the result until it drops that entry. To read many, use
+    /// entries(). Precondition: base() < i <= length().
     log_entry const& operator[](log_index i) const
     {
-        BOOST_ASSERT(i > base_ && i <= length());
-        return entries_[static_cast<std::size_t>(i - base_ - 1)];
+        return decoded_[i] = entries_.decoded(offset_of(i));
     }
+    /// For perdure's own use: a view that is valid until the log changes.
+    detail::encoded_entry at(log_index i) const { return entries_[offset_of(i)]; }
     /// The ballot at which an entry was proposed. Precondition: base() <= i <= length().
-    ballot proposed(log_index i) const { return i == base_ ? base_ballot_ : (*this)[i].proposed; }
+    ballot proposed(log_index i) const { return i == base_ ? base_ballot_ : at(i).proposed(); }
 
     /// The entries from `first` to `last`. They end before a lost entry, or once they have `size`
     /// bytes.
     std::vector<log_entry> entries(log_index first, log_index last,
                                    std::size_t size = ~std::size_t(0)) const
     {
-        auto const some = batch(first, last, size);
-        return {some.begin(), some.end()};
+        return batch(first, last, size).decoded();
+    }
+    /// For perdure's own use: as entries(), without decoding them.
+    detail::entry_batch batch(log_index first, log_index last, std::size_t size) const
+    {
+        last = (std::min)(last, length());
+        if (first > last)
+            return {};
+        return entries_.batch(offset_of(first), static_cast<std::size_t>(last - first + 1), size);
     }
     /// Whether a change of members is in flight: the last entry is an uncommitted configuration.
     /// No entry may follow it yet.
     bool changes_members() const
     {
-        return length() > chosen_ && entries_.back().kind == entry_kind::configuration;
+        return length() > chosen_ && at(length()).kind() == entry_kind::configuration;
     }
 
     /// Whether the uncommitted entries have no holes. Only then can a promise report all entries
@@ -103,10 +114,7 @@ public:
     bool whole() const { return last_lost_ == 0; }
 
     /// The bytes that the entries take in memory; see replica_options::bytes_kept.
-    std::size_t memory() const
-    {
-        return static_cast<std::size_t>(detail::memory_of_entries(entries_.size(), bytes_));
-    }
+    std::size_t memory() const { return entries_.memory(); }
     /// Whether there are changes to write.
     bool changed() const { return changed_; }
 
@@ -150,12 +158,15 @@ public:
     }
 
     /// Adds entries from the accepted ballot's leader. @returns false, without effect, if earlier
-    /// entries are missing.
-    bool extend(log_index first, std::span<log_entry const> entries)
+    /// entries are missing. Only perdure's own driver passes `received`, in place of `entries`.
+    bool extend(log_index first, std::span<log_entry const> entries,
+                detail::entry_batch const& received = {})
     {
         if (first > length() + 1)
             return false;
         store_entries(first, entries);
+        received.for_each(
+            [&](detail::encoded_entry e, shared_bytes const&) { store(first++, e, e.proposed()); });
         return true;
     }
 
@@ -198,24 +209,21 @@ public:
     void go_on_from(log_index i, ballot b)
     {
         if (i < base_) {
-            entries_.insert(entries_.begin(), static_cast<std::size_t>(base_ - i),
-                            {.proposed = {}, .kind = entry_kind::lost, .from = {}, .bytes = {}});
+            entries_.push_front_lost(static_cast<std::size_t>(base_ - i));
             last_lost_ = (std::max)(last_lost_, base_);
             base_ = i;
             base_ballot_ = b;
-        } else if (i > length() ||
-                   (i > chosen_ && (*this)[i].kind != entry_kind::lost && proposed(i) != b)) {
+        } else if (i > length() || (i > chosen_ && !is_lost(i) && proposed(i) != b)) {
             entries_.clear();
-            bytes_ = 0;
+            decoded_.clear();
             last_lost_ = 0;
             base_ = i;
             base_ballot_ = b;
         } else { // Lost entries up to `i` are no longer needed.
             auto covered = (std::min)(i, last_lost_);
-            while (covered > base_ && (*this)[covered].kind != entry_kind::lost)
+            while (covered > base_ && !is_lost(covered))
                 --covered;
-            while (base_ < covered)
-                drop_oldest();
+            drop_through(covered);
             if (base_ == i)
                 base_ballot_ = b;
         }
@@ -235,14 +243,12 @@ public:
     /// `last` stay.
     void release(std::size_t bytes, log_index last = ~log_index(0))
     {
-        static_assert(sizeof(log_entry) + detail::entry_overhead <= detail::memory_per_entry);
-        while (base_ < (std::min)(snapshot_, last) && memory() > bytes)
-            drop_oldest();
+        drop_surplus(bytes, (std::min)(snapshot_, last));
     }
 
     /// Call it at regular intervals. The log keeps the memory of dropped entries for new ones, and
     /// these calls free it once few new ones come, or at once if `is_idle`.
-    void shrink(bool is_idle = false) { memory_.shrink(is_idle); }
+    void shrink(bool is_idle = false) { entries_.shrink(is_idle); }
 
     // -- the disk
 
@@ -259,9 +265,8 @@ public:
     bool take_records(std::size_t size, std::vector<std::vector<std::byte>>& to,
                       std::size_t part = 0)
     {
-        return plan_records(size, part, [&to](log_record const& r, entry_range const& some) {
-            detail::encode_with_entries(r, some, to.emplace_back());
-            return to.back().size();
+        return plan_records(size, part, [&to](log_record const& r, detail::entry_batch&& some) {
+            detail::append_with_entries(r, some, to.emplace_back());
         });
     }
 
@@ -299,7 +304,7 @@ public:
             if (i > length()) {
                 push(e);
             } else if (i > base_) {
-                assign(entry(i), e);
+                entries_.replace(offset_of(i), e);
             }
         }
         while (length() < r.length)
@@ -334,7 +339,7 @@ public:
         BOOST_ASSERT(name != 0);
         if (has_gap_ || disk_ == 0) {
             auto kept = base_;
-            while (kept < chosen_ && (*this)[kept + 1].kind != entry_kind::lost)
+            while (kept < chosen_ && !is_lost(kept + 1))
                 ++kept;
             chosen_ = kept;
             truncate(kept);
@@ -367,8 +372,12 @@ private:
     void release_stored(std::size_t bytes, log_index last)
     {
         if (!begins_anew_ && !rewrites())
-            while (base_ < (std::min)(last, first_unwritten_ - 1) && memory() > bytes)
-                drop_oldest();
+            drop_surplus(bytes, (std::min)(last, first_unwritten_ - 1));
+    }
+    void drop_surplus(std::size_t bytes, log_index last)
+    {
+        if (last > base_)
+            drop_through(base_ + entries_.surplus(bytes, offset_of(last) + 1));
     }
 
     // The number of the first invariant that does not hold; 0 if all do.
@@ -378,54 +387,29 @@ private:
             return 1;
         if (chosen_ > length())
             return 2;
-        if (last_lost_ != 0 && (last_lost_ <= base_ || last_lost_ > length() ||
-                                (*this)[last_lost_].kind != entry_kind::lost))
+        if (last_lost_ != 0 &&
+            (last_lost_ <= base_ || last_lost_ > length() || !is_lost(last_lost_)))
             return 3;
         constexpr std::size_t window = 8; // A long log must not make the check slow.
         std::size_t bytes = 0;
         for (auto i = length(); i > base_ && length() - i < window; --i) {
-            if (i > last_lost_ && (*this)[i].kind == entry_kind::lost)
+            if (i > last_lost_ && is_lost(i))
                 return 3;
-            bytes += (*this)[i].bytes.size();
+            bytes += at(i).bytes().size();
         }
-        if (entries_.size() <= window ? bytes != bytes_ : bytes > bytes_)
+        if (entries_.size() <= window ? bytes != entries_.bytes() : bytes > entries_.bytes())
             return 4;
         return 0;
     }
 
-    // A run of entries_.
-    struct entry_range {
-        using iterator = std::deque<log_entry>::const_iterator;
-        iterator first, last;
-
-        iterator begin() const { return first; }
-        iterator end() const { return last; }
-        std::size_t size() const { return static_cast<std::size_t>(last - first); }
-    };
-
-    entry_range range(log_index first, std::size_t count) const
+    std::size_t offset_of(log_index i) const
     {
-        if (count == 0)
-            return {entries_.end(), entries_.end()};
-        BOOST_ASSERT(first > base_ && first + count - 1 <= length());
-        auto const begin = entries_.begin() + static_cast<std::ptrdiff_t>(first - base_ - 1);
-        return {begin, begin + static_cast<std::ptrdiff_t>(count)};
+        BOOST_ASSERT(i > base_ && i <= length());
+        return static_cast<std::size_t>(i - base_ - 1);
     }
+    bool is_lost(log_index i) const { return at(i).kind() == entry_kind::lost; }
 
-    // As entries(), without copying them.
-    entry_range batch(log_index first, log_index last, std::size_t size) const
-    {
-        last = (std::min)(last, length());
-        auto const all =
-            range(first, first > last ? 0 : static_cast<std::size_t>(last - first + 1));
-        auto end = all.begin();
-        for (std::size_t taken = 0;
-             end != all.end() && taken < size && end->kind != entry_kind::lost; ++end)
-            taken += detail::entry_overhead + end->bytes.size();
-        return {all.begin(), end};
-    }
-
-    // See take_records(). `add` gets each record and its entries, and returns its encoded size.
+    // See take_records(). `add` gets each record and its entries.
     template <class Add>
     bool plan_records(std::size_t size, std::size_t part, Add const& add)
     {
@@ -468,9 +452,11 @@ private:
     {
         BOOST_ASSERT(r.accepted <= r.promised && r.chosen <= r.length); // Else replay() refuses it.
         BOOST_ASSERT(r.snapshot <= r.length);
-        auto const some = batch(r.first, last, size);
-        auto const bytes = add(r, some);
-        for (r.first += some.size(); r.first <= last && (*this)[r.first].kind == entry_kind::lost;)
+        auto some = batch(r.first, last, size);
+        auto const bytes = detail::encoded_size(r, some);
+        auto const count = some.count;
+        add(r, std::move(some));
+        for (r.first += count; r.first <= last && is_lost(r.first);)
             ++r.first;
         r.anew = false;
         return bytes;
@@ -482,7 +468,7 @@ private:
     {
         std::size_t bytes = 0;
         for (auto i = snapshot_ + 1; i < end && bytes <= part; ++i)
-            bytes += detail::entry_overhead + (*this)[i].bytes.size();
+            bytes += at(i).encoded().size();
         return bytes > part && length() - snapshot_ < omitted_max;
     }
 
@@ -492,8 +478,7 @@ private:
         // before it are not trimmed.
         if (r.first > r.snapshot + 1 && r.disk == disk_ && r.snapshot >= base_ &&
             r.snapshot <= length()) {
-            while (base_ < r.snapshot)
-                drop_oldest();
+            drop_through(r.snapshot);
         } else {
             *this = {};
         }
@@ -502,47 +487,35 @@ private:
         begins_anew_ = rewrites_at_once_ = false;
     }
 
-    log_entry copy_of(log_entry const& e)
+    template <class Entry>
+    void push(Entry const& e)
     {
-        return {e.proposed, e.kind, e.from, memory_.copy(e.bytes.view())};
-    }
-
-    void assign(log_entry& own, log_entry const& e)
-    {
-        auto const replaced = std::exchange(own, copy_of(e));
-        bytes_ = bytes_ - replaced.bytes.size() + e.bytes.size();
-    }
-
-    void push(log_entry const& e)
-    {
-        entries_.push_back(copy_of(e));
-        bytes_ += e.bytes.size();
+        entries_.push_back(e);
         first_unwritten_ = (std::min)(first_unwritten_, length());
     }
 
     void push_lost()
     {
-        entries_.emplace_back().kind = entry_kind::lost;
+        entries_.push_back_lost();
         last_lost_ = length();
     }
 
-    log_entry& entry(log_index i) { return entries_[static_cast<std::size_t>(i - base_ - 1)]; }
-
     void mark_lost(log_index i)
     {
-        bytes_ -= entry(i).bytes.size();
-        entry(i) = {.proposed = {}, .kind = entry_kind::lost, .from = {}, .bytes = {}};
+        entries_.mark_lost(offset_of(i));
         last_lost_ = (std::max)(last_lost_, i);
     }
 
-    // Drops the oldest entry, which a snapshot or the disk has.
-    void drop_oldest()
+    // Drops the entries up to `last`, which a snapshot or the disk has.
+    void drop_through(log_index last)
     {
-        BOOST_ASSERT(!entries_.empty() && bytes_ >= entries_.front().bytes.size());
-        base_ballot_ = entries_.front().proposed;
-        bytes_ -= entries_.front().bytes.size();
-        entries_.pop_front();
-        if (last_lost_ <= ++base_)
+        if (last <= base_)
+            return;
+        base_ballot_ = proposed(last);
+        for (; base_ != last; ++base_)
+            entries_.pop_front();
+        decoded_.erase(decoded_.begin(), decoded_.upper_bound(base_));
+        if (last_lost_ <= base_)
             last_lost_ = 0;
     }
 
@@ -550,8 +523,9 @@ private:
     void truncate(log_index last)
     {
         BOOST_ASSERT(last >= chosen_);
-        for (; length() > last; entries_.pop_back())
-            bytes_ -= entries_.back().bytes.size();
+        while (length() > last)
+            entries_.pop_back();
+        decoded_.erase(decoded_.upper_bound(last), decoded_.end());
         first_unwritten_ = (std::min)(first_unwritten_, length() + 1);
         rewrite_until_ = (std::min)(rewrite_until_, length());
         changed_ = true;
@@ -561,7 +535,7 @@ private:
     void find_last_lost()
     {
         last_lost_ = (std::min)(last_lost_, length());
-        while (last_lost_ > base_ && (*this)[last_lost_].kind != entry_kind::lost)
+        while (last_lost_ > base_ && !is_lost(last_lost_))
             --last_lost_;
         if (last_lost_ <= base_)
             last_lost_ = 0;
@@ -572,34 +546,36 @@ private:
     bool store_entries(log_index first, std::span<log_entry const> entries)
     {
         bool agreed = true;
-        for (auto i = first; i != first + entries.size(); ++i) {
-            auto const& e = entries[static_cast<std::size_t>(i - first)];
-            if (i <= base_)
-                continue;
-            if (i <= length()) {
-                auto& own = entry(i);
-                if (own.kind == entry_kind::lost) {
-                    assign(own, e);
-                    first_unwritten_ = (std::min)(first_unwritten_, i);
-                    changed_ = true;
-                    find_last_lost();
-                    // Ballots never decrease along the log, so a successor with a lower one is
-                    // stale.
-                    if (i < length() && i >= chosen_ && (*this)[i + 1].kind != entry_kind::lost &&
-                        (*this)[i + 1].proposed < e.proposed)
-                        truncate(i);
-                    continue;
-                }
-                if (i <= chosen_ || own.proposed == e.proposed)
-                    continue;
-                truncate(i - 1);
-                agreed = false;
-            }
-            BOOST_ASSERT(i == length() + 1);
-            push(e);
-            changed_ = true;
-        }
+        for (auto const& e : entries)
+            agreed = store(first++, e, e.proposed) && agreed;
         return agreed;
+    }
+
+    template <class Entry>
+    bool store(log_index i, Entry const& e, ballot proposed_at)
+    {
+        if (i <= base_)
+            return true;
+        bool const replaces = i <= length();
+        if (replaces && is_lost(i)) {
+            entries_.replace(offset_of(i), e);
+            first_unwritten_ = (std::min)(first_unwritten_, i);
+            changed_ = true;
+            find_last_lost();
+            // Ballots never decrease along the log, so a successor with a lower one is stale.
+            if (i < length() && i >= chosen_ && !is_lost(i + 1) && proposed(i + 1) < proposed_at)
+                truncate(i);
+            return true;
+        }
+        if (replaces) {
+            if (i <= chosen_ || proposed(i) == proposed_at)
+                return true;
+            truncate(i - 1);
+        }
+        BOOST_ASSERT(i == length() + 1);
+        push(e);
+        changed_ = true;
+        return !replaces;
     }
 
     // The most entries that a record may count without containing them.
@@ -612,10 +588,9 @@ private:
     log_index chosen_ = 0;
     log_index base_ = 0;
     ballot base_ballot_;
-    detail::byte_arena memory_; // of the entries' bytes
-    std::deque<log_entry> entries_;
-    std::size_t bytes_ = 0;   // of all entries
-    log_index last_lost_ = 0; // the last entry that is lost, or 0
+    detail::entry_store entries_;
+    mutable std::map<log_index, log_entry> decoded_; // by operator[], which returns references
+    log_index last_lost_ = 0;                        // the last entry that is lost, or 0
     log_index snapshot_ = 0;
     ballot snapshot_ballot_;
     log_index first_unwritten_ = 1; // entries from here on are not in records yet

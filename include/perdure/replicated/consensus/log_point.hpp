@@ -52,11 +52,15 @@ struct log_point {
      */
     bool take(command_source const& from)
     {
-        if (std::none_of(members.members.begin(), members.members.end(),
-                         [&](configured_member const& m) { return m.disk == from.disk; }))
+        // Plain loops: the lists are short, and the unrolled algorithms take twice the instructions.
+        auto m = members.members.begin();
+        while (m != members.members.end() && m->disk != from.disk)
+            ++m;
+        if (m == members.members.end())
             return false;
-        auto a = std::find_if(applied.begin(), applied.end(),
-                              [&](applied_commands const& c) { return c.disk == from.disk; });
+        auto a = applied.begin();
+        while (a != applied.end() && a->disk != from.disk)
+            ++a;
         if (a == applied.end())
             a = applied.insert(a, {.disk = from.disk});
         if (from.boot > a->boot)

@@ -6,6 +6,7 @@
 
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/entry_batch.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 
 #include <cstddef>
@@ -52,7 +53,7 @@ struct log_record {
 inline std::vector<std::byte> encode_log_record(log_record const& r)
 {
     std::vector<std::byte> bytes;
-    detail::encode_with_entries(r, r.entries, bytes);
+    detail::append_with_entries(r, r.entries, bytes);
     return bytes;
 }
 

@@ -48,8 +48,8 @@ public:
     {
         auto known = point_.members;
         for (auto i = (std::max)(log_.base(), point_.index); i++ < log_.length();)
-            if (error_code ec; log_[i].kind == entry_kind::configuration)
-                if (auto c = decode_configuration(log_[i].bytes.view(), ec); !ec)
+            if (error_code ec; log_.at(i).kind() == entry_kind::configuration)
+                if (auto c = decode_configuration(log_.at(i).bytes(), ec); !ec)
                     known = std::move(c);
         return known;
     }
@@ -65,7 +65,7 @@ public:
     log_index kept() const
     {
         auto last = (std::max)(log_.base(), point_.index);
-        while (last < log_.length() && log_[last + 1].kind != entry_kind::lost)
+        while (last < log_.length() && log_.at(last + 1).kind() != entry_kind::lost)
             ++last;
         return last;
     }

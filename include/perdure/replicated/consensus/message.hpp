@@ -5,8 +5,10 @@
 #define PERDURE_REPLICATED_CONSENSUS_MESSAGE_HPP
 
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/entry_batch.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 
+#include <cstddef>
 #include <cstdint>
 #include <string_view>
 #include <vector>
@@ -75,6 +77,8 @@ struct message {
     bool flag = false;
     bool leased = false;              ///< answer: the sender leads, and holds a read lease.
     std::vector<log_entry> entries{}; ///< The entries of promise, sync, accept, learned and submit.
+    /// Private to perdure's own driver, whose accepts have their entries here. Otherwise empty.
+    detail::entry_batch batch{};
 
     /// Lists the sent fields in order; see detail/fields.hpp.
     static void fields(auto& io, auto& m)
@@ -83,6 +87,16 @@ struct message {
            m.chosen, m.first, m.round, m.asked, m.lease, m.leader, m.silence, m.snapshot);
     }
 };
+
+namespace detail {
+
+/// The number of a message's entries, in either form.
+inline std::size_t entry_count(message const& m) noexcept
+{
+    return m.entries.size() + m.batch.count;
+}
+
+} // namespace detail
 
 } // namespace perdure
 

@@ -21,6 +21,10 @@
 
 namespace perdure {
 
+namespace detail {
+struct replica_access;
+} // namespace detail
+
 /** Persist, then send: collects a member's outgoing messages and records. A message that reports a
  *  change of the log waits until that change is on disk.
  *
@@ -57,7 +61,12 @@ public:
     }
 
     /// Sends a message at once. It must report no change that is not on disk.
-    void send(member_id to, message m) { next_.messages.push_back({to, std::move(m)}); }
+    void send(member_id to, message m)
+    {
+        if (m.batch.count != 0 && !sends_batches_)
+            m.entries = std::exchange(m.batch, {}).decoded();
+        next_.messages.push_back({to, std::move(m)});
+    }
     /// Sends a message once the log's present contents are on disk.
     void send_stored(member_id to, message m, replicated_log const& log)
     {
@@ -127,6 +136,8 @@ public:
     }
 
 private:
+    friend detail::replica_access;
+
     // The log's state as of one change (etcd: `HardState`).
     struct hard_state {
         std::uint64_t change = 0;
@@ -163,6 +174,7 @@ private:
     }
 
     member_id self_;
+    bool sends_batches_ = false; // the driver knows message::batch
     std::uint64_t group_ = 0;
     std::uint64_t change_ = 0; // the last one that a step has returned
     std::uint64_t silent_until_ = 1;

@@ -477,24 +477,24 @@ private:
         auto& to_apply = outbox_.next().commands;
         to_apply.reserve(std::min<log_index>(log_.chosen() - applied_.index, applied_per_step));
         while (applied_.index < log_.chosen() && to_apply.size() < applied_per_step) {
-            auto const& e = log_[applied_.index + 1];
-            if (e.kind == entry_kind::lost)
+            auto const e = log_.at(applied_.index + 1);
+            if (e.kind() == entry_kind::lost)
                 return;
             ++applied_.index;
-            applied_.proposed = e.proposed;
-            if (e.kind == entry_kind::configuration) {
+            applied_.proposed = e.proposed();
+            if (e.kind() == entry_kind::configuration) {
                 error_code ec;
-                if (auto next = decode_configuration(e.bytes.view(), ec); !ec)
+                if (auto next = decode_configuration(e.bytes(), ec); !ec)
                     apply_configuration(std::move(next));
                 // After a restart, the previous members may be gone and unable to report the commit.
                 log_.keep_chosen();
-            } else if (applied_.take(e.from)) { // Else it is a duplicate, or out of order.
-                bool const is_own = e.from.disk == log_.disk() && e.from.boot == log_.boot() &&
+            } else if (auto const from = e.from(); applied_.take(from)) { // Else it has no effect.
+                bool const is_own = from.disk == log_.disk() && from.boot == log_.boot() &&
                                     commands_.under_way() != 0;
                 auto& c = to_apply.emplace_back();
                 c.index = applied_.index;
                 c.ticket = is_own ? commands_.applied() : 0;
-                c.bytes = e.bytes.view();
+                c.bytes = e.bytes();
             }
         }
     }
@@ -537,7 +537,7 @@ private:
     bool has_unapplied_configuration() const
     {
         for (auto i = log_.chosen(); i > applied_.index; --i)
-            if (log_[i].kind == entry_kind::configuration)
+            if (log_.at(i).kind() == entry_kind::configuration)
                 return true;
         return false;
     }

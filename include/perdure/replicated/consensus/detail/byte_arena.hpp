@@ -42,16 +42,27 @@ public:
     }
     ~byte_arena() = default;
 
+    /// Returns `use(block, at)`. The `size` bytes at `at` last as long as a copy of `block` does.
+    template <class Use>
+    auto allocate(std::size_t size, Use const& use)
+    {
+        demand_ += size;
+        if (size > room_.size() && !begin_block(size)) {
+            auto const own = blocks::take(blocks_, size);
+            return use(own, own.get());
+        }
+        prefetch(size);
+        return use(current_, std::exchange(room_, room_.subspan(size)).data());
+    }
+
     shared_bytes copy(std::span<std::byte const> bytes)
     {
-        auto const size = bytes.size();
-        if (size == 0)
+        if (bytes.empty())
             return {};
-        demand_ += size;
-        if (size > room_.size() && !begin_block(size))
-            return fill(blocks::take(blocks_, size), bytes);
-        prefetch(size);
-        return fill({current_, std::exchange(room_, room_.subspan(size)).data()}, bytes);
+        return allocate(bytes.size(), [&](std::shared_ptr<std::byte> const& block, std::byte* to) {
+            std::memcpy(to, bytes.data(), bytes.size());
+            return shared_bytes_access::own({block, to}, bytes.size());
+        });
     }
 
     /// Call it at regular intervals. Frees the spare blocks that the recent demand does not justify:
@@ -158,12 +169,6 @@ private:
         current_ = blocks::take(blocks_, size);
         room_ = {current_.get(), size};
         return true;
-    }
-
-    static shared_bytes fill(std::shared_ptr<std::byte> to, std::span<std::byte const> bytes)
-    {
-        std::memcpy(to.get(), bytes.data(), bytes.size());
-        return shared_bytes_access::own(std::move(to), bytes.size());
     }
 
     // A log is larger than the cache, so small copies would mostly wait for their memory.

@@ -6,38 +6,38 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/record_source.hpp>
+#include <perdure/replicated/consensus/detail/entry_batch.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/log.hpp>
 #include <perdure/replicated/consensus/log_record.hpp>
 
 #include <cstddef>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/// The records of one step, which still refer to the entries of their log. Encode them before the
-/// replica gets its next input.
+/// The records of one step. They share their entries with the log, until the disk's buffer copies
+/// them.
 class planned_records final : public record_source {
 public:
     /// As replicated_log::take_records.
     bool take(replicated_log& log, std::size_t size, std::size_t part)
     {
         BOOST_ASSERT(empty());
-        log_ = &log;
-        return log.plan_records(size, part, [this](log_record const& r, auto const& entries) {
-            plans_.push_back({r, entries.size(), encoded_size(r, entries)});
-            return plans_.back().bytes;
+        return log.plan_records(size, part, [this](log_record const& r, entry_batch&& entries) {
+            plans_.push_back({r, std::move(entries)});
         });
     }
 
     std::size_t size() const override { return plans_.size(); }
-    std::size_t bytes_of(std::size_t record) const override { return plans_[record].bytes; }
+    std::size_t bytes_of(std::size_t record) const override
+    {
+        return encoded_size(plans_[record].head, plans_[record].entries);
+    }
     void encode(std::size_t record, std::byte* to) const override
     {
-        auto const& [head, count, bytes] = plans_[record];
-        auto const entries = log_->range(head.first, count);
-        PERDURE_COSTLY_ASSERT(encoded_size(head, entries) == bytes);
-        encode_with_entries(head, entries, unchecked_writer{to});
+        encode_with_entries(plans_[record].head, plans_[record].entries, unchecked_writer{to});
     }
 
     bool empty() const noexcept { return plans_.empty(); }
@@ -46,11 +46,9 @@ public:
 private:
     struct plan {
         log_record head; ///< Without entries.
-        std::size_t count;
-        std::size_t bytes;
+        entry_batch entries;
     };
 
-    replicated_log const* log_ = nullptr;
     std::vector<plan> plans_;
 };
 

@@ -22,8 +22,10 @@ namespace perdure::detail {
 /// Operations of a replica that only perdure's own driver needs.
 struct replica_access {
     /// As replica::step(), but the records go to `records`, for the log to encode into its buffer.
+    /// Accepts have their entries in message::batch.
     static replica_effects const& step(replica& r, time_point now, planned_records& records)
     {
+        r.outbox_.sends_batches_ = true;
         return r.take_step(now, &records);
     }
 

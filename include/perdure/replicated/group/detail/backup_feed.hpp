@@ -85,11 +85,10 @@ private:
             for (auto e = stream_->entries.begin(); e != stream_->entries.end() && kept < bytes;
                  ++e)
                 kept += size_of(*e);
-            for (auto i = stream_->end();
-                 kept < bytes && i > log.base() && i <= feed_.replica_->point().index &&
-                 log[i].kind != entry_kind::lost;
-                 ++i)
-                kept += size_of(stream_->entries.emplace_back(log[i]));
+            if (kept >= bytes || stream_->end() <= log.base())
+                return;
+            for (auto& e : log.entries(stream_->end(), feed_.replica_->point().index, bytes - kept))
+                stream_->entries.push_back(std::move(e));
         }
 
         std::optional<std::size_t> read(std::size_t bytes, visitor const& visit) override

@@ -111,8 +111,8 @@ public:
         auto newest = replica_.members();
         error_code ignored;
         for (auto i = (std::max)(all.base(), loaded_); i++ < all.length();)
-            if (all[i].kind == entry_kind::configuration)
-                newest = decode_configuration(all[i].bytes.view(), ignored);
+            if (all.at(i).kind() == entry_kind::configuration)
+                newest = decode_configuration(all.at(i).bytes(), ignored);
         return newest;
     }
 
@@ -138,8 +138,8 @@ private:
         auto const& all = replica_.log();
         for (auto i = (std::max)(all.base(), loaded_); i++ < all.length() && !failed_;) {
             std::string reason;
-            if (all[i].kind == entry_kind::command)
-                owner.examine(all[i].bytes.view(), reason, failed_);
+            if (all.at(i).kind() == entry_kind::command)
+                owner.examine(all.at(i).bytes(), reason, failed_);
             if (failed_ == errc::unsupported_version)
                 failed_ = {};
             if (failed_)

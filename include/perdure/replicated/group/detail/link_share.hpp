@@ -122,7 +122,7 @@ public:
             l->leave(group_, false);
     }
 
-    error_code send(member_id to, std::uint8_t channel, std::span<std::byte const> message) override
+    error_code send_parts(member_id to, std::uint8_t channel, message_parts message) override
     {
         return link_ ? link_->send(*group_, to, channel, message) : errc::closed;
     }

@@ -4,7 +4,6 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_LINKS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_LINKS_HPP
 
-#include <perdure/detail/fields.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/replica_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
@@ -12,8 +11,6 @@
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 
-#include <algorithm>
-#include <array>
 #include <cstddef>
 #include <map>
 #include <memory>
@@ -30,60 +27,23 @@ class member_sender {
 public:
     explicit member_sender(Peers& peers) : peers_(peers) {}
 
-    /// Entries that go to several members are encoded once. Each member's messages keep their order.
     void send(std::span<outgoing_message const> all)
     {
-        is_sent_.assign(all.size(), false);
-        for (std::size_t i = 0; i != all.size(); ++i) {
-            if (is_sent_[i])
+        for (auto const& [to, m] : all) {
+            auto const channel = group_message::channel_of(m.kind);
+            auto* const queued = entry_count(m) == 0 ? nullptr : &queued_[to];
+            if (queued && queued->repeats(m, peers_.progress(to, channel).written))
                 continue;
-            std::span<std::byte const> encoded;
-            send(all[i], encoded);
-            if (all[i].message.entries.empty())
-                continue;
-            waiting_.assign(1, all[i].to);
-            for (auto j = i + 1; j != all.size(); ++j) {
-                if (is_sent_[j] || std::ranges::find(waiting_, all[j].to) != waiting_.end())
-                    continue;
-                is_sent_[j] = is_same_accept(all[i].message, all[j].message);
-                if (is_sent_[j])
-                    send(all[j], encoded);
-                waiting_.push_back(all[j].to);
-            }
+            if (!peers_.send_parts(to, channel, encode(m)) && queued)
+                queued->add(m, peers_.progress(to, channel).queued);
         }
     }
     /// The connection to this member has begun or ended, so nothing waits in it.
     void forget(member_id id) { queued_.erase(id); }
 
 private:
-    /// A leader proposes one entry for each index, so the entries need no comparison.
-    static bool is_same_accept(message const& a, message const& b)
-    {
-        return a.kind == message_kind::accept && a.entries.size() == b.entries.size() &&
-               fields_of(a) == fields_of(b);
-    }
-    [[gnu::flatten]] static std::array<std::byte, sizeof(message)> fields_of(message const& m)
-    {
-        std::array<std::byte, sizeof(message)> bytes{};
-        unchecked_writer out{bytes.data()};
-        field_writer<unchecked_writer>{out}(m);
-        return bytes;
-    }
-
-    /// @param encoded  the message's bytes; filled in if it is empty and they are needed
-    void send(outgoing_message const& m, std::span<std::byte const>& encoded)
-    {
-        auto const channel = group_message::channel_of(m.message.kind);
-        auto* const queued = m.message.entries.empty() ? nullptr : &queued_[m.to];
-        if (queued && queued->repeats(m.message, peers_.progress(m.to, channel).written))
-            return;
-        if (encoded.empty())
-            encoded = encode(m.message);
-        if (!peers_.send(m.to, channel, encoded) && queued)
-            queued->add(m.message, peers_.progress(m.to, channel).queued);
-    }
-
-    std::span<std::byte const> encode(message const& m)
+    /// A batch stays in the log's memory, from where each connection copies it.
+    message_parts encode(message const& m)
     {
         auto const size = 1 + encoded_size(m, m.entries);
         // A large buffer stays only while it is in use, because a process may have many groups.
@@ -93,14 +53,19 @@ private:
             capacity_ = size + size / 4;
         }
         buffer_[0] = static_cast<std::byte>(group_message::kind::consensus);
-        encode_with_entries(m, m.entries, unchecked_writer{&buffer_[1]});
-        return {buffer_.get(), size};
+        unchecked_writer out{&buffer_[1]};
+        encode_head(m, entry_count(m), out);
+        for (auto const& e : m.entries)
+            encode_entry(e, out);
+        parts_.assign(1, {buffer_.get(), size});
+        for (auto const& part : m.batch.parts)
+            parts_.push_back(part.view());
+        return parts_;
     }
 
     Peers& peers_;
     std::map<member_id, queued_entries> queued_;
-    std::vector<bool> is_sent_;
-    std::vector<member_id> waiting_; ///< Members whose next message has been looked at.
+    std::vector<std::span<std::byte const>> parts_;
     std::unique_ptr<std::byte[]> buffer_;
     std::size_t capacity_ = 0;
     unsigned small_in_a_row_ = 0;

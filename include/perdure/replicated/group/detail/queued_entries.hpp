@@ -66,7 +66,7 @@ private:
         auto const from = m.kind == message_kind::submit ? m.entries.front().from
                                                          : command_source{.number = m.first};
         return {m.kind,    m.attempt,   from.disk,
-                from.boot, from.number, from.number + m.entries.size() - 1,
+                from.boot, from.number, from.number + entry_count(m) - 1,
                 end};
     }
     std::uint64_t& highest(message_kind k)

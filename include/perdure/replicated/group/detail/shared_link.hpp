@@ -195,7 +195,7 @@ public:
     }
 
     error_code send(linked_group const& g, member_id to, std::uint8_t channel,
-                    std::span<std::byte const> message)
+                    message_parts message)
     {
         auto const found = g.connected.find(to);
         if (found == g.connected.end())
@@ -203,8 +203,9 @@ public:
         buffer_.clear();
         byte_writer out(buffer_);
         out.u32(found->second.remote);
-        out.bytes(message);
-        auto const ec = engine_->send(to, channel_of(g, channel), buffer_);
+        parts_.assign(1, buffer_);
+        parts_.insert(parts_.end(), message.begin(), message.end());
+        auto const ec = engine_->send_parts(to, channel_of(g, channel), parts_);
         if (auto const p = ec == errc::overloaded ? peers_.find(to) : peers_.end();
             p != peers_.end())
             p->second.blocked.insert(g.number);
@@ -549,6 +550,7 @@ private:
     group_ptr last_; ///< The last group, which waits for the connections to close.
     std::map<member_id, peer> peers_;
     std::vector<std::byte> buffer_;
+    std::vector<std::span<std::byte const>> parts_; ///< Of the message that is being sent.
 };
 
 } // namespace perdure::detail

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_LINK_DETAIL_PEER_ENGINE_HPP
 
 #include <perdure/replicated/link/detail/channel_progress.hpp>
+#include <perdure/replicated/link/detail/message_parts.hpp>
 #include <perdure/replicated/link/detail/peer_rights.hpp>
 #include <perdure/replicated/link/detail/process_heartbeats.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
@@ -84,7 +85,11 @@ public:
      *  @returns on failure: not_connected, overloaded, too_large, unknown_member, closed,
      *           invalid_argument.
      */
-    virtual error_code send(member_id to, std::uint8_t channel, std::span<std::byte const>) = 0;
+    virtual error_code send_parts(member_id to, std::uint8_t channel, message_parts) = 0;
+    error_code send(member_id to, std::uint8_t channel, std::span<std::byte const> message)
+    {
+        return send_parts(to, channel, {&message, 1});
+    }
     /// Shows which of the channel's messages are still queued.
     virtual channel_progress progress(member_id to, std::uint8_t channel) const = 0;
     /// Backpressure: while false, no message is delivered, and incoming bytes stay in the sockets.

@@ -176,14 +176,15 @@ public:
 
     // -- messages
 
-    error_code send(member_id to, std::uint8_t channel, std::span<std::byte const> message) override
+    error_code send_parts(member_id to, std::uint8_t channel, message_parts message) override
     {
+        auto const size = total_size(message);
         if (channel >= peer_format::channels)
             return explained(asio::error::invalid_argument,
                              "a peer link has no such channel; allowed are 0 to 7");
         if (state_ != state::open)
             return errc::closed;
-        if (message.size() > options_.message_bytes_max)
+        if (size > options_.message_bytes_max)
             return errc::too_large;
         auto const found = peers_.find(to);
         if (found == peers_.end())
@@ -192,11 +193,11 @@ public:
         if (!c)
             return asio::error::not_connected;
         BOOST_ASSERT(c->stage == stage::open && c->peer == to);
-        if (message.size() > c->message_bytes_max)
+        if (size > c->message_bytes_max)
             return errc::too_large;
-        if (!c->outbox.has_room(channel, message.size()))
+        if (!c->outbox.has_room(channel, size))
             return errc::overloaded;
-        c->outbox.put_message(channel, message);
+        c->outbox.put_parts(channel, message);
         write_soon(c);
         return {};
     }

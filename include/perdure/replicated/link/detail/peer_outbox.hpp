@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/link/detail/channel_progress.hpp>
+#include <perdure/replicated/link/detail/message_parts.hpp>
 #include <perdure/replicated/link/detail/peer_format.hpp>
 
 #include <algorithm>
@@ -75,7 +76,8 @@ public:
         spare_.clear();
         std::array<std::byte, sizeof identity> payload{};
         store_little(payload.data(), identity);
-        put(0, peer_format::kind::heartbeat, {}, identity == 0 ? bytes() : bytes(payload));
+        parts_reader nothing({});
+        put(0, peer_format::kind::heartbeat, identity == 0 ? bytes() : bytes(payload), nothing, 0);
     }
     /// The greeting, which comes before all frames.
     void put_greeting(peer_format::greeting const& g)
@@ -86,22 +88,24 @@ public:
         channels_[0].blocks.back().frame_end = channels_[0].blocks.back().end;
     }
     /// Copies the message.
-    void put_message(std::uint8_t channel, bytes message)
+    void put_message(std::uint8_t channel, bytes message) { put_parts(channel, {&message, 1}); }
+    void put_parts(std::uint8_t channel, message_parts message)
     {
         using peer_format::kind;
-        if (message.size() <= small || message.size() + peer_format::frame_header <=
-                                           (std::min)(free_bytes(channel), frame_bytes_))
-            return put(channel, kind::message, {}, message);
+        parts_reader from(message);
+        auto left = total_size(message);
+        if (left <= small ||
+            left + peer_format::frame_header <= (std::min)(free_bytes(channel), frame_bytes_))
+            return put(channel, kind::message, {}, from, left);
         std::array<std::byte, 4> size;
-        store_little(size.data(), static_cast<std::uint32_t>(message.size()));
+        store_little(size.data(), static_cast<std::uint32_t>(left));
         bytes prefix(size);
-        for (auto k = kind::first; !message.empty(); k = kind::more, prefix = {}) {
+        for (auto k = kind::first; left != 0; k = kind::more, prefix = {}) {
             auto const available = (std::min)(
                 free_bytes(channel) < small ? block_bytes : free_bytes(channel), frame_bytes_);
-            auto const n =
-                (std::min)(message.size(), available - peer_format::frame_header - prefix.size());
-            put(channel, k, prefix, message.first(n));
-            message = message.subspan(n);
+            auto const n = (std::min)(left, available - peer_format::frame_header - prefix.size());
+            put(channel, k, prefix, from, n);
+            left -= n;
         }
     }
 
@@ -226,13 +230,14 @@ private:
         BOOST_ASSERT(channels_[channel].blocks.back().end <= block_bytes);
         channels_[channel].waiting += size;
     }
-    void put(std::uint8_t channel, peer_format::kind k, bytes prefix, bytes rest)
+    void put(std::uint8_t channel, peer_format::kind k, bytes prefix, parts_reader& from,
+             std::size_t count)
     {
-        auto const size = prefix.size() + rest.size();
+        auto const size = prefix.size() + count;
         auto const to = prepare(channel, peer_format::frame_header + size);
         auto* const payload = to.data() + peer_format::frame_header;
         std::copy(prefix.begin(), prefix.end(), payload);
-        std::copy(rest.begin(), rest.end(), payload + prefix.size());
+        from.read(payload + prefix.size(), count);
         peer_format::put_header(to.data(), k, channel, size);
         commit(channel, to.size());
     }
