@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <deque>
 #include <random>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -547,6 +548,14 @@ TEST_CASE("the store of entries acts as a deque of them", "[replicated][core]")
                 earlier.push_back(entry(1, "other"));
                 store.shrink(below(2) == 0);
                 break;
+            case 7: { // A follower's entries, which may exceed what is copied at once.
+                detail::entry_store leader;
+                for (auto n = 1 + below(30); n != 0; --n)
+                    leader.push_back(model.emplace_back(entry(n, std::string(below(5000), 'r'))));
+                auto const sent = encoded(leader.batch(0, leader.size(), 1 << 20));
+                store.append(std::span(sent).subspan(detail::size_of_head(log_record())));
+                break;
+            }
             default:
                 store.push_back(model.emplace_back(e));
             }

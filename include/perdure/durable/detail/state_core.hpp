@@ -268,8 +268,10 @@ public:
                 return e;
         while (!inbox_.empty() && pauses_ == 0 && !yielded_) {
             auto& in = inbox_.front();
-            if (in.next != in.batch.size())
+            if (in.next != in.batch.size()) {
+                prefetch(in.batch.subspan(in.next));
                 return decide(in.batch[in.next++]);
+            }
             if (auto const e = finish_input(); e.what != kind::none)
                 return e;
             if (auto const e = next_read(); e.what != kind::none)
@@ -317,6 +319,17 @@ private:
         std::vector<decided_command> copy;
         std::vector<std::vector<std::byte>> records;
     };
+
+    // A large batch has left the cache while it waited for the disk.
+    static void prefetch(std::span<decided_command const> coming) noexcept
+    {
+        constexpr std::size_t distance = 4, most = 512, line = 64;
+        if (coming.size() <= distance)
+            return;
+        auto const record = coming[distance].record;
+        for (std::size_t at = 0; at < (std::min)(record.size(), most); at += line)
+            __builtin_prefetch(&record[at]);
+    }
 
     void take_request()
     {

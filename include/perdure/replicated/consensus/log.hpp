@@ -165,8 +165,14 @@ public:
         if (first > length() + 1)
             return false;
         store_entries(first, entries);
-        received.for_each(
-            [&](detail::encoded_entry e, shared_bytes const&) { store(first++, e, e.proposed()); });
+        if (first <= length()) { // The leader has resent some.
+            store_entries(first, received.decoded());
+        } else if (received.count != 0) {
+            first_unwritten_ = (std::min)(first_unwritten_, first);
+            changed_ = true;
+            for (auto const& part : received.parts)
+                entries_.append(part.view());
+        }
         return true;
     }
 
@@ -487,8 +493,7 @@ private:
         begins_anew_ = rewrites_at_once_ = false;
     }
 
-    template <class Entry>
-    void push(Entry const& e)
+    void push(log_entry const& e)
     {
         entries_.push_back(e);
         first_unwritten_ = (std::min)(first_unwritten_, length());
@@ -547,12 +552,11 @@ private:
     {
         bool agreed = true;
         for (auto const& e : entries)
-            agreed = store(first++, e, e.proposed) && agreed;
+            agreed = store(first++, e) && agreed;
         return agreed;
     }
 
-    template <class Entry>
-    bool store(log_index i, Entry const& e, ballot proposed_at)
+    bool store(log_index i, log_entry const& e)
     {
         if (i <= base_)
             return true;
@@ -563,12 +567,12 @@ private:
             changed_ = true;
             find_last_lost();
             // Ballots never decrease along the log, so a successor with a lower one is stale.
-            if (i < length() && i >= chosen_ && !is_lost(i + 1) && proposed(i + 1) < proposed_at)
+            if (i < length() && i >= chosen_ && !is_lost(i + 1) && proposed(i + 1) < e.proposed)
                 truncate(i);
             return true;
         }
         if (replaces) {
-            if (i <= chosen_ || proposed(i) == proposed_at)
+            if (i <= chosen_ || proposed(i) == e.proposed)
                 return true;
             truncate(i - 1);
         }

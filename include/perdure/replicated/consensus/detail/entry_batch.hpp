@@ -5,7 +5,6 @@
 #define PERDURE_REPLICATED_CONSENSUS_DETAIL_ENTRY_BATCH_HPP
 
 #include <perdure/bytes/codec.hpp>
-#include <perdure/detail/fields.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 
@@ -24,40 +23,36 @@ public:
     encoded_entry() = default;
     explicit encoded_entry(std::byte const* header) noexcept : header_(header) {}
 
-    entry_kind kind() const noexcept { return fields().kind; }
-    ballot proposed() const noexcept { return fields().proposed; }
-    command_source from() const noexcept { return fields().from; }
+    // The offsets follow from log_entry::fields.
+    entry_kind kind() const noexcept { return static_cast<entry_kind>(header_[2]); }
+    ballot proposed() const noexcept { return {load<std::uint64_t>(3), load<member_id>(11)}; }
+    command_source from() const noexcept
+    {
+        return {.disk = load<std::uint64_t>(15),
+                .number = load<std::uint64_t>(27),
+                .boot = load<std::uint32_t>(23)};
+    }
     /// The command, or the encoded configuration.
     std::span<std::byte const> bytes() const noexcept { return encoded().subspan(entry_overhead); }
     std::byte const* data() const noexcept { return header_; }
     std::span<std::byte const> encoded() const noexcept
     {
-        return {header_, entry_overhead + load_little<std::uint32_t>(header_ + 2 + entry_fields)};
+        return {header_, entry_overhead + load<std::uint32_t>(2 + entry_fields)};
     }
 
     /// @param whole  contains this entry
     log_entry decoded(shared_bytes const& whole) const
     {
-        auto const f = fields();
-        return {f.proposed, f.kind, f.from, whole.part(bytes())};
+        return {proposed(), kind(), from(), whole.part(bytes())};
     }
 
 private:
     static constexpr std::byte lost[entry_overhead]{};
 
-    struct header_fields {
-        ballot proposed;
-        entry_kind kind{};
-        command_source from;
-    };
-    // The compiler keeps only the loads of the field that is used.
-    [[gnu::flatten, gnu::always_inline]] header_fields fields() const noexcept
+    template <class T>
+    T load(std::size_t offset) const noexcept
     {
-        header_fields f;
-        byte_reader in({header_ + 2, entry_fields});
-        field_reader read{in};
-        log_entry::fields(read, f);
-        return f;
+        return load_little<T>(header_ + offset);
     }
 
     std::byte const* header_ = lost;
@@ -70,23 +65,16 @@ struct entry_batch {
     std::size_t count = 0;
     std::size_t bytes = 0; ///< Of all parts.
 
-    /// Calls `f(entry, part)` for each entry.
-    void for_each(auto&& f) const
-    {
-        for (auto const& part : parts)
-            for (auto rest = part.view(); !rest.empty();) {
-                encoded_entry const e(rest.data());
-                rest = rest.subspan(e.encoded().size());
-                f(e, part);
-            }
-    }
-
     std::vector<log_entry> decoded() const
     {
         std::vector<log_entry> all;
         all.reserve(count);
-        for_each(
-            [&](encoded_entry e, shared_bytes const& part) { all.push_back(e.decoded(part)); });
+        for (auto const& part : parts)
+            for (auto rest = part.view(); !rest.empty();) {
+                encoded_entry const e(rest.data());
+                all.push_back(e.decoded(part));
+                rest = rest.subspan(e.encoded().size());
+            }
         return all;
     }
 

@@ -15,6 +15,7 @@
 #include <cstring>
 #include <deque>
 #include <memory>
+#include <span>
 #include <utility>
 
 namespace perdure::detail {
@@ -28,7 +29,7 @@ namespace perdure::detail {
  */
 class entry_store {
 public:
-    std::size_t size() const noexcept { return slots_.size(); }
+    std::size_t size() const noexcept { return size_; }
     bool empty() const noexcept { return slots_.empty(); }
     /// The bytes of all commands and configurations, without their headers.
     std::size_t bytes() const noexcept { return bytes_; }
@@ -80,41 +81,60 @@ public:
         return b;
     }
 
-    /// Copies a log_entry or an encoded_entry.
-    template <class Entry>
-    void push_back(Entry const& e)
+    void push_back(log_entry const& e) { push_slot(encode(e)); }
+    /// Copies whole encoded entries, many at a time.
+    void append(std::span<std::byte const> all)
     {
-        auto const s = copy(e);
-        slots_.push_back(s);
-        retain(s);
+        while (!all.empty()) {
+            auto const size_at = [&](std::size_t at) {
+                return encoded_entry(&all[at]).encoded().size();
+            };
+            auto size = size_at(0);
+            while (size != all.size() && size + size_at(size) <= copied_at_once)
+                size += size_at(size);
+            auto* const to = allocate(size);
+            std::memcpy(to, all.data(), size);
+            for (std::size_t at = 0; at != size; at += size_at(at))
+                push_slot(slot_at(to + at, size_at(at)));
+            all = all.subspan(size);
+        }
     }
-    template <class Entry>
-    void replace(std::size_t i, Entry const& e)
+    void replace(std::size_t i, log_entry const& e)
     {
-        auto const s = copy(e);
+        auto const s = encode(e);
         retain(s);
         release(std::exchange(slots_[i], s));
     }
 
-    void push_back_lost() { slots_.emplace_back(); }
-    void push_front_lost(std::size_t count) { slots_.insert(slots_.begin(), count, slot()); }
+    void push_back_lost()
+    {
+        slots_.emplace_back();
+        ++size_;
+    }
+    void push_front_lost(std::size_t count)
+    {
+        slots_.insert(slots_.begin(), count, slot());
+        size_ += count;
+    }
     void mark_lost(std::size_t i) { release(std::exchange(slots_[i], slot())); }
 
     void pop_front()
     {
         release(slots_.front());
         slots_.pop_front();
+        --size_;
     }
     void pop_back()
     {
         release(slots_.back());
         slots_.pop_back();
+        --size_;
     }
     void clear()
     {
         slots_.clear();
         blocks_.clear();
-        bytes_ = 0;
+        size_ = bytes_ = 0;
     }
 
     /// See byte_arena::shrink.
@@ -135,30 +155,38 @@ private:
         std::size_t entries = 0;
     };
 
-    slot copy(encoded_entry e)
-    {
-        auto const from = e.encoded();
-        return add(from.size(), [&](std::byte* to) { std::memcpy(to, from.data(), from.size()); });
-    }
-    slot copy(log_entry const& e)
-    {
-        return add(entry_overhead + e.bytes.size(), [&](std::byte* to) {
-            unchecked_writer out{to};
-            encode_entry(e, out);
-        });
-    }
+    // Long copies are faster, and short ones leave less of a block unused.
+    static constexpr std::size_t copied_at_once = std::size_t{32} << 10;
 
-    slot add(std::size_t size, auto const& write)
+    /// Room in the last block.
+    std::byte* allocate(std::size_t size)
     {
-        BOOST_ASSERT(size <= UINT32_MAX); // The format has no larger entries.
         return arena_.allocate(size, [&](std::shared_ptr<std::byte> const& memory, std::byte* to) {
-            write(to);
             if (blocks_.empty() || blocks_.back().memory != memory) {
                 blocks_.push_back({memory});
                 ++last_block_;
             }
-            return slot{encoded_entry(to), static_cast<std::uint32_t>(size), last_block_};
+            return to;
         });
+    }
+    slot slot_at(std::byte const* entry, std::size_t size) const noexcept
+    {
+        BOOST_ASSERT(size <= UINT32_MAX); // The format has no larger entries.
+        return {encoded_entry(entry), static_cast<std::uint32_t>(size), last_block_};
+    }
+    slot encode(log_entry const& e)
+    {
+        auto const size = entry_overhead + e.bytes.size();
+        auto* const to = allocate(size);
+        unchecked_writer out{to};
+        encode_entry(e, out);
+        return slot_at(to, size);
+    }
+    void push_slot(slot s)
+    {
+        slots_.emplace_back() = s;
+        ++size_;
+        retain(s);
     }
 
     /// Precondition: `s` was added last.
@@ -197,6 +225,7 @@ private:
     std::deque<slot> slots_;
     std::deque<block> blocks_;
     std::uint32_t last_block_ = 0;
+    std::size_t size_ = 0; // A deque computes its size slowly.
     std::size_t bytes_ = 0;
 };
 
