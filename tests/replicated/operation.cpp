@@ -712,6 +712,33 @@ TEST_CASE("operation: a member with a damaged tail does not vouch for what it dr
     CHECK(s.seen(3, 2).role == member_role::voter);
 }
 
+TEST_CASE(
+    "operation: records that are lost earlier in a log neither hide a damaged tail nor feign one")
+{
+    bool const is_tail_damaged = GENERATE(true, false);
+    site s(3);
+    s.result(s.execute(1, 500));
+    auto const [path, earlier] = s.log_end(2);
+    s.result(s.execute(1, 1));
+    s.pass(100ms);
+    s.machines.isolate("3");
+    s.result(s.execute(1, 1000));
+    s.crash(2);
+    s.machines.isolate("1");
+    if (is_tail_damaged) // In its seal, so that nothing names the positions of the last write.
+        s.machines.disk("2").flip(path, s.log_end(2).second - 1);
+    s.machines.disk("2").flip(path, earlier - 300);
+    s.start(2);
+    s.pass(2s);
+    auto const read = s.wait(s.query(3));
+    CAPTURE(read.value);
+    CHECK(*read.ec == (is_tail_damaged ? errc::unavailable : error_code()));
+    s.machines.heal();
+    s.pass(5s);
+    CHECK(s.result(s.query(2)) == 1501);
+    CHECK(s.seen(3, 2).role == member_role::voter);
+}
+
 TEST_CASE("operation: a member does not vouch for a last page that it cannot read")
 {
     site s(3);

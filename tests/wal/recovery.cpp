@@ -431,6 +431,40 @@ TEST_CASE("recovery: a damaged link brings back no records that it has cut off",
         CHECK(found == expected);
 }
 
+TEST_CASE("recovery: salvage judges the end of a log even after earlier damage", "[wal][core]")
+{
+    bool const is_closed = GENERATE(false, true);
+    int const groups = GENERATE(4, 200); // In one segment, or in several.
+    CAPTURE(is_closed, groups);
+    auto const disk = std::make_shared<memory_files::disk>();
+    test_log log{memory_files(disk)};
+    log.open();
+    for (int i = 0; i != groups; ++i)
+        log.append({std::string(100, 'x')});
+    auto const newest = "log/" + wal_format::segment_name(log.chain.back().header.sequence);
+    auto const end = static_cast<std::size_t>(log.chain.back().used_bytes);
+    REQUIRE((newest == first) == (groups == 4));
+    if (is_closed)
+        log.close();
+    disk->files.at(first)->content.at(group_at(*disk, 2) + 40) ^= std::byte{1};
+    auto const is_end_uncertain = [&] {
+        auto const report = report_of(*disk, recovery_mode::salvage);
+        CHECK(report.lost == ranges{{2, 2}});
+        return report.uncertain_end;
+    };
+    CHECK(!is_end_uncertain());
+
+    auto& bytes = disk->files.at(newest)->content;
+    bytes.at(end - seal + 40) ^= std::byte{1};
+    CHECK(is_end_uncertain() == !is_closed); // A footer vouches for the last records.
+    bytes.resize(end - seal - frame);
+    CHECK(is_end_uncertain());
+    if (newest != first) {
+        disk->files.erase(newest);
+        CHECK(is_end_uncertain());
+    }
+}
+
 TEST_CASE("recovery: a failed opening removes its segment durably, or says so", "[wal][core]")
 {
     struct failing_files : memory_files {

@@ -132,6 +132,9 @@ struct recovery_report {
     /// Damage hides where a segment ends. These positions may have records that were cut off, in
     /// place of later ones, although `lost` does not list them.
     position_range uncertain;
+    /// With the outcome `damaged`: the log may have had records after those in `recovered` and `lost`.
+    /// Only salvage can rule that out, if the log ends with an intact seal.
+    bool uncertain_end = false;
 
     /// How many positions are in `lost`.
     std::uint64_t positions_lost() const noexcept

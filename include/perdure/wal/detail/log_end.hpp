@@ -9,6 +9,8 @@
 #include <perdure/wal/segment_survey.hpp>
 #include <perdure/wal/wreck.hpp>
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 
 namespace perdure::detail {
@@ -109,6 +111,14 @@ public:
         return {damage, found.used_bytes, found.front};
     }
 
+    /// Whether the log ends with an intact seal or footer, whatever damage comes before that.
+    bool is_intact(std::size_t head, segment_scan s)
+    {
+        if (!s.footer)
+            skip_to_last_seal(survey_->all()[head], s);
+        return judge(head, s).damage.reason == wal_damage::none && !has_failed_;
+    }
+
     /// No segment has a readable link, though the first one was made with it.
     end_verdict judge_headless()
     {
@@ -148,6 +158,45 @@ private:
                length > s.end.offset + wal_format::frame_bytes + wal_format::footer_bytes;
     }
 
+    /// Continues a scan as if all groups up to the last intact seal or footer were good.
+    void skip_to_last_seal(surveyed_segment const& segment, segment_scan& s)
+    {
+        using namespace wal_format;
+        segment_window<Source> window(*source_, segment.file.sequence,
+                                      survey_->data_end(segment.file, s.end.offset));
+        for (wreck_scanner scanner(segment.header, s.end.offset); !s.footer;) {
+            error_code ec;
+            auto const bytes =
+                window.at(scanner.offset(), std::max<std::size_t>(scanner.wanted(), 1), ec);
+            note(ec);
+            auto const status =
+                ec ? wreck_scanner::status::end : scanner.next(bytes, window.at_end());
+            if (status == wreck_scanner::status::end)
+                return;
+            if (status == wreck_scanner::status::more)
+                continue;
+            auto const& h = scanner.header();
+            if (h.type == frame_type::footer && h.size >= wal_format::footer_bytes) {
+                auto const footer = decode_footer(scanner.payload());
+                if (footer.durable != h.at) // Salvage keeps only what a footer calls durable.
+                    continue;
+                s.footer = footer;
+                s.end = {footer.used_bytes, h.at};
+            } else if (h.type == frame_type::seal && h.size >= seal_bytes) {
+                s.end = {scanner.offset(), h.at};
+            } else {
+                continue;
+            }
+            s.damage = wal_damage::none;
+        }
+    }
+
+    void note(error_code const& ec)
+    {
+        has_failed_ = has_failed_ || ec;
+        survey_->note(ec);
+    }
+
     bool exists(std::uint64_t sequence) const
     {
         return survey_->index_of(sequence) != segment_survey<Source>::npos;
@@ -156,14 +205,15 @@ private:
     void search(surveyed_segment const& s, std::uint64_t offset, wreck_findings& found)
     {
         error_code ec;
-        search_wreck(*source_, s.header, offset, survey_->data_end(s.file, offset), *unpacker_, found, ec,
-                     [](position, std::span<std::byte const>) {});
-        survey_->note(ec);
+        search_wreck(*source_, s.header, offset, survey_->data_end(s.file, offset), *unpacker_,
+                     found, ec, [](position, std::span<std::byte const>) {});
+        note(ec);
     }
 
     Source* source_;
     segment_survey<Source>* survey_;
     group_unpacker* unpacker_;
+    bool has_failed_ = false; ///< Some bytes could not be read.
 };
 
 } // namespace perdure::detail

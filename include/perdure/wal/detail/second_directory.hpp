@@ -82,6 +82,7 @@ public:
             report.proof = recovery_proof::lost_file;
             report.segment.clear();
             report.outcome = recovery_outcome::damaged;
+            report.uncertain_end = true;
         }
         if (mode == recovery_mode::strict || mode == recovery_mode::tail) {
             log.error = is_needed_ ? errc::segment_missing : errc::wrong_log;

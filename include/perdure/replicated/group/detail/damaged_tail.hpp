@@ -25,7 +25,7 @@
  * was never acknowledged, while damage may hit a write that was. A crash leaves a sector of the
  * write blank, so a bad frame without such a sector counts as damaged. tail_recovery.hpp has the
  * consequences. A damaged record that itself fills a sector with zeros cannot be told from a torn
- * one.
+ * one. After other damage the report does not locate the bad frame, so any bad end counts.
  */
 namespace perdure::detail {
 
@@ -77,8 +77,11 @@ template <class Files>
 bool has_damaged_tail(Files& files, log_paths const& log, recovery_report const& found,
                       error_code& ec)
 {
-    if (found.outcome == recovery_outcome::damaged) // Lost positions leave a gap in the replay.
-        return found.lost.empty() && !found.recovered.empty();
+    if (found.outcome == recovery_outcome::damaged) {
+        bool const ends_with_gap =
+            !found.lost.empty() && found.lost.back().last == found.recovered.last;
+        return found.uncertain_end && !ends_with_gap && !found.recovered.empty();
+    }
     if (found.outcome != recovery_outcome::torn_tail || found.reason == wal_damage::blank ||
         found.reason == wal_damage::ends_inside)
         return false;
@@ -132,9 +135,7 @@ struct shared_tail_note {
     static shared_tail_note find(Files& files, log_paths const& log, recovery_report const& found,
                                  position next, error_code& ec)
     {
-        // The report of a log with losses says nothing about its tail.
-        if (found.outcome == recovery_outcome::damaged || has_damaged_tail(files, log, found, ec) ||
-            ec)
+        if (has_damaged_tail(files, log, found, ec) || ec)
             return {next, false};
         auto const bytes = read_small_file(files, log.directory + '/' + name, ec);
         if (ec == boost::system::errc::no_such_file_or_directory) {
