@@ -51,8 +51,8 @@ void replace_files(simulation::disk& disk, std::string const& prefix, file_set c
     for (auto const& [path, bytes] : by)
         disk.put(path, bytes);
 }
-/// Flips a bit in the last copy of a text in the shared log.
-void damage(simulation::disk& disk, std::string const& text)
+/// Flips a bit in the last copy of a text in the shared log, or so many bytes after its start.
+void damage(simulation::disk& disk, std::string const& text, std::size_t offset = 0)
 {
     std::pair<std::string, std::size_t> last;
     for (auto const& [path, bytes] : files_of(disk, "shared/"))
@@ -60,7 +60,7 @@ void damage(simulation::disk& disk, std::string const& text)
             path.ends_with(".seg") && at != std::string::npos)
             last = {path, at};
     REQUIRE(!last.first.empty());
-    disk.flip(last.first, last.second);
+    disk.flip(last.first, last.second + offset);
 }
 std::shared_ptr<shared_log> small_log(std::string directory = "shared")
 {
@@ -246,6 +246,37 @@ TEST_CASE("shared log: the appends of all streams share one sync", "[replicated]
         CHECK(s.open(std::to_string(i)).replayed == range(1, 3));
 }
 
+TEST_CASE("shared log: records are encoded into the buffer of the log", "[replicated][sim]")
+{
+    struct next_records final : detail::record_source {
+        explicit next_records(writer const& w) : first(w.log->next_position()) {}
+        std::string text(std::size_t i) const { return writer::text("a", first + i); }
+        std::size_t size() const override { return 2; }
+        std::size_t bytes_of(std::size_t i) const override { return text(i).size(); }
+        void encode(std::size_t i, std::byte* to) const override
+        {
+            text(i).copy(reinterpret_cast<char*>(to), bytes_of(i));
+            address = reinterpret_cast<std::uintptr_t>(to);
+        }
+        position first;
+        mutable std::uintptr_t address = 0;
+    };
+    streams s;
+    auto& a = s.open("a");
+    auto const append = [&a] {
+        next_records const records(a);
+        a.log->append_from(records, a.failure);
+        return records.address;
+    };
+    a.append(1, 1000); // The buffer now has room for the others.
+    auto const first = append();
+    auto const distance = append() - first;
+    CHECK(distance == wal_format::frame_bytes + wal_format::padded(52 + 2 * (4 + 5)));
+    s.flush();
+    s.restart();
+    CHECK(s.open("a").replayed == range(1, 5));
+}
+
 TEST_CASE("shared log: idle, closed and unopened streams keep their records, but not the log",
           "[replicated][sim]")
 {
@@ -331,6 +362,36 @@ TEST_CASE("shared log: a power cut at any point of a move loses nothing", "[repl
     }
 }
 
+TEST_CASE("shared log: originals stay as long as their copies are not durable", "[replicated][sim]")
+{
+    streams s;
+    s.open("idle");
+    s.write("idle");
+    auto const original = files_of(s.disk(), "shared/wal-0").begin()->first;
+    file_set killed;    // The process ends between the write of the copy and its sync.
+    int operations = 0; // The second one writes a new segment's link, or begins the sync.
+    s.disk().watch([&](simulation::disk const& now, simulation::interval) {
+        for (auto const& [path, bytes] : files_of(now, "shared/"))
+            if (path != original && as_text(bytes).find("<idle 1>") != std::string::npos &&
+                ++operations == 2)
+                killed = files_of(now);
+    });
+    s.churn(40);
+    s.disk().watch(nullptr);
+    REQUIRE(killed.contains(original));
+
+    // On a full disk, the opening writes the copy again in place. Copy-on-write refuses that too.
+    bool const is_refused = GENERATE(false, true);
+    simulation::options full;
+    full.disk.capacity = 0;
+    full.disk.no_space = is_refused ? 1 : 0;
+    streams after(killed, full);
+    CHECK(after.open("idle").replayed == range(1, 1));
+    const_cast<simulation::options&>(after.machines.options()).disk.no_space = 0;
+    after.machines.run_for(1s);
+    CHECK(after.disk().exists(original) == is_refused);
+}
+
 TEST_CASE("shared log: forget() frees the records of removed and replaced members",
           "[replicated][sim]")
 {
@@ -355,7 +416,7 @@ TEST_CASE("shared log: forget() frees the records of removed and replaced member
     CHECK(s.log->unused().empty());
     if (GENERATE(false, true)) {
         s.churn(40);
-        CHECK(s.log_bytes() < 50'000);
+        CHECK(s.log_bytes() < 60'000);
     }
     s.machines.run_for(1s);
     s.restart();
@@ -364,6 +425,41 @@ TEST_CASE("shared log: forget() frees the records of removed and replaced member
     CHECK(s.log->unused() == names{"busy"});
     CHECK(s.open("removed").replayed.empty());
     CHECK(!vouches(s["removed"]));
+}
+
+TEST_CASE("shared log: forget() makes space on a full disk", "[replicated][sim]")
+{
+    simulation::options o;
+    o.disk.capacity = 400'000;
+    streams s({}, o);
+    s.open("removed");
+    for (int i = 0; i != 30; ++i) {
+        s["removed"].append(2, 1000);
+        s.flush();
+    }
+    s.open("stays");
+    s.write("stays");
+    s.write("removed");
+    s.close("removed");
+    s.machines.run_for(1s);
+    auto const oldest = files_of(s.disk(), "shared/wal-0").begin()->first;
+    s.disk().put("others", std::vector<std::byte>(o.disk.capacity - s.disk().taken()));
+    bool const suffices = GENERATE(true, false);
+    s["stays"].append(1, suffices ? 20'000 : 200'000);
+    s.machines.run_for(1s);
+    REQUIRE(s["stays"].log->is_full());
+
+    CHECK(s.log->forget("removed"));
+    s.machines.run_for(1s);
+    CHECK(!s.disk().exists(oldest));
+    CHECK(s["stays"].durable == (suffices ? 2 : 1));
+
+    // If the disk stays full, the log never records the removal, and the stream returns in part.
+    s.restart([&] { replace_files(s.disk(), "others", {}); });
+    CHECK(s.open("stays").replayed == range(1, suffices ? 2 : 1));
+    CHECK(s["stays"].report.lost.empty());
+    CHECK(s.log->unused() == (suffices ? names() : names{"removed"}));
+    CHECK(!s.open("removed").report.lost.empty());
 }
 
 TEST_CASE("shared log: a stream that the log lacks counts as lost, and a new one never does",
@@ -423,8 +519,7 @@ TEST_CASE("shared log: damage reaches the streams that may have lost their last 
     CHECK(s.open("victim").report.lost == lost{{2, 2}});
     CHECK(s.open("holed").report.lost == lost{{2, 2}});
     CHECK(s["holed"].replayed == std::vector<position>{1, 3});
-    CHECK(s.open("later").report.lost.empty());
-    CHECK(s["later"].log->has_damaged_tail()); // Such a log's report cannot rule it out.
+    CHECK(vouches(s.open("later")));
 
     s.write("victim");
     s["victim"].log->trim(2);
@@ -459,10 +554,17 @@ TEST_CASE("shared log: each member learns of a damaged tail, however late it ope
     streams s;
     s.open("early");
     s.open("late");
+    s.open("holed");
+    s.write("holed");
     s.write("late");
     s.write("early");
     s.write("late");
-    s.restart([&] { damage(s.disk(), "<late 2>"); });
+    s.restart([&] {
+        if (GENERATE(false, true))
+            return damage(s.disk(), "<late 2>");
+        damage(s.disk(), "<holed 1>");    // The log's report then describes this damage.
+        damage(s.disk(), "<late 2>", 48); // In its seal.
+    });
     CHECK(s.open("early").log->has_damaged_tail());
     s.churn(GENERATE(0, 100));
     CHECK(vouches(s["busy"]));

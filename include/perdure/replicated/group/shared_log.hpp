@@ -81,8 +81,8 @@ public:
      *  that you have replaced with an empty directory. The records of open members stay.
      *
      *  A member that is opened afterwards has lost its log. If the process crashes before the next
-     *  sync, unused() lists the group again. The space is free only after that sync, so on a full
-     *  disk you must delete other files first.
+     *  sync, unused() may list the group again. On a full disk it frees the segments before the
+     *  oldest record that another group needs, because moving that record takes space.
      *
      *  @returns false, without effect, if unused() does not list the group.
      */

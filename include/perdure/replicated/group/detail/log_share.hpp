@@ -133,6 +133,11 @@ public:
     {
         runner_->append(*user_, records, ec);
     }
+    void append_from(record_source const& source, error_code& ec) override
+    {
+        if (!runner_->append_in_place(*user_, source))
+            durable_log::append_from(source, ec);
+    }
     void trim(position up_to) override { runner_->trim(*user_, up_to); }
 
     void close(done_function done) override

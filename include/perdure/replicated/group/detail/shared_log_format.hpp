@@ -7,10 +7,12 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/fields.hpp>
+#include <perdure/detail/record_source.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/position.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -64,6 +66,36 @@ inline void encode(stream_batch const& batch, std::span<std::span<std::byte cons
     for (auto const record : more)
         out.sized_bytes(record);
 }
+
+/// One batch whose records are not encoded yet, as a single record of the shared log.
+class batch_source final : public record_source {
+public:
+    /// @param head  the encoded batch without its records. Both arguments outlive this object.
+    batch_source(std::span<std::byte const> head, record_source const& records)
+        : head_(head), records_(&records), bytes_(head.size())
+    {
+        for (std::size_t i = 0; i != records.size(); ++i)
+            bytes_ += sizeof(std::uint32_t) + records.bytes_of(i);
+    }
+
+    std::size_t size() const override { return 1; }
+    std::size_t bytes_of(std::size_t) const override { return bytes_; }
+    void encode(std::size_t, std::byte* to) const override
+    {
+        to = std::ranges::copy(head_, to).out;
+        for (std::size_t i = 0; i != records_->size(); ++i) {
+            auto const bytes = records_->bytes_of(i);
+            store_little(to, static_cast<std::uint32_t>(bytes));
+            records_->encode(i, to + sizeof(std::uint32_t));
+            to += sizeof(std::uint32_t) + bytes;
+        }
+    }
+
+private:
+    std::span<std::byte const> head_;
+    record_source const* records_;
+    std::size_t bytes_;
+};
 
 /// @par Errors  unsupported_version, malformed.
 inline stream_batch decode_stream_batch(std::span<std::byte const> bytes, error_code& ec)

@@ -134,6 +134,20 @@ public:
         if (!ec)
             user.next += records.size();
     }
+    /// See log_engine::append_in_place.
+    bool append_in_place(log_user& user, record_source const& records)
+    {
+        if (user.failure)
+            return false;
+        auto const batch = index_.append(user.stream, records.size(), user.group);
+        encode(batch, {}, encoded_);
+        batch_source const whole(encoded_, records);
+        if (!log()->append_in_place(whole))
+            return false;
+        index_.submit(batch, whole.bytes_of(0));
+        user.next += records.size();
+        return true;
+    }
     void trim(log_user& user, position up_to)
     {
         if (user.failure || up_to < user.first || up_to >= user.next)
@@ -163,6 +177,8 @@ public:
                 has_found = !write(mark);
                 loaded_.erase(id);
             }
+        if (has_found)
+            tidy();
         return has_found;
     }
 

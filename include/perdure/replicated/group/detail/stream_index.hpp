@@ -33,9 +33,13 @@ namespace perdure::detail {
  * stream state that extent, so the gap outlives the damage. From time to time all streams get a
  * mark, which keeps earlier losses from casting doubt on them.
  *
+ * A removal frees the stream's records at once, because a full disk has no space for its mark. The
+ * log is trimmed from the front, so a crash leaves nothing of the stream, or its newest records.
+ * These state its extent, and its member would find the rest lost.
+ *
  * Invariants:
- *   1. each stream keeps its newest record;
- *   2. a record is given up only once its copy, or the trim that frees it, is on disk;
+ *   1. each stream keeps its newest record, until it is removed;
+ *   2. until then, a record is given up only once its copy, or the trim that frees it, is on disk;
  *   3. the live bytes are the sum of all extents.
  *
  * Source: the rewrite of TiKV's raft-engine. This one moves records, not whole streams.
@@ -155,6 +159,8 @@ public:
         s.has_damaged_tail = batch.has_damaged_tail;
         s.is_removed = batch.is_removed;
         ++s.in_flight;
+        if (batch.is_removed)
+            drop_superseded(s, batch);
         size += wal_format::frame_bytes;
         if (batch.replaces != 0)
             moving_bytes_ += size;
