@@ -53,6 +53,7 @@ struct member {
         std::make_shared<detail::process_heartbeats>();
 
     bool is_cut_off = false, disk_stalls = false, disk_is_full = false;
+    bool is_released = false; ///< As perdure 0.2, it announces nothing and is never idle.
     position written = 0, syncing = 0, appended = 0;
     std::chrono::milliseconds sync_time{0};
     time_point synced_at{};
@@ -148,12 +149,13 @@ private:
         for (auto& other : members_) {
             if (&other == &m)
                 continue;
-            if (todo.idle)
+            if (todo.idle && !m.is_released)
                 other.core.on_idle(m.options.self, *todo.idle, now);
             other.heartbeats->on_response(m.options.self, now, now);
         }
         for (auto const& c : todo.control)
-            send(m, c.to, c.bytes);
+            if (!m.is_released)
+                send(m, c.to, c.bytes);
         for (auto const& c : todo.consensus) {
             auto bytes = detail::group_message::begin(detail::group_message::kind::consensus);
             encode_message(c.message, bytes);
@@ -421,6 +423,24 @@ TEST_CASE("member sender: a batch arrives as the entries that it holds", "[repli
     CHECK(network.got == expected);
 }
 
+TEST_CASE("group core: tiny commands that wait count with their memory", "[replicated][core]")
+{
+    group g;
+    member opening(1, 0); // It defers commands until it knows the group's settings.
+    opening.core.on_program({}, {});
+    opening.core.on_recovered(g.now, false);
+    opening.core.on_listening();
+    for (auto* const m : {&opening, &g.leader()}) {
+        std::size_t admitted = 0;
+        while (!g.propose(*m, 1))
+            ++admitted;
+        CHECK(g.propose(*m, 1) == errc::overloaded);
+        CHECK(admitted == 1024 + (10'000 - 1024) / 513);
+    }
+    g.run(100ms);
+    CHECK(!g.propose(g.leader(), 10'000));
+}
+
 TEST_CASE("group core: records that pile up stop the reading of messages", "[replicated][core]")
 {
     group g;
@@ -599,4 +619,34 @@ TEST_CASE("group core: steps without news do not wake an idle group", "[replicat
     g.run(1s);
     CHECK(caller.confirmed_reads == read);
     CHECK(sent() == before + 4);
+}
+
+TEST_CASE("group core: overload does not slow the heartbeats that a released member expects",
+          "[replicated][core]")
+{
+    group g(true);
+    auto& leader = g.leader();
+    auto& old = g.follower();
+    old.is_released = GENERATE(true, false);
+    // Without its idle point, the leader stays awake in both cases.
+    leader.core.on_disconnected(old.options.self, g.now);
+    leader.core.on_connected(old.options.self, g.now);
+    old.core.on_connected(leader.options.self, g.now);
+    auto const sent_in_two_seconds = [&] {
+        g.run(2s);
+        auto const before = leader.messages_sent;
+        g.run(2s);
+        return leader.messages_sent - before;
+    };
+    auto const usual = sent_in_two_seconds();
+    REQUIRE(usual > 100);
+    auto const ballot = leader.core.consensus().log().promised();
+    for (member_id id = 1; id <= 3; ++id) {
+        if (g.at(id).is_released)
+            continue;
+        g.at(id).heartbeats->serve(election_timeout);
+        g.at(id).heartbeats->on_heartbeat(16 * election_timeout);
+    }
+    CHECK((sent_in_two_seconds() < usual / 2) == !old.is_released);
+    CHECK(leader.core.consensus().log().promised() == ballot);
 }

@@ -427,11 +427,11 @@ TEST_CASE("memory budget: a group that cannot commit does not block the others",
     for (int i = 0; i != 1000; ++i)
         c.at(1, 0)->async_execute(0, [&](error_code ec, std::size_t) { ++outcomes[ec]; });
     c.machines.run_for(1s);
-    CHECK(c.memory(1) - before > budget / 5);
+    CHECK(c.memory(1) - before > budget / 4 - 600);
     CHECK(c.memory(1) - before <= budget / 4);
     CHECK(c.add(1, 1) == 1);
     c.machines.run_for(10s);
-    CHECK(outcomes[errc::overloaded] > 500);
+    CHECK(outcomes[errc::unavailable] == 3); // Each counts 512 bytes more than its size.
     CHECK(outcomes[errc::overloaded] + outcomes[errc::unavailable] == 1000);
 
     // Commands that wait for the group's settings are admitted once.

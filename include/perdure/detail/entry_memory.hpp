@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETAIL_ENTRY_MEMORY_HPP
 #define PERDURE_DETAIL_ENTRY_MEMORY_HPP
 
+#include <cstddef>
 #include <cstdint>
 
 namespace perdure::detail {
@@ -13,12 +14,26 @@ namespace perdure::detail {
 /// seed of the simulator is too.
 inline constexpr std::uint64_t memory_per_entry = 128;
 
-/// The memory that limits count for `count` entries whose commands have `bytes` together. The
-/// overhead of the first 1024 entries is free, so a small limit is a plain count of bytes.
-constexpr std::uint64_t memory_of_entries(std::uint64_t count, std::uint64_t bytes)
+/// The same for a command that waits for its commit: its caller's operation, and its places in the
+/// queues of the state and the member.
+inline constexpr std::size_t memory_per_waiting_command = 512;
+
+/// A member's limits do not count the overhead of so many entries or commands, so a small limit is
+/// a plain count of bytes.
+inline constexpr std::size_t free_entries = 1024;
+
+/// The memory that limits count for `count` entries whose commands have `bytes` together.
+constexpr std::uint64_t memory_of_entries(std::uint64_t count, std::uint64_t bytes,
+                                          std::uint64_t overhead = memory_per_entry)
 {
-    constexpr std::uint64_t free_entries = 1024;
-    return bytes + (count > free_entries ? count - free_entries : 0) * memory_per_entry;
+    return bytes + (count > free_entries ? count - free_entries : 0) * overhead;
+}
+
+/// Whether `count` commands that have `bytes` together may wait; see
+/// replica_options::bytes_waiting_max.
+constexpr bool may_wait(std::uint64_t count, std::uint64_t bytes, std::uint64_t limit)
+{
+    return memory_of_entries(count, bytes, memory_per_waiting_command) <= limit;
 }
 
 } // namespace perdure::detail

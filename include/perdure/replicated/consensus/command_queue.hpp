@@ -128,6 +128,8 @@ public:
 
     /// The size of the commands that are not applied.
     std::size_t bytes() const { return bytes_; }
+    /// The number of the commands that are not applied.
+    std::size_t size() const { return commands_.size(); }
     /// The number of commands in flight: sent and not applied.
     std::size_t under_way() const { return in_flight_; }
     bool empty() const { return commands_.empty(); }

@@ -24,9 +24,9 @@ class memory_share;
  *  snapshots, and drop the entries that no connected member needs. The logs exceed their part
  *  while these snapshots are written, and if they fail.
  *
- *  Commands that wait for their commit get the last quarter. Beyond that, groups that have such
- *  commands refuse more with errc::overloaded. The limits of each group's own options apply too.
- *  States and the queues of connections do not count.
+ *  Commands that wait for their commit get the last quarter, and each counts 512 bytes more than
+ *  its size. Beyond that, groups that have such commands refuse more with errc::overloaded. The
+ *  limits of each group's own options apply too. States and the queues of connections do not count.
  *
  *  @par Thread safety  Distinct objects: safe. One object: its groups must run on one executor, and
  *                      you must use it there.
@@ -43,7 +43,7 @@ public:
     memory_budget& operator=(memory_budget const&) = delete;
     ~memory_budget() = default;
 
-    /// The bytes that its open groups use, counted as for replica_options::bytes_kept.
+    /// The bytes that its open groups use. Logs count as for replica_options::bytes_kept.
     std::size_t used() const noexcept { return logs_ + waiting_; }
 
 private:

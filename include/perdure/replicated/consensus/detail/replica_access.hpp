@@ -88,8 +88,8 @@ struct replica_access {
 
     /// See log_retention::reclaim.
     static void reclaim_log(replica& r) { r.retention_.reclaim(r.log_); }
-    /// The size of this member's commands that are not applied yet.
-    static std::size_t waiting_bytes(replica const& r) { return r.commands_.bytes(); }
+    /// This member's commands that are not applied yet.
+    static command_queue const& commands(replica const& r) { return r.commands_; }
 
     // -- for a member that reads entries from its disk; see older_entries
 

@@ -280,11 +280,8 @@ public:
     }
     /// Whether only a snapshot can free that memory, and none has begun since.
     bool wants_snapshot() const noexcept { return wants_snapshot_ && takes_part(); }
-    /// The size of this member's commands that are not applied yet.
-    std::size_t waiting_bytes() const
-    {
-        return replica_access::waiting_bytes(replica_) + requests_.deferred_bytes();
-    }
+    /// See pending_requests::command_memory.
+    std::size_t waiting_bytes() const { return requests_.command_memory(); }
     /// See snapshot_points::on_saved.
     void on_saved(std::span<log_index const> kept)
     {

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_MEMORY_SHARE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_MEMORY_SHARE_HPP
 
+#include <perdure/detail/entry_memory.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/memory_budget.hpp>
@@ -54,6 +55,7 @@ public:
     {
         if (!budget_)
             return true;
+        bytes += memory_per_waiting_command; // None is free, because there may be many groups.
         if (waiting_ != 0 && budget_->waiting_ + bytes > budget_->limit_ / 4)
             return false;
         count(log_, waiting_ + bytes, reclaiming_);

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_PENDING_REQUESTS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_PENDING_REQUESTS_HPP
 
+#include <perdure/detail/entry_memory.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/error.hpp>
@@ -52,7 +53,7 @@ public:
         BOOST_ASSERT(commands_.empty());
         if (bytes > o.command_bytes_max)
             ec = errc::too_large;
-        else if (deferred_bytes_ + bytes > o.bytes_waiting_max)
+        else if (!may_wait(deferred_.size() + 1, deferred_bytes_ + bytes, o.bytes_waiting_max))
             ec = errc::overloaded;
         if (ec)
             return;
@@ -60,7 +61,13 @@ public:
         deferred_bytes_ += bytes;
     }
     std::size_t deferred() const noexcept { return deferred_.size(); }
-    std::size_t deferred_bytes() const noexcept { return deferred_bytes_; }
+    /// The memory of this member's commands that are not applied yet, deferred or not.
+    std::size_t command_memory() const
+    {
+        auto const& queued = replica_access::commands(replica_);
+        return queued.bytes() + deferred_bytes_ +
+               (queued.size() + deferred_.size()) * memory_per_waiting_command;
+    }
     /// Removes the oldest deferred command. @returns its deadline.
     time_point take_deferred()
     {
