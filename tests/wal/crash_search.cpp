@@ -364,6 +364,8 @@ TEST_CASE("wal: direct writes leave the same files as others", "[wal][sim]")
         INFO(file.name);
         auto const path = "log/" + file.name;
         CHECK((direct.d.contents(path) == cached.d.contents(path)));
+        // Simulated faults must hit records as often, and no zeros ahead.
+        CHECK(direct.d.written_pages(path) == cached.d.written_pages(path));
     }
 }
 

@@ -702,6 +702,37 @@ TEST_CASE("wal: a direct write that fails or stops halfway harms no other record
     }
 }
 
+#if defined(__linux__)
+TEST_CASE("wal: a group needs no space for the zeros that a direct write adds", "[wal][asio]")
+{
+    bool const fits = GENERATE(true, false);
+    temporary_directory d;
+    auto o = fixture::options(d, 65'536);
+    o.direct_io = true;
+    std::map<position, std::string> acknowledged;
+    {
+        fixture f(o);
+        f.log.open();
+        f.appended("first");
+        f.appended("second");
+        // The group's two blocks reach the file, but not the zeros after them.
+        f.faults->shorten(system_call::pwritev, 8192);
+        f.faults->fail(system_call::pwritev, ENOSPC, 2, fits ? 1 : 2);
+        auto const result = f.appended(std::string(5'000, 'x'));
+        // A file system without direct I/O needs only one write.
+        if (f.faults->all_happened()) {
+            CHECK(result.ec == (fits ? error_code() : error_code(errc::no_space)));
+            CHECK(result.at == (fits ? 3u : 0u));
+        }
+        acknowledged = f.acknowledged;
+        f.faults->fail(system_call::pwritev, EIO, 1, call_faults::for_ever); // No footer.
+    }
+    fixture again(o);
+    again.log.open();
+    CHECK((read_all(again.log) == acknowledged));
+}
+#endif
+
 TEST_CASE("wal: a stalled disk does not block the loop, and appends wait for room", "[wal][asio]")
 {
     temporary_directory d;

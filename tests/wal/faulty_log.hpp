@@ -20,7 +20,16 @@
 #include <utility>
 #include <vector>
 
-using faulty_world = perdure::basic_system_world<perdure::faulty_calls>;
+/// Lets a log use direct I/O if its options ask for that.
+struct faulty_direct_calls : perdure::faulty_calls {
+    faulty_direct_calls() = default;
+    faulty_direct_calls(perdure::faulty_calls calls) : perdure::faulty_calls(std::move(calls)) {}
+#if defined(__linux__)
+    int set_direct(int fd, bool on) const { return perdure::posix_calls().set_direct(fd, on); }
+#endif
+};
+
+using faulty_world = perdure::basic_system_world<faulty_direct_calls>;
 using faulty_wal = perdure::basic_wal<faulty_world>;
 
 /// A log in real files whose system calls fail as planned, and what became of every append.

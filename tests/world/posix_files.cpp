@@ -31,6 +31,32 @@ static_assert(world_file_operations<posix_files<faulty_calls>>);
 static_assert(!std::copyable<posix_file<>>);
 
 #if defined(__linux__)
+namespace {
+
+struct inheriting_calls : posix_calls {};
+struct declaring_calls : posix_calls {
+    int set_direct(int fd, bool on) const { return posix_calls::set_direct(fd, on); }
+};
+
+} // namespace
+
+TEST_CASE("posix_files: only calls that declare set_direct get direct writes", "[world][core]")
+{
+    temporary_directory const dir;
+    auto const writes_directly = [&](auto files) {
+        error_code ec;
+        auto f = files.open(dir / "file", open_mode::create_new, ec);
+        auto const block = detail::direct_io::zeros();
+        bool const written = detail::direct_io::write(f, 0, {&block, 1}, ec);
+        CHECK(!ec);
+        files.remove(dir / "file", ec);
+        return written;
+    };
+    CHECK(writes_directly(posix_files<declaring_calls>()) == writes_directly(posix_files<>()));
+    CHECK(!writes_directly(posix_files<inheriting_calls>()));
+    CHECK(!writes_directly(posix_files<faulty_calls>()));
+}
+
 TEST_CASE("posix_files: direct writes and others share one descriptor", "[world][core]")
 {
     using detail::direct_io;
@@ -39,7 +65,7 @@ TEST_CASE("posix_files: direct writes and others share one descriptor", "[world]
     error_code ec;
     std::vector<std::byte> memory(2 * direct_io::block, std::byte{'d'});
     auto const block = std::span<std::byte const>(memory).subspan(
-        direct_io::distance(memory.data(), 0), direct_io::block);
+        direct_io::distance(memory.data()), direct_io::block);
     auto const is_direct = [](posix_file<> const& f) {
         return (::fcntl(f.native_handle(), F_GETFL) & O_DIRECT) != 0;
     };

@@ -7,6 +7,7 @@
 #include <perdure/error.hpp>
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <concepts>
 #include <cstddef>
@@ -43,18 +44,25 @@ struct direct_io {
             return false;
     }
 
+    /// An aligned block of zeros, always at the same address.
+    static std::span<std::byte const> zeros() noexcept
+    {
+        static constexpr std::array<std::byte, 2 * block> memory{};
+        return {memory.data() + distance(memory.data()), block};
+    }
+
     /// Whether the offset, and the address and size of each part, are multiples of `block`.
     static bool is_aligned(std::uint64_t offset, parts bytes) noexcept
     {
         return offset % block == 0 && std::all_of(bytes.begin(), bytes.end(), [](auto part) {
-                   return part.size() % block == 0 && distance(part.data(), 0) == 0;
+                   return part.size() % block == 0 && distance(part.data()) == 0;
                });
     }
 
-    /// The distance from `memory` to the first address that has the place of `offset` in a block.
-    static std::size_t distance(std::byte const* memory, std::uint64_t offset) noexcept
+    /// The distance from `memory` to the first aligned address.
+    static std::size_t distance(std::byte const* memory) noexcept
     {
-        return static_cast<std::size_t>((offset - std::bit_cast<std::uintptr_t>(memory)) % block);
+        return (block - std::bit_cast<std::uintptr_t>(memory) % block) % block;
     }
 };
 

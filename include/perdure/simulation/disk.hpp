@@ -456,8 +456,8 @@ public:
     }
     /// @throws std::invalid_argument if there is no such file.
     std::uint64_t size(std::string_view path) const { return files_.at(file_at(path)).bytes.size(); }
-    /// Where the pages of a file begin that were ever written. @throws std::invalid_argument if
-    /// there is no such file.
+    /// Where the pages of a file begin that were ever written, except for the zeros that a log with
+    /// direct I/O writes ahead. @throws std::invalid_argument if there is no such file.
     std::vector<std::uint64_t> written_pages(std::string_view path) const
     {
         auto offsets = files_.at(file_at(path)).bytes.pages();

@@ -9,6 +9,7 @@
 
 #include <boost/assert.hpp>
 
+#include <algorithm>
 #include <cstring>
 #include <memory>
 #include <utility>
@@ -188,13 +189,31 @@ private:
     std::size_t room() const noexcept { return capacity_ - shift_; }
 
     // Moves the bytes within the buffer, so that direct I/O can write them to `offset` of a file.
+    // The buffer then has room for the rest of their first and last block.
     void align_with(std::uint64_t offset)
     {
-        reserve(size_ + detail::direct_io::block);
+        constexpr auto block = detail::direct_io::block;
+        if (capacity_ < size_ + 3 * block)
+            enlarge(padded_capacity(size_ + 3 * block));
         auto const* const from = start();
-        shift_ = detail::direct_io::distance(data_.get(), offset);
+        shift_ =
+            detail::direct_io::distance(data_.get()) + static_cast<std::size_t>(offset % block);
         if (start() != from)
             std::memmove(start(), from, size_);
+    }
+
+    // Whole blocks for direct I/O: `head`, which is less than a block, then bytes(), then zeros.
+    std::span<std::byte const> as_blocks(std::span<std::byte const> head)
+    {
+        constexpr auto block = detail::direct_io::block;
+        BOOST_ASSERT(head.size() < block);
+        align_with(head.size());
+        auto* const first = start() - head.size();
+        auto const used = head.size() + size_;
+        auto const whole = (used + block - 1) / block * block;
+        std::copy(head.begin(), head.end(), first);
+        std::memset(first + used, 0, whole - used);
+        return {first, whole};
     }
 
     // As add_record(), for a record that `encode(std::byte*)` writes in its place.

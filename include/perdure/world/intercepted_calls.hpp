@@ -83,7 +83,8 @@ constexpr std::string_view to_string(system_call c) noexcept
  *                  bytes, and 0 bytes are none without a call
  *      void after(system_call, std::int64_t result)    what the call returns to its caller
  *
- *  A close that is made to fail closes all the same, as the system's does.
+ *  A close that is made to fail closes all the same, as the system's does. There is no
+ *  `set_direct`, so logs write through the system's cache, whatever wal_options::direct_io says.
  *
  *  @par Thread safety  As the hooks and the calls are; those of perdure may be called from any thread.
  */
@@ -166,12 +167,6 @@ public:
         requires requires(Calls const& c) { c.unlock(fd); }
     {
         return calls_.unlock(fd);
-    }
-    /// Without the hooks: it belongs to the read or write that follows.
-    int set_direct(int fd, bool on) const
-        requires requires(Calls const& c) { c.set_direct(fd, on); }
-    {
-        return calls_.set_direct(fd, on);
     }
     int rename(char const* from, char const* to) const
     {

@@ -46,7 +46,8 @@ namespace perdure {
  *  | `c.list(path, entries)`             | opendir, readdir, fstatat: appends, in any order;  |
  *  |                                     | with size 0 what cannot be looked at               |
  *  | `c.unlock(fd)`                      | optional: flock with LOCK_UN                       |
- *  | `c.set_direct(fd, on)`              | optional: fcntl, to set or clear O_DIRECT          |
+ *  | `c.set_direct(fd, on)`              | optional: fcntl, to set or clear O_DIRECT. Unused  |
+ *  |                                     | in a class that only inherits it                   |
  */
 // It would break every compound requirement into three lines.
 // clang-format off

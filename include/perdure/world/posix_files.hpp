@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <concepts>
 #include <fcntl.h>
 #include <limits>
 #include <utility>
@@ -18,6 +19,18 @@
 namespace perdure {
 
 namespace detail {
+
+template <class Pointer, class Class>
+inline constexpr bool is_member_of = false;
+template <class Member, class Class>
+inline constexpr bool is_member_of<Member Class::*, Class> = true;
+
+// A class that only inherits set_direct may have descriptors or writes of its own, which do not
+// expect O_DIRECT.
+template <class Calls>
+concept offers_direct_io =
+    requires(Calls const& c) { c.set_direct(0, true); } &&
+    (std::same_as<Calls, posix_calls> || is_member_of<decltype(&Calls::set_direct), Calls>);
 
 // perdure's own code where the caller can act on it, else the system's.
 inline error_code error_of(std::int64_t negated_errno)
@@ -248,7 +261,7 @@ private:
         if (on == direct_)
             return 0;
         int result = -EOPNOTSUPP;
-        if constexpr (requires { calls_.set_direct(descriptor_, on); })
+        if constexpr (detail::offers_direct_io<Calls>)
             result = calls_.set_direct(descriptor_, on);
         if (result >= 0)
             direct_ = on;

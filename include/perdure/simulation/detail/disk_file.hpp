@@ -5,6 +5,7 @@
 #define PERDURE_SIMULATION_DETAIL_DISK_FILE_HPP
 
 #include <perdure/bytes/hash.hpp>
+#include <perdure/detail/direct_io.hpp>
 #include <perdure/simulation/crash_choice.hpp>
 
 #include <algorithm>
@@ -157,8 +158,12 @@ public:
 
     void write(stamp s, std::uint64_t offset, std::span<std::byte const> bytes)
     {
+        // The zeros that a log writes ahead are no data, so they stay out of pages().
+        bool const is_ahead = bytes.data() == perdure::detail::direct_io::zeros().data();
         for_each_piece(offset, bytes.size(),
                        [&](std::uint64_t number, std::size_t from, std::size_t at, std::size_t n) {
+                           if (is_ahead && n == page_size)
+                               return change_page(s, number, nullptr, false);
                            auto const old = find(seen_, number);
                            auto const image =
                                old ? std::make_shared<page>(*old) : std::make_shared<page>();
@@ -442,6 +447,8 @@ private:
             return images[answer];
         }
         ++report.pages_torn;
+        if (std::all_of(images.begin(), images.end(), [](auto const& image) { return !image; }))
+            return nullptr;
         static page const zeros{};
         auto const torn = std::make_shared<page>();
         for (std::size_t from = 0; from != page_size; from += sector_size) {

@@ -13,7 +13,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <cstring>
 #include <span>
 #include <vector>
 
@@ -22,7 +21,7 @@ namespace perdure::detail {
 /** Appends groups to one segment with direct I/O, which writes only whole blocks.
  *
  *      | head_, group... | ...group... | ...group, zeros | zeros ahead |
- *            copied         in place         copied
+ *      |<----------- in the group's own buffer --------->|
  *
  *  The first block of a write repeats the end of the group before. Those bytes come from memory,
  *  never from the file, so the owner must report every other write to the segment. Where they are
@@ -43,7 +42,8 @@ public:
     explicit direct_writer(std::uint64_t allocated) : length_(allocated / block * block) {}
 
     /** Writes the last group of the segment, which the caller syncs next. Returns false, without an
-     *  error, if the caller must write it through the cache. After an error, call stop().
+     *  error, if the caller must write it through the cache; the file may have the group even
+     *  then. After an error, call stop().
      */
     template <class File>
     bool write(File& file, std::uint64_t at, group_builder& group, error_code& ec)
@@ -53,30 +53,18 @@ public:
         // A direct write would first wait for the unsynced pages that it overlaps.
         if (end > length_ || has_unsynced_ || (at % block != 0 && at != end_))
             return false;
-        auto const before = static_cast<std::size_t>(at % block);
-        auto const in_first = (std::min)(group.size(), block - before);
-        auto const in_last = (group.size() - in_first) % block;
-        auto const in_place = group.size() - in_first - in_last;
-        if (in_place != 0)
-            group.align_with(at);
-
-        std::array<std::byte, 4 * block> memory;
-        auto* const first = memory.data() + direct_io::distance(memory.data(), 0);
-        auto* const last = first + block;
-        auto* const zeros = last + block;
-        std::array<bytes, 3 + blocks_ahead_max> parts;
-        std::size_t count = 0;
-        parts[count++] = fill(first, bytes(head_).first(before), group.bytes().first(in_first));
-        if (in_place != 0)
-            parts[count++] = group.bytes().subspan(in_first, in_place);
-        if (in_last != 0)
-            parts[count++] = fill(last, {}, group.bytes().last(in_last));
+        auto const head = bytes(head_).first(static_cast<std::size_t>(at % block));
         auto const blocks_end = (end + block - 1) / block * block;
         auto const ahead = blocks_ahead(blocks_end, group.size());
-        if (ahead != 0)
-            std::fill_n(parts.data() + count, ahead, fill(zeros, {}, {}));
+        std::array<bytes, 1 + blocks_ahead_max> parts;
+        parts[0] = group.as_blocks(head);
+        std::fill_n(parts.data() + 1, ahead, direct_io::zeros());
 
-        if (!direct_io::write(file, at - before, std::span(parts).first(count + ahead), ec)) {
+        // A disk without space for the zeros may still have it for the group. The error cannot be
+        // that of an earlier write, because those are synced.
+        if (!direct_io::write(file, at - head.size(), std::span(parts).first(1 + ahead), ec) ||
+            ec == errc::no_space) {
+            ec = {};
             stop();
             return false;
         }
@@ -128,14 +116,6 @@ private:
             return 0;
         auto const room = (std::min)(end - wal_format::page_bytes, length_ - end);
         return static_cast<std::size_t>(std::min<std::uint64_t>(room / block, blocks_ahead_max));
-    }
-
-    // Makes a block of `a`, `b` and zeros.
-    static bytes fill(std::byte* to, bytes a, bytes b) noexcept
-    {
-        auto* const rest = std::copy(b.begin(), b.end(), std::copy(a.begin(), a.end(), to));
-        std::memset(rest, 0, block - a.size() - b.size());
-        return {to, block};
     }
 
     void remember(std::uint64_t at, bytes written)
