@@ -423,24 +423,6 @@ TEST_CASE("member sender: a batch arrives as the entries that it holds", "[repli
     CHECK(network.got == expected);
 }
 
-TEST_CASE("group core: tiny commands that wait count with their memory", "[replicated][core]")
-{
-    group g;
-    member opening(1, 0); // It defers commands until it knows the group's settings.
-    opening.core.on_program({}, {});
-    opening.core.on_recovered(g.now, false);
-    opening.core.on_listening();
-    for (auto* const m : {&opening, &g.leader()}) {
-        std::size_t admitted = 0;
-        while (!g.propose(*m, 1))
-            ++admitted;
-        CHECK(g.propose(*m, 1) == errc::overloaded);
-        CHECK(admitted == 1024 + (10'000 - 1024) / 513);
-    }
-    g.run(100ms);
-    CHECK(!g.propose(g.leader(), 10'000));
-}
-
 TEST_CASE("group core: records that pile up stop the reading of messages", "[replicated][core]")
 {
     group g;

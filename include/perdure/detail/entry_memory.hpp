@@ -18,22 +18,12 @@ inline constexpr std::uint64_t memory_per_entry = 128;
 /// queues of the state and the member.
 inline constexpr std::size_t memory_per_waiting_command = 512;
 
-/// A member's limits do not count the overhead of so many entries or commands, so a small limit is
-/// a plain count of bytes.
-inline constexpr std::size_t free_entries = 1024;
-
-/// The memory that limits count for `count` entries whose commands have `bytes` together.
-constexpr std::uint64_t memory_of_entries(std::uint64_t count, std::uint64_t bytes,
-                                          std::uint64_t overhead = memory_per_entry)
+/// The memory that limits count for `count` entries whose commands have `bytes` together. The
+/// overhead of the first 1024 entries is free, so a small limit is a plain count of bytes.
+constexpr std::uint64_t memory_of_entries(std::uint64_t count, std::uint64_t bytes)
 {
-    return bytes + (count > free_entries ? count - free_entries : 0) * overhead;
-}
-
-/// Whether `count` commands that have `bytes` together may wait; see
-/// replica_options::bytes_waiting_max.
-constexpr bool may_wait(std::uint64_t count, std::uint64_t bytes, std::uint64_t limit)
-{
-    return memory_of_entries(count, bytes, memory_per_waiting_command) <= limit;
+    constexpr std::uint64_t free_entries = 1024;
+    return bytes + (count > free_entries ? count - free_entries : 0) * memory_per_entry;
 }
 
 } // namespace perdure::detail

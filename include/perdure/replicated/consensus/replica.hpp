@@ -4,7 +4,6 @@
 #ifndef PERDURE_REPLICATED_CONSENSUS_REPLICA_HPP
 #define PERDURE_REPLICATED_CONSENSUS_REPLICA_HPP
 
-#include <perdure/detail/entry_memory.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
@@ -166,8 +165,7 @@ public:
         ec = {};
         if (bytes.size() > options_.command_bytes_max)
             ec = errc::too_large;
-        else if (!detail::may_wait(commands_.size() + 1, commands_.bytes() + bytes.size(),
-                                   options_.bytes_waiting_max))
+        else if (commands_.bytes() + bytes.size() > options_.bytes_waiting_max)
             ec = errc::overloaded;
         return ec ? 0 : commands_.push(command_memory_.copy(bytes));
     }

@@ -49,7 +49,7 @@ struct replica_options {
     /// The most bytes of commands in flight; a single command may be larger.
     std::size_t bytes_under_way = std::size_t{1} << 20;
     /// The most bytes of commands that are not applied yet. More commands are refused with
-    /// errc::overloaded. After the first 1024, each command counts 512 bytes more than its size.
+    /// errc::overloaded. Only their encoded size counts; a memory_budget also counts their callers.
     std::size_t bytes_waiting_max = std::size_t{64} << 20;
     /// Longer commands are refused with errc::too_large.
     std::size_t command_bytes_max = std::size_t{4} << 20;

@@ -53,7 +53,7 @@ public:
         BOOST_ASSERT(commands_.empty());
         if (bytes > o.command_bytes_max)
             ec = errc::too_large;
-        else if (!may_wait(deferred_.size() + 1, deferred_bytes_ + bytes, o.bytes_waiting_max))
+        else if (deferred_bytes_ + bytes > o.bytes_waiting_max)
             ec = errc::overloaded;
         if (ec)
             return;
