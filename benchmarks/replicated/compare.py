@@ -39,6 +39,8 @@ ONE_GROUP = {
     "dragonboat": tuned_go("dragonboat", "LOG=tan WORKERS=1"),
     "hashicorp/raft": tuned_go("hashicorp"),
     "floor": [Contender("floor")],
+    "floor, direct I/O": [Contender("floor", "DIRECT=1")],
+    "floor, direct I/O on a thread": [Contender("floor", "DIRECT=1 THREAD=1")],  # The disk never blocks its loop.
 }
 OURS = {"perdure": "perdure", "on the loop": "perdure, sync on the loop"}  # By their names in the ratios.
 PEERS = ("dragonboat", "hashicorp/raft")

@@ -477,6 +477,8 @@ private:
         auto& to_apply = outbox_.next().commands;
         to_apply.reserve(std::min<log_index>(log_.chosen() - applied_.index, applied_per_step));
         while (applied_.index < log_.chosen() && to_apply.size() < applied_per_step) {
+            if (auto const ahead = applied_.index + 16; ahead <= log_.chosen())
+                log_.at(ahead).prefetch(); // A large batch has left the cache by now.
             auto const e = log_.at(applied_.index + 1);
             if (e.kind() == entry_kind::lost)
                 return;

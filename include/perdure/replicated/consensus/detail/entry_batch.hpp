@@ -40,6 +40,12 @@ public:
         return {header_, entry_overhead + load<std::uint32_t>(2 + entry_fields)};
     }
 
+    void prefetch() const noexcept
+    {
+        __builtin_prefetch(header_);
+        __builtin_prefetch(header_ + entry_overhead - 1);
+    }
+
     /// @param whole  contains this entry
     log_entry decoded(shared_bytes const& whole) const
     {

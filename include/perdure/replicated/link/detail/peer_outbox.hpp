@@ -138,7 +138,7 @@ public:
         auto channel = last_channel_;
         for (std::size_t idle = 0; gathered_.size() != to.size() && idle != channels_.size();) {
             channel = static_cast<std::uint8_t>((channel + 1) % channels_.size());
-            idle = take(channel) ? 0 : idle + 1;
+            idle = channels_[channel].waiting != 0 && take(channel) ? 0 : idle + 1;
         }
         return gathered_.size();
     }
