@@ -136,7 +136,7 @@ void decode_command(Types const& types, any_command& command, durable_record con
     record_reader const reader{its.command_version, its.apply_version, its.exactly_once,
                                its.exactly_once};
     bool const has_state =
-        record.state == (command.state ? command.state->first : std::string_view());
+        command.state ? record.state == command.state->first : record.state.empty();
     if (auto const r = refusal_of(record, has_state ? &reader : nullptr); r.reason)
         return refuse(r.code, r.reason);
     bool decoded = false;
