@@ -707,23 +707,25 @@ TEST_CASE("wal: a group needs no space for the zeros that a direct write adds", 
 {
     bool const fits = GENERATE(true, false);
     temporary_directory d;
+    error_code ec;
+    auto probe = posix_files<>().open(d / "probe", open_mode::create_new, ec);
+    auto const block = detail::direct_io::zeros();
+    bool const is_direct = detail::direct_io::write(probe, 0, {&block, 1}, ec);
     auto o = fixture::options(d, 65'536);
     o.direct_io = true;
     std::map<position, std::string> acknowledged;
     {
         fixture f(o);
         f.log.open();
-        f.appended("first");
-        f.appended("second");
+        f.appended(std::string(4'000, 'a')); // Direct writes begin in the next block.
         // The group's two blocks reach the file, but not the zeros after them.
         f.faults->shorten(system_call::pwritev, 8192);
         f.faults->fail(system_call::pwritev, ENOSPC, 2, fits ? 1 : 2);
         auto const result = f.appended(std::string(5'000, 'x'));
-        // A file system without direct I/O needs only one write.
-        if (f.faults->all_happened()) {
-            CHECK(result.ec == (fits ? error_code() : error_code(errc::no_space)));
-            CHECK(result.at == (fits ? 3u : 0u));
-        }
+        CHECK(f.faults->all_happened() == is_direct);
+        bool const refused = is_direct && !fits;
+        CHECK(result.ec == (refused ? error_code(errc::no_space) : error_code()));
+        CHECK(result.at == (refused ? 0u : 2u));
         acknowledged = f.acknowledged;
         f.faults->fail(system_call::pwritev, EIO, 1, call_faults::for_ever); // No footer.
     }
