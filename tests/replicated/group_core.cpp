@@ -63,6 +63,7 @@ struct member {
     std::map<std::uint64_t, error_code> changes;
     std::uint64_t confirmed_reads = 0, overdue_reads = 0;
     std::optional<detail::group_effects::failure> failed;
+    std::vector<std::shared_ptr<detail::entry_scan>> reads; ///< Only a test ends them.
 };
 
 /// Three members with a leader. Messages and writes take one millisecond.
@@ -162,6 +163,7 @@ private:
             send(m, c.to, std::move(bytes));
         }
         m.appended += todo.records.size();
+        m.reads.insert(m.reads.end(), todo.reads.begin(), todo.reads.end());
         m.reads_messages = todo.reading.value_or(m.reads_messages);
         for (auto const& [number, ec] : todo.changes)
             CHECK(m.changes.emplace(number, ec).second);
@@ -230,6 +232,32 @@ TEST_CASE("group core: entries stay in memory while a snapshot or a backup may n
         work();
         CHECK(log.base() == point);
     }
+    SECTION("a backup that reads from the disk")
+    {
+        auto const stream = m.core.older().follow(2, nullptr);
+        auto const save = [&] {
+            auto const at = work();
+            m.core.begin_saving();
+            m.core.on_saved({});
+            work();
+            return at;
+        };
+        auto saved = save();
+        CHECK(m.core.older().is_only_on_disk(2));
+        SECTION("it catches up")
+        {
+            stream->first = saved; // This entry is in memory.
+            g.run(10ms);
+            CHECK(log.snapshot() == 0);
+            ++stream->first;
+            g.run(10ms);
+        }
+        SECTION("its storage stays down")
+        {
+            saved = save();
+        }
+        CHECK(log.snapshot() == saved);
+    }
     SECTION("a disk that stalls")
     {
         m.disk_stalls = true;
@@ -240,6 +268,35 @@ TEST_CASE("group core: entries stay in memory while a snapshot or a backup may n
     auto const last = work();
     CHECK(log.base() + 1 == last);
     CHECK(!m.failed);
+}
+
+TEST_CASE("group core: a read of the log is repeated after a shortage, but not at once",
+          "[replicated][core]")
+{
+    namespace system = boost::system::errc;
+    group g(GENERATE(false, true), 0);
+    auto& m = g.leader();
+    auto& older = m.core.older();
+    older.enable();
+    for (int i = 0; i != 5; ++i, g.run(30ms))
+        REQUIRE(!g.propose(m));
+    g.run(2s);
+    auto const stream = older.follow(2, nullptr);
+    stream->wants_more = true;
+    auto const fail_read = [&](system::errc_t why) {
+        g.run(election_timeout);
+        REQUIRE(m.reads.size() == 1);
+        older.on_read(*std::exchange(m.reads, {}).front(), make_error_code(why), 0);
+        g.run(10ms);
+        CHECK(m.reads.empty());
+    };
+    for (auto const why : {system::too_many_files_open, system::not_enough_memory}) {
+        fail_read(why);
+        CHECK(older.is_only_on_disk(2));
+        CHECK(!m.core.is_quiescent()); // Else no step would repeat it.
+    }
+    fail_read(system::io_error);
+    CHECK(!older.is_only_on_disk(2));
 }
 
 TEST_CASE("entry scan: it finds the committed entries in order, in as many passes as it takes",

@@ -443,9 +443,11 @@ TEST_CASE("older entries: a distant member overtakes the load, and then counts f
             s.execute(1, 1000);
         return done();
     };
-    load_until(400, [] { return false; });
+    // While the longer backlog is fetched, the others reach bytes_waiting_max and drop entries again.
+    load_until(GENERATE(400, 1200), [] { return false; });
     s.start(3);
-    REQUIRE(load_until(1000, [&] { return s[3].state().count + 30'000 > s[1].state().count; }));
+    REQUIRE(load_until(1500, [&] { return s[3].state().count + 30'000 > s[1].state().count; }));
+    CHECK(load_until(200, [&] { return s.seen(1, 3).caught_up; }));
     CHECK(!s.has_snapshot(3));
     s.crash(2);
     auto const before = s.machines.now();

@@ -99,14 +99,15 @@ struct replica_access {
         r.retention_.drop_stored_until(last);
     }
     static ballot_runs const& dropped_ballots(replica const& r) { return r.retention_.ballots(); }
-    /// Removes from the last step's messages the catch-up responses that name a snapshot after the
-    /// log's, if `serves(member, first entry)` returns true.
+    /// Removes from the last step's messages the catch-up responses that have entries or name a
+    /// snapshot after the log's, if `serves(member, first entry)` returns true.
     template <class F>
     static void withhold_answers(replica& r, F const& serves)
     {
         std::erase_if(r.effects_.messages, [&](outgoing_message const& m) {
             return m.message.kind == message_kind::learned &&
-                   m.message.snapshot > r.log_.snapshot() && serves(m.to, m.message.first);
+                   (!m.message.entries.empty() || m.message.snapshot > r.log_.snapshot()) &&
+                   serves(m.to, m.message.first);
         });
     }
     /// Adds a catch-up response to the last step's messages.

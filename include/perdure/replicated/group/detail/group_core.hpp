@@ -285,7 +285,7 @@ public:
     /// See snapshot_points::on_saved.
     void on_saved(std::span<log_index const> kept)
     {
-        if (auto const ec = snapshots_.on_saved(kept))
+        if (auto const ec = snapshots_.on_saved(kept, older_.backup_needs(replica_.log().base())))
             fail({ec, "the snapshot of this member"});
     }
     void on_not_saved() noexcept { snapshots_.on_not_saved(); }
@@ -435,6 +435,8 @@ private:
         negotiate(settings_, replica_, options_.consensus, now);
         if (is_quiescent_)
             quiescence_.skip_tick(now);
+        if (auto const last = snapshots_.postponed(); last != 0 && !older_.backup_needs(last))
+            snapshots_.end_postponement();
         older_.limit_dropping(snapshots_.next_beginning());
         auto const& todo = writer_.step(now);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
@@ -474,7 +476,8 @@ private:
     bool has_own_work() const
     {
         return !life_.is(phase::open) || !changes_.empty() || wants_snapshot_ || older_.is_busy() ||
-               !settings_.is_ready() || (settings_.proposal() && replica_.lead().leading());
+               snapshots_.postponed() != 0 || !settings_.is_ready() ||
+               (settings_.proposal() && replica_.lead().leading());
     }
 
     void stop_if_log_diverges()

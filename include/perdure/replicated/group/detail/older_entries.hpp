@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/detail/shortage.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/detail/replica_access.hpp>
@@ -19,9 +20,11 @@
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -44,10 +47,13 @@ struct entry_stream {
  *
  * A replica answers a request for such entries by naming a snapshot that does not exist yet. This
  * class sends the entries instead. If the disk cannot supply them, that answer leaves after all, and
- * the other member's fetch makes this one save its state.
+ * the other member's fetch makes this one save its state. After a shortage of descriptors or memory,
+ * it reads again a tick later instead.
  *
  * A member asks for more after each message, which acknowledges it. Each acknowledgement allows one
  * more message in flight, up to `messages_under_way`, so a distant member overtakes the load too.
+ * Its stream continues with the entries in memory. The replica would send only one message for each
+ * round trip, so under load it would drop them before the member has them.
  *
  * Invariant: each reader has at most one read in flight.
  */
@@ -67,8 +73,16 @@ public:
         return (std::min)(log.base(), (std::max)(log.snapshot(), unreadable_)) + 1;
     }
     bool is_only_on_disk(log_index i) const { return i >= first() && i <= replica_.log().base(); }
-    /// Whether step() still has something to end.
-    bool is_busy() const noexcept { return !members_.empty(); }
+    /// Whether step() still has something to end or to repeat.
+    bool is_busy() const noexcept { return !members_.empty() || retry_at_.has_value(); }
+    /// Whether a backup still lacks an entry up to `last`, and can get it.
+    bool backup_needs(log_index last) const
+    {
+        return std::ranges::any_of(backups_, [&](auto const& weak) {
+            auto const s = weak.lock();
+            return s && s->end() >= first() && s->end() <= last;
+        });
+    }
 
     /// Begins a stream for a backup. While it exists, the replica keeps the entries that it lacks.
     std::shared_ptr<entry_stream> follow(log_index from, shared_function<void()> wake)
@@ -96,11 +110,15 @@ public:
     void step(time_point now, group_effects& out)
     {
         replica_access::withhold_answers(replica_, [&](member_id to, log_index first) {
-            if (!is_only_on_disk(first))
+            if (!is_only_on_disk(first) && !continues_in_memory(to, first))
                 return false;
             on_request(to, first, now);
             return true;
         });
+        if (std::exchange(has_met_shortage_, false))
+            retry_at_ = now + tick();
+        else if (retry_at_ && now >= *retry_at_)
+            retry_at_.reset();
         for (auto& m : members_) {
             send(m);
             m.stream.wants_more = m.next == m.stream.end() && m.next <= m.last;
@@ -129,7 +147,9 @@ public:
             if (i++ == s->end()) // Else the reader has moved on.
                 s->entries.push_back(std::move(e));
         s->wants_more = s->wants_more && s->entries.empty();
-        if (ec && scan.from >= oldest) // Else a trim has disturbed it, and a new scan will do.
+        if (is_shortage(ec))
+            has_met_shortage_ = true;
+        else if (ec && scan.from >= oldest) // Else a trim has disturbed it, and a new scan will do.
             unreadable_ = replica_.log().base();
         if (ec)
             s->scan = nullptr;
@@ -141,13 +161,24 @@ private:
         member_id id = 0;
         entry_stream stream{};              ///< From the first entry that is not acknowledged.
         log_index next = 0;                 ///< The next entry to send.
-        log_index last = 0;                 ///< The replica serves the entries after this one.
+        log_index last = 0;                 ///< The applied index at its last request.
         std::vector<log_index> in_flight{}; ///< The last entry of each message.
         std::size_t window = 1;             ///< The most messages in flight.
         time_point asked_at{};
     };
 
     replica_options const& options() const { return replica_access::options(replica_); }
+    std::chrono::nanoseconds tick() const
+    {
+        return options().election_timeout / ticks_per_election_timeout;
+    }
+
+    bool continues_in_memory(member_id id, log_index first) const
+    {
+        auto const m = std::ranges::find(members_, id, &lagging_member::id);
+        return m != members_.end() && first >= m->stream.first && first > replica_.log().base() &&
+               first <= replica_.point().index;
+    }
 
     void on_request(member_id from, log_index first, time_point now)
     {
@@ -156,8 +187,7 @@ private:
             m = members_.insert(m, {.id = from});
         } else if (first > m->stream.first) {
             m->window = std::min<std::size_t>(m->window + 1, options().messages_under_way);
-        } else if (first < m->stream.first ||
-                   now - m->asked_at < options().election_timeout / ticks_per_election_timeout) {
+        } else if (first < m->stream.first || now - m->asked_at < tick()) {
             return; // It is outdated. If it is not, the member repeats it until the stream ends.
         } else {    // A message was lost.
             m->next = first;
@@ -170,14 +200,20 @@ private:
         s.first = first;
         std::erase_if(m->in_flight, [first](log_index last) { return last < first; });
         m->next = (std::max)(m->next, first);
-        m->last = replica_.log().base();
+        m->last = replica_.point().index;
         m->asked_at = now;
     }
 
     void send(lagging_member& m)
     {
-        auto const end = (std::min)(m.stream.end(), m.last + 1);
-        while (m.next < end && m.in_flight.size() < m.window) {
+        auto const& log = replica_.log();
+        while (m.next <= m.last && m.in_flight.size() < m.window) {
+            if (m.next == m.stream.end() && m.next > log.base())
+                for (auto& e : log.entries(m.next, m.last, options().message_bytes))
+                    m.stream.entries.push_back(std::move(e));
+            auto const end = (std::min)(m.stream.end(), m.last + 1);
+            if (m.next == end)
+                return; // It waits for the disk.
             std::vector<log_entry> some;
             auto const first = m.next;
             for (std::size_t bytes = 0; m.next < end && bytes < options().message_bytes; ++m.next) {
@@ -191,7 +227,7 @@ private:
 
     void read(entry_stream& s, group_effects& out)
     {
-        if (s.is_reading || !s.wants_more || !is_only_on_disk(s.end()))
+        if (s.is_reading || !s.wants_more || retry_at_ || !is_only_on_disk(s.end()))
             return;
         if (!s.scan || !s.scan->can_find(s.end()))
             s.scan = std::make_shared<entry_scan>(entry_scan{
@@ -215,7 +251,9 @@ private:
     replica& replica_;
     entry_positions const& positions_;
     bool is_enabled_ = false;
-    log_index unreadable_ = 0; ///< A read has failed, so the entries up to here count as gone.
+    log_index unreadable_ = 0;      ///< A read has failed, so the entries up to here count as gone.
+    bool has_met_shortage_ = false; ///< Since the last step.
+    std::optional<time_point> retry_at_; ///< After a shortage, no read begins before this time.
     std::vector<lagging_member> members_;
     std::vector<std::weak_ptr<entry_stream>> backups_;
 };

@@ -13,6 +13,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <deque>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -21,6 +22,9 @@ namespace perdure::detail {
 
 /* The log positions of a member's snapshots, both its own and fetched ones. It decides from which
  * one the replica's log continues.
+ *
+ * That trims the disk's log, so it is postponed while a backup reads from there. The next snapshot
+ * ends the wait, which limits the disk space and the memory that a stalled backup takes.
  *
  * Invariants:
  * 1. The newest snapshot only advances, and is never ahead of the state.
@@ -61,9 +65,10 @@ public:
     }
 
     void on_not_saved() noexcept { is_saving_ = false; }
-    /// @param kept  the last entries of the snapshots that the store keeps
+    /// @param kept          the last entries of the snapshots that the store keeps
+    /// @param is_disk_read  A backup needs entries that are only on the disk.
     /// @returns broken_invariant if the log does not continue from the new snapshot.
-    error_code on_saved(std::span<log_index const> kept)
+    error_code on_saved(std::span<log_index const> kept, bool is_disk_read)
     {
         is_saving_ = false;
         if (saving_.index < newest_.index)
@@ -78,13 +83,26 @@ public:
             return PERDURE_BROKEN_INVARIANT;
         while (older_.size() > 1 && older_[1].index <= *needed)
             older_.pop_front();
-        if (!is_alone)
-            replica_.snapshot_taken(newest_);
-        else if (older_.front().index <= *needed)
-            replica_.snapshot_taken(older_.front());
+        bool const has_waited = std::exchange(postponed_, std::nullopt).has_value();
+        if (!is_alone || older_.front().index <= *needed) {
+            auto const& next = is_alone ? older_.front() : newest_;
+            if (is_disk_read && !has_waited && next.index > replica_.log().snapshot())
+                postponed_ = next;
+            else
+                replica_.snapshot_taken(next);
+        }
         BOOST_ASSERT(replica_.log().snapshot() <= newest_.index);
         BOOST_ASSERT(replica_.log().base() <= next_beginning());
         return {};
+    }
+
+    /// The last entry of the snapshot that waits for a backup; 0: none.
+    log_index postponed() const noexcept { return postponed_ ? postponed_->index : 0; }
+    /// No backup needs the entries up to postponed() any more.
+    void end_postponement()
+    {
+        if (auto const next = std::exchange(postponed_, std::nullopt))
+            replica_.snapshot_taken(*next);
     }
 
     /// A fetched snapshot is on disk, so the log may continue from it.
@@ -117,6 +135,7 @@ private:
     log_point newest_{};
     std::deque<log_point>
         older_; ///< Earlier snapshots of this process that the store may still have.
+    std::optional<log_point> postponed_;
     log_point saving_{};
     bool is_saving_ = false;
 };
