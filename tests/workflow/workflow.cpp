@@ -471,3 +471,36 @@ TEST_CASE("workflow: a function that is not there any more", "[workflow][sim]")
     s.until([&] { return ec.has_value(); });
     CHECK(ec == asio::error::invalid_argument);
 }
+
+TEST_CASE("workflow: a number is stored as the archive stores it", "[workflow]")
+{
+    auto const check = []<class T>(T number) {
+        auto bytes = perdure::archive_command_codec<T>::encode(number);
+        CHECK(perdure::detail::to_archive(number) == bytes);
+        CHECK(perdure::detail::read_archive<T>(bytes) == number);
+        bytes.emplace_back();
+        CHECK(!perdure::detail::read_archive<T>(bytes));
+        bytes.resize(bytes.size() - 2);
+        CHECK(!perdure::detail::read_archive<T>(bytes));
+    };
+    check('x');
+    check(-70'000);
+    check(-3L);
+    check(0x0102030405060708ULL);
+    check(-1.5);
+    check(true);
+}
+
+TEST_CASE("workflow: parked workflows are reported in the order of their ids", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("growing", 1, growing); });
+    for (auto const* const id : {"e", "a", "f", "c", "b", "d"})
+        s.now()->async_start(id, growing)(ignore);
+    s.machines.run_for(1s);
+    s.add_ = [](sim_workflows&) {};
+    s.crash();
+    std::string ids;
+    for (auto const& w : s.report.parked)
+        ids += w.id;
+    CHECK(ids == "abcdef");
+}

@@ -578,7 +578,7 @@ private:
         journal.round = old.round + 1;
         for (auto const& e : old.entries) {
             if (e.what != workflow_entry::kind::step && !has_heard(c, e))
-                add(journal, e);
+                add(journal, workflow_entry(e));
             else if (format_ != 1 && has_key(e))
                 signal_keys_.add(hash_of_key(journal, e), signal_keys_kept);
         }
@@ -620,7 +620,7 @@ private:
     }
 
     /// Returns the entry's place, from 1. A repeated signal has the place of the first one.
-    static std::uint32_t add(workflow_journal& journal, workflow_entry e)
+    static std::uint32_t add(workflow_journal& journal, workflow_entry&& e)
     {
         if (e.what == workflow_entry::kind::step && !journal.attempts.empty())
             std::erase_if(journal.attempts, [&](workflow_attempts const& a) {

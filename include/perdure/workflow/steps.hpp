@@ -170,7 +170,7 @@ struct step_attempt {
     std::shared_ptr<step_work> work;
     step_info info;
     std::uint32_t number = 1;
-    std::function<void(workflow_entry)> ended; ///< Empty once it has been called.
+    std::function<void(workflow_entry&&)> ended; ///< Empty once it has been called.
     std::function<void()> returned{}; ///< Called after `ended`, when its function has returned.
     /// For a once() task: a worker is free. The pool then waits for remote_attempt::proceed.
     std::function<void()> ready{};
@@ -182,14 +182,14 @@ struct step_attempt {
     bool is_final = false; ///< Another attempt would fail in the same way.
 
     /// Reports its outcome, although its function may still run.
-    void settle(workflow_entry e)
+    void settle(workflow_entry&& e)
     {
         watcher.reset();
         if (auto const f = std::exchange(ended, nullptr))
             f(std::move(e));
     }
     /// Its function has returned.
-    void end(workflow_entry e)
+    void end(workflow_entry&& e)
     {
         settle(std::move(e));
         if (auto const f = std::exchange(returned, nullptr))
@@ -317,7 +317,7 @@ class workflow_run;
 /// Adds a name to a key, in which '/' stands between parts.
 inline void add_part(std::string& key, std::string const& name)
 {
-    if (name.find_first_of("/%") == std::string::npos) {
+    if (name.find('/') == std::string::npos && name.find('%') == std::string::npos) {
         key += name;
         return;
     }
@@ -818,12 +818,13 @@ private:
     std::string key_of(detail::asked_step const& s) const
     {
         std::string key;
-        key.reserve(id_.size() + s.name->size() + 12);
+        auto const number = std::to_string(s.number);
+        key.reserve(id_.size() + s.name->size() + number.size() + (journal_->round == 0 ? 2 : 13));
         detail::add_part(key, id_);
         if (journal_->unique_keys)
             (key += '@') += std::to_string(journal_->identity * 0x9e3779b97f4a7c15 >> 8);
         detail::add_part(key += '/', *s.name);
-        (key += '/') += std::to_string(s.number);
+        (key += '/') += number;
         if (journal_->round != 0)
             (key += '/') += std::to_string(journal_->round);
         return key;

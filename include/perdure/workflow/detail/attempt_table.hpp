@@ -17,6 +17,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -41,9 +42,18 @@ public:
     enum class marker : std::uint8_t { none, writing, written };
 
     struct attempt {
+        attempt(step_ref&& step, attempt_ptr const& a, prepared_event&& e)
+            : of(std::move(step)),
+              key(a->info.key),
+              type(a->work->type),
+              handle(a),
+              event(std::move(e))
+        {
+        }
+
         step_ref of;
         std::string key; ///< See step_info.
-        std::uint64_t type = any_type;
+        std::uint64_t type;
         std::weak_ptr<step_attempt> handle;
         prepared_event event;
         attempt_ptr unstarted{}; ///< A local once() attempt, until its marker is written.
@@ -69,20 +79,16 @@ public:
     }
 
     /// Returns the attempt's serial number.
-    std::uint64_t start(step_ref of, attempt_ptr const& handle, prepared_event event)
+    std::uint64_t start(step_ref&& of, attempt_ptr const& handle, prepared_event&& event)
     {
         ++counts_[of.epoch];
-        attempt_key key{of.id, ++last_serial_};
-        auto const at =
-            attempts_
-                .emplace(std::move(key), attempt{std::move(of), handle->info.key,
-                                                 handle->work->type, handle, std::move(event)})
-                .first;
+        attempt_key const key{of.id, ++last_serial_};
+        auto& a = attempts_.try_emplace(key, std::move(of), handle, std::move(event)).first->second;
         if (handle->work->once && !handle->work->is_task) {
-            at->second.unstarted = handle;
-            mark(at->first);
+            a.unstarted = handle;
+            mark(key);
         } else {
-            run(at->first, at->second, handle);
+            run(key, a, handle);
         }
         return last_serial_;
     }
@@ -95,7 +101,7 @@ public:
             return;
         a->once = marker::writing;
         out_.write(workflow_command::kind::attempt,
-                   {.why = write_ticket::purpose::once_marker, .of = a->of, .attempt = key.second});
+                   {.why = write_ticket::purpose::once_marker, .of = a->of, .attempt = key.serial});
     }
 
     /// Returns true if the attempt is over, because it will never run.
@@ -135,7 +141,7 @@ public:
         if (!a->unstarted)
             call(workflow_call::kind::stop, key, *a);
         if (!a->has_outcome)
-            deadlines_.emplace(after(now, stop_timeout_), key);
+            deadlines_.emplace(after(now, stop_timeout_), a->of.id, key);
     }
 
     /// Stops an attempt whose outcome nobody needs.
@@ -148,21 +154,21 @@ public:
     /// The same for all attempts of a workflow that do not belong to its journal, which may be null.
     void abandon_others(std::string const& id, workflow_journal const* j, time_point now)
     {
-        for (auto at = attempts_.lower_bound({id, 0});
-             at != attempts_.end() && at->first.first == id; ++at)
-            if (!j || j->seed != at->second.of.seed)
-                abandon(at->first, now);
+        for_each_of(id, [&](attempt_key const& key, attempt const& a) {
+            if (!j || j->seed != a.of.seed)
+                abandon(key, now);
+        });
     }
 
     /// Writes an attempt's outcome as the result of its step.
-    void record(attempt_key const& key, attempt& a, workflow_entry e)
+    void record(attempt_key const& key, attempt& a, workflow_entry&& e)
     {
         e.type = a.type;
         write_ticket t{.why = write_ticket::purpose::result, .of = a.of};
         if (a.once == marker::written) {
             a.result = e;
             a.is_writing = true;
-            t.attempt = key.second;
+            t.attempt = key.serial;
             t.of.epoch = journals_.epoch();
         }
         out_.write(workflow_command::kind::add, std::move(t), std::move(e));
@@ -183,22 +189,22 @@ public:
     {
         find(key)->result.reset();
         find(key)->is_writing = false;
-        erase_if_over(key);
+        erase_if_over(attempts_.find(key));
     }
 
     void on_returned(attempt_key const& key)
     {
-        if (auto* const a = find(key)) {
-            a->has_returned = true;
-            erase_if_over(key);
+        if (auto const at = attempts_.find(key); at != attempts_.end()) {
+            at->second.has_returned = true;
+            erase_if_over(at);
         }
     }
 
     /// This process no longer runs the workflows of this epoch.
     void retire(std::uint64_t epoch, time_point now)
     {
-        for (auto const& [key, a] : attempts_)
-            if (a.of.epoch == epoch && a.once == marker::none)
+        for (auto const* const at : in_order())
+            if (auto const& [key, a] = *at; a.of.epoch == epoch && a.once == marker::none)
                 stop(key, now);
         retired_[epoch] = {after(now, stop_timeout_), next_tick(now)};
     }
@@ -216,9 +222,10 @@ public:
     std::vector<std::weak_ptr<step_attempt>> halt(std::vector<std::uint64_t>& epochs)
     {
         std::vector<std::weak_ptr<step_attempt>> running;
-        for (auto const& [key, a] : std::exchange(attempts_, {}))
-            if (!a.has_returned && !a.unstarted)
+        for (auto const* const at : in_order())
+            if (auto const& a = at->second; !a.has_returned && !a.unstarted)
                 running.push_back(a.handle);
+        std::exchange(attempts_, {}).clear(); // The destructors of steps may call the program.
         for (auto const& [epoch, r] : std::exchange(retired_, {}))
             epochs.push_back(epoch);
         counts_.clear();
@@ -230,13 +237,14 @@ public:
     std::optional<attempt_key> take_overdue(time_point now)
     {
         while (!deadlines_.empty()) {
-            auto const* const a = find(deadlines_.begin()->second);
+            auto const& [deadline, id, key] = *deadlines_.begin();
+            auto const* const a = find(key);
             bool const waits = a && !a->has_outcome;
-            if (waits && deadlines_.begin()->first > now)
+            if (waits && deadline > now)
                 break;
-            auto due = deadlines_.extract(deadlines_.begin());
+            auto const due = deadlines_.extract(deadlines_.begin());
             if (waits)
-                return std::move(due.value().second);
+                return std::get<attempt_key>(due.value());
         }
         return std::nullopt;
     }
@@ -255,7 +263,8 @@ public:
 
     time_point next_deadline() const
     {
-        auto next = deadlines_.empty() ? (time_point::max)() : deadlines_.begin()->first;
+        auto next =
+            deadlines_.empty() ? (time_point::max)() : std::get<time_point>(*deadlines_.begin());
         for (auto const& [epoch, r] : retired_)
             next = (std::min)(next, r.tick);
         return next;
@@ -264,20 +273,20 @@ public:
     /// Whether an attempt of the step with this key has not returned.
     bool runs(std::string const& id, std::string const& key) const
     {
-        for (auto at = attempts_.lower_bound({id, 0});
-             at != attempts_.end() && at->first.first == id; ++at)
-            if (at->second.key == key && !at->second.has_returned)
-                return true;
-        return false;
+        bool is_running = false;
+        for_each_of(id, [&](attempt_key const&, attempt const& a) {
+            is_running = is_running || (a.key == key && !a.has_returned);
+        });
+        return is_running;
     }
     /// The attempts of a workflow that still exist.
     std::vector<attempt_ptr> handles(std::string const& id) const
     {
         std::vector<attempt_ptr> all;
-        for (auto at = attempts_.lower_bound({id, 0});
-             at != attempts_.end() && at->first.first == id; ++at)
-            if (auto handle = at->second.handle.lock())
+        for_each_of(id, [&](attempt_key const&, attempt const& a) {
+            if (auto handle = a.handle.lock())
                 all.push_back(std::move(handle));
+        });
         return all;
     }
 
@@ -285,6 +294,32 @@ private:
     struct retired_epoch {
         time_point deadline, tick;
     };
+
+    using attempt_map = std::map<attempt_key, attempt>;
+
+    /// Calls f(key, attempt) for the attempts of a workflow, the oldest first.
+    template <class F>
+    void for_each_of(std::string const& id, F const& f) const
+    {
+        attempt_key const first{id, 0};
+        for (auto at = attempts_.lower_bound(first);
+             at != attempts_.end() && at->first.id_hash == first.id_hash; ++at)
+            if (at->second.of.id == id)
+                f(at->first, at->second);
+    }
+
+    /// All attempts by workflow id and age, so that hashes do not decide the order of effects.
+    std::vector<attempt_map::value_type const*> in_order() const
+    {
+        std::vector<attempt_map::value_type const*> all;
+        all.reserve(attempts_.size());
+        for (auto const& a : attempts_)
+            all.push_back(&a);
+        std::sort(all.begin(), all.end(), [](auto const* a, auto const* b) {
+            return std::tie(a->second.of.id, a->first) < std::tie(b->second.of.id, b->first);
+        });
+        return all;
+    }
 
     time_point next_tick(time_point now) const { return after(now, stop_timeout_ / 4); }
 
@@ -296,8 +331,10 @@ private:
     void run(attempt_key const& key, attempt const& a, attempt_ptr const& handle)
     {
         BOOST_ASSERT(!handle->work->once || handle->work->is_task || a.once == marker::written);
-        out_.report(a.event, workflow_event_kind::step_started);
-        out_.calls.push_back({.what = workflow_call::kind::start, .key = key, .owned = handle});
+        auto& start = out_.report(a.event, workflow_event_kind::step_started);
+        start.what = workflow_call::kind::start;
+        start.key = key;
+        start.owned = handle;
     }
 
     /// Whether the journal still waits for the result of a once() attempt.
@@ -310,14 +347,13 @@ private:
     void record_again(attempt_key const& key, attempt& a)
     {
         if (is_awaited(a))
-            return record(key, a, *a.result);
+            return record(key, a, workflow_entry(*a.result));
         a.result.reset();
-        erase_if_over(key);
+        erase_if_over(attempts_.find(key));
     }
 
-    void erase_if_over(attempt_key const& key)
+    void erase_if_over(attempt_map::iterator at)
     {
-        auto const at = attempts_.find(key);
         if (!at->second.has_returned || at->second.result)
             return;
         auto const count = counts_.find(at->second.of.epoch);
@@ -337,8 +373,8 @@ private:
         r.tick = now < r.deadline ? (std::min)(next_tick(now), r.deadline) : next_tick(now);
         bool const is_late = now >= r.deadline;
         std::vector<attempt_key> once;
-        for (auto const& [key, a] : attempts_)
-            if (a.of.epoch == epoch && a.once != marker::none)
+        for (auto const* const at : in_order())
+            if (auto const& [key, a] = *at; a.of.epoch == epoch && a.once != marker::none)
                 once.push_back(key);
         bool has_once = false;
         for (auto const& key : once)
@@ -372,10 +408,11 @@ private:
     workflow_journals const& journals_;
     workflow_effects& out_;
     std::chrono::nanoseconds stop_timeout_;
-    std::map<attempt_key, attempt> attempts_;
+    attempt_map attempts_;
     std::map<std::uint64_t, std::size_t> counts_; ///< Of attempts, by epoch.
     std::map<std::uint64_t, retired_epoch> retired_;
-    std::set<std::pair<time_point, attempt_key>> deadlines_; ///< Of stopped attempts.
+    /// Of stopped attempts, with the ids of their workflows.
+    std::set<std::tuple<time_point, std::string, attempt_key>> deadlines_;
     std::uint64_t last_serial_ = 0;
     bool is_closing_ = false;
 };

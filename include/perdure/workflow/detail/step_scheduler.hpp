@@ -165,11 +165,11 @@ protected:
     }
 
     /// The current attempt of a step has its outcome. `handle` may be null.
-    void conclude(workflow_run& run, asked_step& s, attempt_table::attempt& a,
-                  step_attempt const* handle, workflow_entry e)
+    void conclude(workflow_run& run, asked_step& s, attempt_key const& key,
+                  attempt_table::attempt& a, step_attempt const* handle, workflow_entry&& e)
     {
         BOOST_ASSERT(s.work && s.phase == step_phase::running);
-        attempt_key const key{run.id(), std::exchange(s.attempt, 0)};
+        s.attempt = 0;
         s.phase = step_phase::recording;
         if (handle && !handle->parked.empty())
             return run.park("step '" + *s.name + "' cannot be done: " + handle->parked);
@@ -255,7 +255,12 @@ private:
         auto const* const tried = run.journal().attempts_of(*s.name, s.number);
         auto const a = std::make_shared<step_attempt>();
         a->work = s.work;
-        a->info = {run.key_of(s), epoch_, home_, a, s.work->undoes, run.context()};
+        a->info.key = run.key_of(s);
+        a->info.epoch = epoch_;
+        a->info.home = home_;
+        a->info.running = a;
+        a->info.undoes = s.work->undoes;
+        a->info.context = run.context();
         a->number = tried ? tried->begun + 1 : 1;
         s.phase = step_phase::running;
         s.attempt = attempts_.start(ref(run, s), a, observer_.prepare(run, epoch_, s, a->number));
@@ -268,10 +273,10 @@ private:
         s.phase = step_phase::recording;
         auto started = observer_.prepare(run, epoch_, s, 1);
         out_.report(started, event::step_started);
-        out_.write(kind::change,
-                   {.why = purpose::change, .of = ref(run, s), .event = std::move(started)},
-                   {.time = now_.wall, .type = s.work->type});
-        out_.writes.back().command.change = *s.work->change;
+        auto& c = out_.write(
+            kind::change, {.why = purpose::change, .of = ref(run, s), .event = std::move(started)},
+            {.time = now_.wall, .type = s.work->type});
+        c.change = *s.work->change;
     }
 
     std::uint64_t random_;

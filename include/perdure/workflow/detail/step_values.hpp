@@ -10,6 +10,7 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -70,10 +71,14 @@ struct saved<std::optional<T>> : saved<T> {};
 template <class T>
 std::vector<std::byte> to_archive([[maybe_unused]] T const& value)
 {
-    if constexpr (saved<T>::value)
+    if constexpr (wire_bulk<T>) { // The archive of such a number is its bytes.
+        auto const* const bytes = reinterpret_cast<std::byte const*>(&value);
+        return {bytes, bytes + sizeof value};
+    } else if constexpr (saved<T>::value) {
         return archive_command_codec<T>::encode(value);
-    else
+    } else {
         return saved<T>::explain(), std::vector<std::byte>();
+    }
 }
 
 /// Whether bytes of the type `written` mean the same value as a T.
@@ -96,10 +101,17 @@ template <class T>
 std::optional<T> read_archive([[maybe_unused]] std::vector<std::byte> const& bytes,
                               [[maybe_unused]] std::uint64_t type = any_type)
 {
-    if constexpr (saved<T>::value)
+    if constexpr (wire_bulk<T>) {
+        if (bytes.size() != sizeof(T) || !has_type<T>(bytes, type))
+            return std::nullopt;
+        T value{};
+        std::memcpy(&value, bytes.data(), sizeof value);
+        return value;
+    } else if constexpr (saved<T>::value) {
         return has_type<T>(bytes, type) ? archive_command_codec<T>::decode(bytes) : std::nullopt;
-    else
+    } else {
         return saved<T>::explain(), std::nullopt;
+    }
 }
 template <class T>
 T from_archive(std::vector<std::byte> const& bytes, std::string const& what,

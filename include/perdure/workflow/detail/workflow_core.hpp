@@ -15,11 +15,14 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <set>
 #include <string>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -45,6 +48,9 @@ inline bool is_too_large(error_code const& ec) noexcept
  */
 class workflow_core : private step_scheduler {
 public:
+    /// Its order must not decide the order of effects.
+    using loaded_map = std::unordered_map<std::string, loaded_workflow>;
+
     workflow_core(workflow_state const& state, workflow_observer const& observer,
                   workflow_options const& options, std::uint64_t seed)
         : step_scheduler(state.journals, state.program().home, observer, options.stop_timeout,
@@ -111,7 +117,7 @@ public:
     void check_signal(std::uint64_t number, std::string const& id, workflow_applied const& signal)
     {
         signals_.emplace(id, std::pair(number, signal));
-        changed_.insert(id);
+        changed_.push_back(id);
     }
 
     /// Allows another slice of the backlog. Give the loop a turn before each one.
@@ -119,7 +125,7 @@ public:
 
     void on_ready(attempt_key const& key) { attempts_.mark(key); }
 
-    void on_ended(attempt_key const& key, workflow_entry e)
+    void on_ended(attempt_key const& key, workflow_entry&& e)
     {
         auto* const a = attempts_.find(key);
         if (!a || std::exchange(a->has_outcome, true))
@@ -129,8 +135,8 @@ public:
         auto const handle = a->handle.lock();
         auto* const w = loaded(a->of);
         auto* const s = w ? w->run->find(a->of.name, a->of.number) : nullptr;
-        if (s && s->attempt == key.second)
-            return conclude(*w->run, *s, *a, handle.get(), std::move(e));
+        if (s && s->attempt == key.serial)
+            return conclude(*w->run, *s, key, *a, handle.get(), std::move(e));
         // Its epoch has ended. After a failure the next one repeats the step, if it may.
         bool const counts = !e.failed || a->once == attempt_table::marker::written;
         if (counts && !a->is_abandoned && (!handle || handle->parked.empty()))
@@ -140,12 +146,14 @@ public:
     /// The attempt's function has returned, or has been destroyed.
     void on_returned(attempt_key const& key)
     {
-        if (auto const* const a = attempts_.find(key); a && !a->has_outcome)
+        auto const* const a = attempts_.find(key);
+        if (!a)
+            return;
+        if (!a->has_outcome)
             on_ended(key, {.failed = true, .error = stopped});
+        if (auto const w = loaded_.find(a->of.id); w != loaded_.end() && !w->second.pending.empty())
+            changed_.push_back(a->of.id);
         attempts_.on_returned(key);
-        if (auto const w = loaded_.find(key.first);
-            w != loaded_.end() && !w->second.pending.empty())
-            changed_.insert(key.first);
     }
 
     /// The attempt has sent no heartbeat for so long.
@@ -158,6 +166,8 @@ public:
 
     void on_written(write_ticket const& t, error_code const& ec, bool is_taken)
     {
+        if (t.why == purpose::result && t.attempt == 0 && !ec)
+            return; // read_changes() finds the entry.
         attempt_key const key{t.of.id, t.attempt};
         if (t.why == purpose::once_marker && attempts_.on_marked(key, is_taken, now_.steady))
             on_unstarted(key, is_taken);
@@ -191,8 +201,8 @@ public:
             on_ended(*key, {.failed = true, .error = "it was told to stop, and did not"});
         if (epoch_ != 0)
             step_epoch();
-        while (!changed_.empty() && !is_halted_)
-            visit(changed_.extract(changed_.begin()).value());
+        if (!changed_.empty())
+            visit_changed();
         step_backlog();
         attempts_.step(now_.steady);
         PERDURE_COSTLY_ASSERT(is_halted_ || check_invariants() == 0);
@@ -215,7 +225,7 @@ public:
     bool is_drained() const noexcept { return epoch_ == 0 && attempts_.is_drained(); }
 
     /// The workflows that are in memory, which include all that were found to be parked.
-    std::map<std::string, loaded_workflow> const& loaded() const noexcept { return loaded_; }
+    loaded_map const& loaded() const noexcept { return loaded_; }
     attempt_table const& attempts() const noexcept { return attempts_; }
 
 private:
@@ -242,8 +252,18 @@ private:
     loaded_workflow* loaded(step_ref const& of)
     {
         auto const at = of.epoch == epoch_ ? loaded_.find(of.id) : loaded_.end();
-        auto const* const j = at == loaded_.end() ? nullptr : journal_of(journals_, of.id);
+        auto const* const j = at == loaded_.end() ? nullptr : present_journal(*at->second.run);
         return j && j->seed == of.seed && at->second.run->is_of(j) ? &at->second : nullptr;
+    }
+
+    /// The journal with the id of a loaded workflow, or null. Once all changes are read, it needs no
+    /// search, by invariant 2.
+    workflow_journal const* present_journal(workflow_run const& run) const
+    {
+        if (seen_ != journals_.revision() || replacements_ != state_.replacements())
+            return journal_of(journals_, run.id());
+        PERDURE_COSTLY_ASSERT(run.is_of(journal_of(journals_, run.id())));
+        return &run.journal();
     }
 
     // -- changes of the journals
@@ -254,11 +274,15 @@ private:
             resign();
             return skip_changes();
         }
-        for (; seen_ != journals_.revision(); ++seen_) {
+        auto const& living = journals_.living();
+        for (auto at = living.end(); seen_ != journals_.revision(); ++seen_) {
             auto const* const id = journals_.change(seen_ + 1);
             if (!id)
                 return skip_changes();
-            read_change(*id);
+            // It is often the next journal; see visit_changed().
+            if (at == living.end() || ++at == living.end() || at->first != *id)
+                at = living.find(*id);
+            read_change(*id, at == living.end() ? nullptr : &at->second);
         }
     }
 
@@ -269,29 +293,31 @@ private:
         out_.any_may_have_ended = true;
         shadows_.clear();
         visited_early_.clear();
-        for (auto at = loaded_.begin(); at != loaded_.end();)
-            read_change(std::string((at++)->first));
+        std::set<std::string> ids;
+        for (auto const& [id, w] : loaded_)
+            ids.insert(id);
+        for (auto const& id : ids)
+            read_change(id, journal_of(journals_, id));
         if (epoch_ != 0)
             unvisited_ = "";
     }
 
-    void read_change(std::string const& id)
+    /// `j` is null if the workflow has ended.
+    void read_change(std::string const& id, workflow_journal const* j)
     {
-        auto const* const j = journal_of(journals_, id);
         if (auto const at = shadows_.find(id); at != shadows_.end() && !at->second->is_of(j))
             shadows_.erase(at);
-        auto const at = loaded_.find(id);
-        if (at == loaded_.end() || !at->second.run->is_of(j))
+        // A round that is in memory has no attempts or timers of another one.
+        if (auto const at = loaded_.find(id); at == loaded_.end() || !at->second.run->is_of(j)) {
             attempts_.abandon_others(id, j, now_.steady);
-        if (at != loaded_.end() && !at->second.run->is_of(j))
-            loaded_.erase(at);
-        // A round that is in memory has no timers of another one.
-        if (!loaded_.contains(id))
+            if (at != loaded_.end())
+                loaded_.erase(at);
             timers_.remove(id, j ? std::optional(j->seed) : std::nullopt);
+        }
         if (!j)
             out_.ended.push_back(id);
         else if (epoch_ != 0)
-            changed_.insert(id);
+            changed_.push_back(id);
     }
 
     // -- the epoch
@@ -305,15 +331,29 @@ private:
                     out_.write(kind::rest, {.of = {.round = 1, .epoch = former}});
             for (auto const& [id, w] : loaded_)
                 if (!w.pending.empty())
-                    changed_.insert(id);
+                    changed_.push_back(id);
         }
         if (journals_.is_probed() && !std::exchange(is_answering_probe_, true))
             out_.write(kind::present, {.why = purpose::present, .of = {.epoch = epoch_}});
         while (!revisits_.empty() && revisits_.begin()->first <= now_.steady)
-            changed_.insert(std::move(revisits_.extract(revisits_.begin()).value().second));
+            changed_.push_back(std::move(revisits_.extract(revisits_.begin()).value().second));
         if (turn_ends_ != never && (now_.steady >= turn_ends_ || journals_.alone().empty())) {
             turn_ends_ = never;
             next_suspect();
+        }
+    }
+
+    /// Visits each once, in the order of the ids. Their steps often end in that order too.
+    void visit_changed()
+    {
+        if (std::ranges::adjacent_find(changed_, std::greater_equal()) != changed_.end()) {
+            std::sort(changed_.begin(), changed_.end());
+            changed_.erase(std::unique(changed_.begin(), changed_.end()), changed_.end());
+        }
+        while (!changed_.empty() && !is_halted_) {
+            auto const id = std::move(changed_.front());
+            changed_.pop_front();
+            visit(id);
         }
     }
 
@@ -347,14 +387,19 @@ private:
     /// Takes a workflow to the end of its journal, and acts for it. Returns the cost.
     std::ptrdiff_t visit(std::string const& id, workflow_timers::timer const* timer = nullptr)
     {
-        auto const* const j = id == ended_ids_journal ? nullptr : journal_of(journals_, id);
+        auto at = loaded_.find(id);
+        bool const is_new = at == loaded_.end();
+        auto const* const j = !is_new                   ? present_journal(*at->second.run)
+                              : id == ended_ids_journal ? nullptr
+                                                        : journal_of(journals_, id);
         if (!j || epoch_ == 0) {
             answer_signals(id, j, nullptr);
             return cost_of_visit;
         }
         if (timer && timer->seed != j->seed)
             timer = nullptr;
-        auto const [at, is_new] = loaded_.try_emplace(id);
+        if (is_new)
+            at = loaded_.try_emplace(id).first;
         auto& w = at->second;
         if (is_new)
             w.is_inherited = unvisited_ && id >= *unvisited_ && j->epoch != epoch_;
@@ -457,8 +502,7 @@ private:
         auto journal = state_.program().new_journal(*run.next(), random(), now_.wall);
         if (!journal)
             return run.park("it begins again as a function that was not added");
-        out_.write(kind::again, {.why = purpose::next_round, .of = ref(run)});
-        auto& c = out_.writes.back().command;
+        auto& c = out_.write(kind::again, {.why = purpose::next_round, .of = ref(run)});
         c.journal = std::move(*journal);
         c.journal.entries = run.untaken(c.heard);
         for (auto& e : c.journal.entries)
@@ -468,13 +512,13 @@ private:
     void write_end(workflow_run const& run, workflow_outcome const& o)
     {
         BOOST_ASSERT(run.has_ended());
-        out_.write(kind::end, {.why = o.failed ? purpose::failure : purpose::success,
-                               .of = ref(run),
-                               .is_shortest = o.error == error_too_large,
-                               .event = observer_.prepare(run, epoch_),
-                               .error = o.error});
-        out_.writes.back().command.outcome = o;
-        out_.writes.back().command.received = run.received();
+        auto& c = out_.write(kind::end, {.why = o.failed ? purpose::failure : purpose::success,
+                                         .of = ref(run),
+                                         .is_shortest = o.error == error_too_large,
+                                         .event = observer_.prepare(run, epoch_),
+                                         .error = o.error});
+        c.outcome = o;
+        c.received = run.received();
     }
 
     // -- outcomes of writes
@@ -490,21 +534,23 @@ private:
 
     void on_taken(write_ticket const& t)
     {
-        if (t.why == purpose::success || t.why == purpose::failure)
-            return out_.report(
-                t.event, t.why == purpose::success ? event::completed : event::failed, t.error);
+        if (t.why == purpose::success || t.why == purpose::failure) {
+            out_.report(t.event, t.why == purpose::success ? event::completed : event::failed,
+                        t.error);
+            return;
+        }
         if (t.of.epoch != epoch_)
             return;
         if (t.why == purpose::present) {
             is_answering_probe_ = false;
         } else if (t.why == purpose::suspect && !t.of.id.empty()) {
-            changed_.insert(t.of.id);
+            changed_.push_back(t.of.id);
             turn_ends_ = after(now_.steady, suspects::turn);
         } else if (auto* const w = t.why == purpose::failed_attempt ? loaded(t.of) : nullptr) {
             if (auto* const s = w->run->find(t.of.name, t.of.number)) {
                 s->phase = step_phase::idle;
                 w->pending.push_back({s});
-                changed_.insert(t.of.id);
+                changed_.push_back(t.of.id);
             }
         }
     }
@@ -573,11 +619,11 @@ private:
     std::uint64_t replacements_;
     std::uint64_t seen_; ///< The revision of the journals that it has read.
     std::uint64_t last_epoch_ = 0;
-    std::map<std::string, loaded_workflow> loaded_;
+    loaded_map loaded_;
     /// Replays of long journals that only answer signals, while another process runs the workflows.
     std::map<std::string, std::shared_ptr<workflow_run>> shadows_;
     std::multimap<std::string, std::pair<std::uint64_t, workflow_applied>> signals_;
-    std::set<std::string> changed_; ///< The next step visits them.
+    std::deque<std::string> changed_; ///< The next step visits them.
     std::set<std::pair<time_point, std::string>> revisits_;
     std::optional<std::string> unvisited_; ///< This epoch has visited the journals before this id.
     std::uint64_t recent_ = 0; ///< Before those, it visits the changes from this revision back.

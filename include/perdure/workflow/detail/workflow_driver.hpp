@@ -236,7 +236,8 @@ public:
             is_stepping_ = false;
             if (is_abandoned_)
                 return release(), false;
-            carry_out(std::exchange(out, {}));
+            if (!out.is_empty())
+                carry_out(std::exchange(out, {}));
             schedule();
         }
         if (opening_ && core_ && life_.failure() && journals_->alone())
@@ -309,7 +310,7 @@ private:
         if (std::exchange(closes_journals_, true))
             return;
         for (auto& w : std::exchange(refused_, {}))
-            submit(std::move(w.command), [](error_code, workflow_applied const&) {});
+            submit(std::move(w->command), [](error_code, workflow_applied const&) {});
         journals_->close([self = this->shared_from_this(), who = closing_](error_code ec) {
             auto const opener = std::exchange(self->opening_, nullptr);
             auto const closer = who ? who : self->closing_;
@@ -482,7 +483,11 @@ private:
         }
     }
 
-    void submit(workflow_command&& c, write_handler f)
+    void submit(workflow_command&& c, write_handler f) { execute(std::move(c), std::move(f)); }
+
+    /// Each type of `f` costs the compiler much, so only the core's writes bypass submit().
+    template <class F>
+    void execute(workflow_command&& c, F f)
     {
         c.format = state().format();
         bool const is_end = c.what == kind::end;
@@ -493,7 +498,7 @@ private:
             c.kept = state().order().size() + ending_ -
                      old_ids_.updated(state()).written(state().order());
         journals_->execute(std::move(c), [self = this->shared_from_this(), f = std::move(f),
-                                          is_end](error_code ec, workflow_applied a) {
+                                          is_end](error_code ec, workflow_applied a) mutable {
             self->ending_ -= is_end;
             if (self->is_fatal(ec))
                 self->fail(ec);
@@ -513,16 +518,17 @@ private:
     }
 
     /// The core's command. If too much waits for the group, it is submitted again later.
-    void write(journal_write&& w)
+    void write(std::unique_ptr<journal_write> w)
     {
-        std::shared_ptr<workflow_command> copy;
+        std::unique_ptr<workflow_command> copy;
         if (!journals_->alone())
-            copy = std::make_shared<workflow_command>(w.command);
-        submit(std::move(w.command), [this, copy, ticket = std::move(w.ticket)](
-                                         error_code ec, workflow_applied const& a) {
-            if (ec != errc::overloaded || !copy || !has_core())
-                return input([&](workflow_core& c) { c.on_written(ticket, ec, a.taken != 0); });
-            refused_.push_back({std::move(*copy), ticket});
+            copy = std::make_unique<workflow_command>(w->command);
+        auto& command = copy ? *copy : w->command;
+        execute(std::move(command), [this, w = std::move(w)](error_code ec,
+                                                             workflow_applied const& a) mutable {
+            if (ec != errc::overloaded || !has_core() || journals_->alone())
+                return input([&](workflow_core& c) { c.on_written(w->ticket, ec, a.taken != 0); });
+            refused_.push_back(std::move(w));
             if (refused_.size() == 1)
                 this->set(room_alarm_, std::chrono::milliseconds(50), [this] {
                     for (auto& again : std::exchange(refused_, {}))
@@ -592,10 +598,12 @@ private:
     void call(workflow_call const& c)
     {
         using what = workflow_call::kind;
-        if (c.what == what::report)
-            return observer_.report(c.event, c.happened, c.event.event ? wall_clock() : 0, c.error);
-        if (c.what == what::start)
-            return start_attempt(c.key, c.owned);
+        if (c.what == what::report || c.what == what::start) {
+            observer_.report(c.event, c.happened, c.event.event ? wall_clock() : 0, c.error);
+            if (c.what == what::start && has_core()) // The listener may have destroyed the object.
+                start_attempt(c.key, c.owned);
+            return;
+        }
         auto const a = c.attempt.lock();
         if (!a) // It has returned, or its pool is gone.
             feed([&](workflow_core& core) { core.on_returned(c.key); });
@@ -612,16 +620,24 @@ private:
         run();
     }
 
+    /// A function that calls this input of the core for an attempt, unless the object has ended.
+    template <class... Arguments>
+    auto feeder(void (workflow_core::*on)(attempt_key const&, Arguments...), attempt_key const& key)
+    {
+        return [weak = this->weak_from_this(), on, key](Arguments... arguments) {
+            if (auto const self = weak.lock(); self && !self->has_ended())
+                self->feed([&](workflow_core& core) {
+                    (core.*on)(key, std::forward<Arguments>(arguments)...);
+                });
+        };
+    }
+
     void start_attempt(attempt_key const& key, attempt_ptr const& a)
     {
-        a->ended = on_loop([this, key](workflow_entry e) {
-            feed([&](workflow_core& core) { core.on_ended(key, std::move(e)); });
-        });
-        a->returned =
-            on_loop([this, key] { feed([&](workflow_core& core) { core.on_returned(key); }); });
+        a->ended = feeder(&workflow_core::on_ended, key);
+        a->returned = feeder(&workflow_core::on_returned, key);
         if (a->work->once)
-            a->ready =
-                on_loop([this, key] { feed([&](workflow_core& core) { core.on_ready(key); }); });
+            a->ready = feeder(&workflow_core::on_ready, key);
         if (a->work->retry.silence_max.count() != 0)
             watch(key, a);
         a->work->begin(a);
@@ -685,7 +701,7 @@ private:
     result_waiters results_;
     std::map<std::uint64_t, waiting<bool>> signals_; ///< See workflow_core::check_signal.
     std::uint64_t last_signal_ = 0;
-    std::vector<journal_write> refused_; ///< By a group that was overloaded.
+    std::vector<std::unique_ptr<journal_write>> refused_; ///< By a group that was overloaded.
     std::deque<std::pair<workflow_command, write_handler>> held_; ///< See awaits_format().
     std::optional<time_point> negotiation_ends_;
     bool has_negotiated_ = false;

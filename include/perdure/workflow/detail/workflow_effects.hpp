@@ -4,14 +4,17 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_EFFECTS_HPP
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_EFFECTS_HPP
 
+#include <perdure/bytes/hash.hpp>
 #include <perdure/workflow/detail/workflow_observer.hpp>
 #include <perdure/workflow/journal.hpp>
 #include <perdure/workflow/options.hpp>
 #include <perdure/workflow/steps.hpp>
 
+#include <compare>
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -28,8 +31,18 @@ struct step_ref {
     std::uint32_t number = 0;
 };
 
-/// A workflow's id and a serial number.
-using attempt_key = std::pair<std::string, std::uint64_t>;
+/// Names an attempt. The keys of one workflow sort together, among those of ids with the same hash.
+struct attempt_key {
+    attempt_key() = default;
+    attempt_key(std::string const& id, std::uint64_t serial_number)
+        : id_hash(xxh3_64(id.data(), id.size())), serial(serial_number)
+    {
+    }
+    auto operator<=>(attempt_key const&) const = default;
+
+    std::uint64_t id_hash = 0;
+    std::uint64_t serial = 0; ///< Unique among the attempts of all workflows.
+};
 
 /// Says why a command is written. The driver returns it with the outcome.
 struct write_ticket {
@@ -55,7 +68,20 @@ struct write_ticket {
     std::string error{}; ///< For the event of a failure.
 };
 
+/// It stays in one place until its outcome is known, because it is costly to move.
 struct journal_write {
+    journal_write(workflow_command::kind what, write_ticket&& t, workflow_entry&& e)
+        : command{.what = what,
+                  .id = t.of.id,
+                  .entry = std::move(e),
+                  .epoch = t.of.epoch,
+                  .round = t.of.round},
+          ticket(std::move(t))
+    {
+        command.entry.name = ticket.of.name;
+        command.entry.number = ticket.of.number;
+    }
+
     workflow_command command;
     write_ticket ticket;
 };
@@ -67,36 +93,41 @@ struct workflow_call {
     attempt_key key{};
     attempt_ptr owned{}; ///< For start.
     std::weak_ptr<step_attempt> attempt{};
-    prepared_event event{}; ///< For report, with the two fields below.
+    prepared_event event{}; ///< For report and start, with the two fields below.
     workflow_event_kind happened{};
-    std::string error{};
+    std::string error{}; ///< Empty without a listener.
 };
 
 struct workflow_effects {
-    std::vector<journal_write> writes;
+    std::vector<std::unique_ptr<journal_write>> writes;
     std::vector<workflow_call> calls; ///< In this order.
     std::vector<std::string> ended;   ///< Workflows that no longer live.
     bool any_may_have_ended = false;  ///< The core has missed changes.
     /// For each signal of workflow_core::check_signal: whether the coroutine could take it.
     std::vector<std::pair<std::uint64_t, bool>> signals;
 
-    void report(prepared_event event, workflow_event_kind happened, std::string error = {})
+    bool is_empty() const noexcept
     {
-        calls.push_back(
-            {.event = std::move(event), .happened = happened, .error = std::move(error)});
+        return writes.empty() && calls.empty() && ended.empty() && !any_may_have_ended &&
+               signals.empty();
+    }
+
+    workflow_call& report(prepared_event const& event, workflow_event_kind happened,
+                          std::string_view error = {})
+    {
+        auto& call = calls.emplace_back();
+        call.event = event;
+        call.happened = happened;
+        if (event.event)
+            call.error = error;
+        return call;
     }
 
     /// Writes an entry for the step, or for the workflow, that the ticket names.
-    void write(workflow_command::kind what, write_ticket t, workflow_entry e = {})
+    workflow_command& write(workflow_command::kind what, write_ticket&& t, workflow_entry&& e = {})
     {
-        e.name = t.of.name;
-        e.number = t.of.number;
-        workflow_command c{.what = what,
-                           .id = t.of.id,
-                           .entry = std::move(e),
-                           .epoch = t.of.epoch,
-                           .round = t.of.round};
-        writes.push_back({std::move(c), std::move(t)});
+        writes.push_back(std::make_unique<journal_write>(what, std::move(t), std::move(e)));
+        return writes.back()->command;
     }
 };
 

@@ -9,6 +9,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -72,9 +73,12 @@ inline void count_workflows(workflow_report& r, workflow_core const& core,
                             workflow_state const& state)
 {
     auto const& living = state.journals.living();
+    std::map<std::string, workflow_journal const*> parked;
     for (auto const& [id, w] : core.loaded())
         if (!w.run->parked().empty())
-            r.parked.push_back(status_of(core, state.program(), id, w.run->journal()));
+            parked.emplace(id, &w.run->journal());
+    for (auto const& [id, journal] : parked)
+        r.parked.push_back(status_of(core, state.program(), id, *journal));
     r.going_on = living.size() - r.parked.size() - living.count(std::string(ended_ids_journal));
 }
 

@@ -23,6 +23,10 @@
 
 namespace perdure::detail {
 
+/// Its fields are numbers, bytes and text.
+template <>
+inline constexpr bool is_plain_command<workflow_command> = true;
+
 using workflow_codec = archive_command_codec<workflow_command>;
 using journal_command = command_of<workflow_journals, workflow_command, workflow_codec>;
 
