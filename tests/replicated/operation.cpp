@@ -741,6 +741,56 @@ TEST_CASE(
     CHECK(s.seen(3, 2).role == member_role::voter);
 }
 
+TEST_CASE("operation: a torn write does not pass for damage because of an earlier loss")
+{
+    site s(3);
+    s.result(s.execute(1, 500));
+    auto const [path, earlier] = s.log_end(2);
+    s.result(s.execute(1, 1));
+    s.pass(100ms);
+    s.machines.isolate("3");
+    s.result(s.execute(1, 1000));
+    s.crash(2);
+    s.crash(1);
+    auto bytes = s.machines.disk("2").contents(path);
+    auto const end = s.log_end(2).second;
+    for (auto at = (end - 300) / 512 * 512; at != end; ++at)
+        bytes[at] = std::byte{};
+    s.machines.disk("2").put(path, bytes);
+    s.machines.disk("2").flip(path, earlier - 300);
+    s.machines.heal();
+    s.start(2);
+    s.pass(2s);
+    CHECK(s.result(s.query(3)) == 501);
+}
+
+TEST_CASE("operation: a damaged tail counts even if the log has lost its list of members")
+{
+    site s(3);
+    s.result(s.execute(1, 1));
+    s.pass(100ms);
+    s.machines.isolate("3");
+    s.result(s.execute(1, 1000));
+    s.crash(2);
+    s.machines.isolate("1");
+    auto const [path, end] = s.log_end(2);
+    auto const bytes = s.machines.disk("2").contents(path);
+    auto const text = as_text(bytes);
+    REQUIRE(text.find(":7000") != text.npos);
+    for (auto at = text.find(":7000"); at != text.npos; at = text.find(":7000", at + 1))
+        s.machines.disk("2").flip(path, at);
+    s.machines.disk("2").flip(path, end - 1);
+    s.start(2);
+    s.machines.heal();
+    s.machines.isolate("1");
+    s.pass(2s);
+    CHECK(*s.wait(s.query(3)).ec == errc::unavailable);
+    s.machines.heal();
+    s.pass(5s);
+    CHECK(s.result(s.query(2)) == 1001);
+    CHECK(s.seen(3, 2).role == member_role::voter);
+}
+
 TEST_CASE("operation: a member does not vouch for a last page that it cannot read")
 {
     site s(3);

@@ -320,7 +320,7 @@ private:
         if (o.connections)
             o.connections = std::make_shared<perdure::shared_connections>();
         if (o.memory)
-            o.memory = std::make_shared<perdure::memory_budget>(4096);
+            o.memory = std::make_shared<perdure::memory_budget>(memory_bytes(run_));
         renew_shared_log(o);
         o.storage.on_event = [this, &m, of = m.generation](perdure::durable_event const& e) {
             if (of == m.generation && e.kind == perdure::durable_event_kind::stopped)

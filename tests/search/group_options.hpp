@@ -50,6 +50,12 @@ inline void draw(run const& r, cluster& c, perdure::replica_options& o)
     r.draw("consensus.rewrite_bytes", o.rewrite_bytes, {1, 1'000});
 }
 
+/// The size of a memory_budget. The smaller one admits only one waiting command.
+inline std::size_t memory_bytes(run const& r)
+{
+    return r.random_for("memory_bytes").chance(0.5) ? 4096 : 32768;
+}
+
 /// `members` has the founders already. If `listen`, `connections` or `log` is set, each member needs its own.
 inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
 {
@@ -69,7 +75,7 @@ inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
     if (!o.group.empty() && r.has("connections", 3))
         o.connections = std::make_shared<perdure::shared_connections>();
     if (r.has("memory", 0.5))
-        o.memory = std::make_shared<perdure::memory_budget>(4096);
+        o.memory = std::make_shared<perdure::memory_budget>(memory_bytes(r));
     draw(r, c, o.consensus);
     if (auto const n = o.members.size(); n > 2 && r.has("consensus.sizes", 0.3))
         o.consensus.sizes = {.promises = n - n / 2 + 1, .acceptances = n / 2};

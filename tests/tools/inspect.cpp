@@ -592,6 +592,27 @@ void leave_shared_log()
     fs::rename(root / "own", root / "member1");
 }
 
+/// Neither a copy nor a repair may hide that the last write of member 1 is damaged.
+void damaged_tail()
+{
+    auto r = expect("backup member1 sound", 0);
+    check(!fs::exists(root / "sound/damaged-tail"), "an intact log gets no note", r);
+
+    fs::copy(root / "member1", root / "hurt", fs::copy_options::recursive);
+    std::pair<std::string, std::size_t> last;
+    for (auto const& [name, bytes] : contents(root / "hurt"))
+        if (auto const end = bytes.find_last_not_of('\0');
+            name.ends_with(".seg") && end != bytes.npos && end > perdure::wal_format::page_bytes)
+            last = {name, end};
+    flip(root / "hurt" / last.first, static_cast<std::streamoff>(last.second - 20));
+    r = expect("backup hurt hurt_copy", 1);
+    auto const note = contents(root / "hurt_copy")["damaged-tail"];
+    check(note.size() == 12 && !fs::exists(root / "hurt/damaged-tail"),
+          "only the copy gets the note", r);
+    r = expect("repair hurt --apply", 0);
+    check(contents(root / "hurt")["damaged-tail"] == note, "a repair leaves the note", r);
+}
+
 /// Two of three members have lost their disks: the third one goes on, from a snapshot or from its log alone.
 void group(bool has_snapshot, bool shares_log = false)
 {
@@ -664,6 +685,8 @@ void group(bool has_snapshot, bool shares_log = false)
     fs::remove_all(root / "member3");
     if (shares_log)
         leave_shared_log();
+    if (!has_snapshot)
+        damaged_tail();
     auto const before = contents(root / "member1");
     auto r = expect("alone member1", 0);
     check(r.says("1, 2, 3") && r.says("behind entry") && contents(root / "member1") == before,

@@ -450,19 +450,37 @@ TEST_CASE("recovery: salvage judges the end of a log even after earlier damage",
     auto const is_end_uncertain = [&] {
         auto const report = report_of(*disk, recovery_mode::salvage);
         CHECK(report.lost == ranges{{2, 2}});
-        return report.uncertain_end;
+        return report.end_reason != wal_damage::none;
     };
     CHECK(!is_end_uncertain());
 
     auto& bytes = disk->files.at(newest)->content;
     bytes.at(end - seal + 40) ^= std::byte{1};
     CHECK(is_end_uncertain() == !is_closed); // A footer vouches for the last records.
+    if (!is_closed) {
+        auto const report = report_of(*disk, recovery_mode::salvage);
+        CHECK(report.end_reason == wal_damage::payload);
+        CHECK("log/" + report.end_segment == newest);
+        CHECK(report.end_offset == end - seal - frame);
+        CHECK(to_string(report).find("at the end: a payload fails") != std::string::npos);
+    }
     bytes.resize(end - seal - frame);
     CHECK(is_end_uncertain());
     if (newest != first) {
         disk->files.erase(newest);
         CHECK(is_end_uncertain());
+        CHECK(report_of(*disk, recovery_mode::salvage).end_segment.empty()); // No crash does that.
     }
+}
+
+TEST_CASE("recovery: a set with too many holes still knows its last positions", "[wal][core]")
+{
+    position_set readable;
+    for (position p = 2; p <= 10'000; p += 2)
+        readable.add(p);
+    readable.add(10'001);
+    CHECK(readable.ranges().size() == 4096);
+    CHECK(readable.missing_from({1, 10'001}).back() == position_range{8191, 9999});
 }
 
 TEST_CASE("recovery: a failed opening removes its segment durably, or says so", "[wal][core]")

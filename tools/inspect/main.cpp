@@ -5,6 +5,7 @@
 
 #include "arguments.hpp"
 #include "copying.hpp"
+#include "damaged_tail.hpp"
 #include "from_s3.hpp"
 #include "output.hpp"
 #include "shared_log.hpp"
@@ -490,6 +491,8 @@ private:
         if (is_state)
             copy_identity(*at_.state, state_directory(target.root()), c.source.log,
                           c.positions.last + 1, ec);
+        if (!ec && is_state && at_.log && !at_.binding && c.positions.last < range.last)
+            note_damaged_tail(at_, mode(), target.root(), ec);
         if (!ec && is_state && at_.log)
             copy_damaged_tail_note(*at_.state, state_directory(target.root()), ec);
         if (ec) {
@@ -644,6 +647,17 @@ private:
         return !ec;
     }
 
+    // Run it before a repair. Returns false after an error.
+    bool note_tail(recovery_mode mode)
+    {
+        error_code ec;
+        if (at_.state)
+            note_damaged_tail(at_, mode, at_.state->root(), ec);
+        if (ec)
+            failed(at_.state->root(), ec);
+        return !ec;
+    }
+
     // Released versions do not see from the manifest that the history has changed: docs/formats/backup.md.
     void forget_backups()
     {
@@ -780,7 +794,7 @@ private:
                         "copy too, or give up the rest with --mode salvage",
                         corruption);
         std::string copy;
-        if (!copy_aside(copy))
+        if (!copy_aside(copy) || !note_tail(recovery_mode::salvage))
             return input_output;
         auto const after = mine.finish(ec);
         out_.item("opened", {{"report", to_string(after)}});
@@ -812,7 +826,7 @@ private:
             return code_of(before);
         }
         std::string copy;
-        if (!is_free() || !copy_aside(copy))
+        if (!is_free() || !copy_aside(copy) || !note_tail(mode))
             return input_output;
         auto const result = change(mode, {});
         out_.item("repair",

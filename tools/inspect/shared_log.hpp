@@ -86,7 +86,7 @@ inline void copy_damaged_tail_note(state_directory const& from, state_directory 
     using perdure::detail::damaged_tail_name;
     files fs;
     if (perdure::detail::read_small_file(fs, to.path(damaged_tail_name), ec); !ec)
-        return; // copy_stream() has written a newer one.
+        return; // The copy has a newer one.
     auto const note = perdure::detail::read_small_file(fs, from.path(damaged_tail_name), ec);
     if (!ec)
         perdure::detail::write_small_file(fs, to.root(), damaged_tail_name, note, ec);

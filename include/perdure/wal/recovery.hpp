@@ -345,9 +345,10 @@ private:
         }
 
         report.outcome = recovery_outcome::damaged;
-        report.uncertain_end =
-            mode != recovery_mode::salvage || !has_head() ||
-            !detail::log_end<Source>(*source_, survey_, unpacker_).is_intact(head_, head_scan_);
+        report.end_reason = report.reason;
+        if (mode == recovery_mode::salvage && has_head())
+            detail::log_end<Source>(*source_, survey_, unpacker_)
+                .judge_after_damage(head_, head_scan_, report);
         bool const in_head = has_head() && damage_step_ + 1 == path_.size() &&
                              (dropped_.empty() || out_.chain.size() == path_.size());
         if (in_head)
@@ -523,7 +524,7 @@ private:
             return;
         }
         report.outcome = recovery_outcome::damaged;
-        report.uncertain_end = true;
+        report.end_reason = report.reason;
         out_.next_link.reason = wal_format::link_reason::recovered;
     }
 

@@ -132,9 +132,12 @@ struct recovery_report {
     /// Damage hides where a segment ends. These positions may have records that were cut off, in
     /// place of later ones, although `lost` does not list them.
     position_range uncertain;
-    /// With the outcome `damaged`: the log may have had records after those in `recovered` and `lost`.
-    /// Only salvage can rule that out, if the log ends with an intact seal.
-    bool uncertain_end = false;
+    /// With the outcome `damaged`: why the log may have had records after those in `recovered` and
+    /// `lost`. Only salvage can rule that out, if the log ends with an intact seal.
+    wal_damage end_reason = wal_damage::none;
+    /// The file with the bad last write. Empty unless a crash may explain `end_reason`.
+    std::string end_segment{};
+    std::uint64_t end_offset = 0; ///< Where that write begins.
 
     /// How many positions are in `lost`.
     std::uint64_t positions_lost() const noexcept
@@ -229,6 +232,11 @@ PERDURE_DECL std::string to_string(recovery_report const& r)
     }
     if (!r.uncertain.empty())
         out += "; a cut may have removed " + detail::counted(r.uncertain);
+    if (r.end_reason != wal_damage::none) {
+        out += "; more may be lost at the end: " + std::string(to_string(r.end_reason));
+        if (!r.end_segment.empty())
+            out += " in " + r.end_segment + " at byte " + std::to_string(r.end_offset);
+    }
     if (!r.detail.empty())
         out += "; " + r.detail;
     if (r.outcome == recovery_outcome::damaged ||

@@ -28,6 +28,8 @@ public:
             ranges_.back().last = p;
         else if (ranges_.size() < ranges_max)
             ranges_.push_back({p, p});
+        else // Keep the newest range, so that an intact end of a log never counts as lost.
+            ranges_.back() = {p, p};
     }
     void add(position_range r)
     {

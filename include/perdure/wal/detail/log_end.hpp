@@ -6,6 +6,7 @@
 
 #include <perdure/wal/detail/log_path.hpp>
 #include <perdure/wal/packing.hpp>
+#include <perdure/wal/recovery_report.hpp>
 #include <perdure/wal/segment_survey.hpp>
 #include <perdure/wal/wreck.hpp>
 
@@ -111,12 +112,20 @@ public:
         return {damage, found.used_bytes, found.front};
     }
 
-    /// Whether the log ends with an intact seal or footer, whatever damage comes before that.
-    bool is_intact(std::size_t head, segment_scan s)
+    /// Reports what follows the last intact seal or footer, whatever damage comes before that.
+    void judge_after_damage(std::size_t head, segment_scan s, recovery_report& report)
     {
+        auto const& newest = survey_->all()[head];
         if (!s.footer)
-            skip_to_last_seal(survey_->all()[head], s);
-        return judge(head, s).damage.reason == wal_damage::none && !has_failed_;
+            skip_to_last_seal(newest, s);
+        if (!s.footer)
+            s.damage = damage_at(newest, s.end);
+        auto const end = judge(head, s).damage;
+        report.end_reason = has_failed_ ? wal_damage::unreadable : end.reason;
+        if (!has_failed_ && end.reason != wal_damage::none && end.proof == recovery_proof::none) {
+            report.end_segment = wal_format::segment_name(end.sequence);
+            report.end_offset = end.offset;
+        }
     }
 
     /// No segment has a readable link, though the first one was made with it.
@@ -183,11 +192,29 @@ private:
                 s.footer = footer;
                 s.end = {footer.used_bytes, h.at};
             } else if (h.type == frame_type::seal && h.size >= seal_bytes) {
-                s.end = {scanner.offset(), h.at};
+                s.end = {scanner.offset(), h.at, decode_seal(scanner.payload()).digest};
             } else {
                 continue;
             }
             s.damage = wal_damage::none;
+        }
+    }
+
+    /// Why no good group begins at `end`. None if zeros or a footer follow.
+    wal_damage damage_at(surveyed_segment const& segment, log_mark const& end)
+    {
+        using status = segment_scanner::status;
+        segment_window<Source> window(*source_, segment.file.sequence, segment.file.size);
+        for (segment_scanner scanner(segment.header, end.offset, end.last, end.digest);;) {
+            error_code ec;
+            auto const bytes =
+                window.at(scanner.offset(), std::max<std::size_t>(scanner.wanted(), 1), ec);
+            note(ec);
+            if (ec)
+                return wal_damage::unreadable;
+            auto const found = scanner.next(bytes, window.at_end());
+            if (found != status::more)
+                return found == status::unknown ? wal_damage::order : scanner.damage();
         }
     }
 

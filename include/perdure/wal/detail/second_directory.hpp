@@ -82,7 +82,8 @@ public:
             report.proof = recovery_proof::lost_file;
             report.segment.clear();
             report.outcome = recovery_outcome::damaged;
-            report.uncertain_end = true;
+            report.end_reason = wal_damage::missing;
+            report.end_segment.clear();
         }
         if (mode == recovery_mode::strict || mode == recovery_mode::tail) {
             log.error = is_needed_ ? errc::segment_missing : errc::wrong_log;

@@ -25,7 +25,7 @@
  * was never acknowledged, while damage may hit a write that was. A crash leaves a sector of the
  * write blank, so a bad frame without such a sector counts as damaged. tail_recovery.hpp has the
  * consequences. A damaged record that itself fills a sector with zeros cannot be told from a torn
- * one. After other damage the report does not locate the bad frame, so any bad end counts.
+ * one.
  */
 namespace perdure::detail {
 
@@ -77,18 +77,22 @@ template <class Files>
 bool has_damaged_tail(Files& files, log_paths const& log, recovery_report const& found,
                       error_code& ec)
 {
-    if (found.outcome == recovery_outcome::damaged) {
-        bool const ends_with_gap =
-            !found.lost.empty() && found.lost.back().last == found.recovered.last;
-        return found.uncertain_end && !ends_with_gap && !found.recovered.empty();
-    }
-    if (found.outcome != recovery_outcome::torn_tail || found.reason == wal_damage::blank ||
-        found.reason == wal_damage::ends_inside)
+    auto const is_damaged = [&](wal_damage reason, std::string const& name, std::uint64_t offset) {
+        if (reason == wal_damage::blank || reason == wal_damage::ends_inside)
+            return false;
+        auto file = files.open(log.directory + '/' + name, open_mode::read, ec);
+        if (ec == boost::system::errc::no_such_file_or_directory && !log.second_directory.empty())
+            file = files.open(log.second_directory + '/' + name, open_mode::read, ec);
+        return !ec && !is_torn_write(file, offset, ec);
+    };
+    if (found.outcome == recovery_outcome::torn_tail)
+        return is_damaged(found.reason, found.segment, found.offset);
+    bool const ends_with_gap =
+        !found.lost.empty() && found.lost.back().last == found.recovered.last;
+    if (found.end_reason == wal_damage::none || ends_with_gap || found.recovered.empty())
         return false;
-    auto file = files.open(log.directory + '/' + found.segment, open_mode::read, ec);
-    if (ec == boost::system::errc::no_such_file_or_directory && !log.second_directory.empty())
-        file = files.open(log.second_directory + '/' + found.segment, open_mode::read, ec);
-    return !ec && !is_torn_write(file, found.offset, ec);
+    return found.end_segment.empty() ||
+           is_damaged(found.end_reason, found.end_segment, found.end_offset);
 }
 
 /// The name of the file that records a damaged tail.

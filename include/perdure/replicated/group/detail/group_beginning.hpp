@@ -37,9 +37,15 @@ public:
     /// The log has dropped a damaged tail. Call it before open().
     void lost_tail(configuration newest, time_point now)
     {
-        if (newest.index != 0)
+        if (newest.index != 0) {
             tail_.emplace(std::move(newest), options_.self, options_.consensus.election_timeout,
                           now);
+        } else if (replica_.log().length() != 0) {
+            // The list of members is lost too, so it becomes a new disk without asking them. That
+            // empties its log, but a member with a history must not found another group.
+            replica_.replay_gap();
+            replica_access::delay_bootstrap(replica_, (time_point::max)());
+        }
     }
     /// Null unless it waits because of a damaged tail.
     tail_recovery const* tail() const noexcept { return tail_ ? &*tail_ : nullptr; }
