@@ -244,6 +244,16 @@ TEST_CASE("group core: entries stay in memory while a snapshot or a backup may n
         };
         auto saved = save();
         CHECK(m.core.older().is_only_on_disk(2));
+        SECTION("the member needs the space or the memory")
+        {
+            if (GENERATE(true, false))
+                m.disk_is_full = true;
+            else
+                m.core.reclaim_log();
+            g.run(50ms);
+            CHECK(log.snapshot() == saved);
+            m.disk_is_full = false;
+        }
         SECTION("it catches up")
         {
             stream->first = saved; // This entry is in memory.

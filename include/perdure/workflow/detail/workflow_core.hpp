@@ -234,10 +234,19 @@ private:
     /// A journal below this length is replayed in microseconds, so its coroutine need not stay.
     static constexpr std::size_t replayed_max = 100;
 
+    std::set<std::string> loaded_ids() const
+    {
+        std::set<std::string> ids;
+        for (auto const& [id, w] : loaded_)
+            ids.insert(id);
+        return ids;
+    }
+
     void unload()
     {
         epoch_ = 0;
-        loaded_.clear();
+        for (auto const& id : loaded_ids()) // The program's destructors run in a fixed order.
+            loaded_.erase(id);
         timers_.clear();
         revisits_.clear();
         unvisited_.reset();
@@ -293,10 +302,7 @@ private:
         out_.any_may_have_ended = true;
         shadows_.clear();
         visited_early_.clear();
-        std::set<std::string> ids;
-        for (auto const& [id, w] : loaded_)
-            ids.insert(id);
-        for (auto const& id : ids)
+        for (auto const& id : loaded_ids())
             read_change(id, journal_of(journals_, id));
         if (epoch_ != 0)
             unvisited_ = "";

@@ -277,6 +277,7 @@ public:
     {
         replica_access::reclaim_log(replica_);
         wants_snapshot_ = replica_.point().index > replica_.log().snapshot();
+        reclaims_until_ = replica_.point().index;
     }
     /// Whether only a snapshot can free that memory, and none has begun since.
     bool wants_snapshot() const noexcept { return wants_snapshot_ && takes_part(); }
@@ -435,7 +436,10 @@ private:
         negotiate(settings_, replica_, options_.consensus, now);
         if (is_quiescent_)
             quiescence_.skip_tick(now);
-        if (auto const last = snapshots_.postponed(); last != 0 && !older_.backup_needs(last))
+        // Space and memory matter more than a gap in a backup, which its next snapshot covers.
+        if (auto const last = snapshots_.postponed();
+            last != 0 && (disk_is_full || replica_.log().snapshot() < reclaims_until_ ||
+                          !older_.backup_needs(last)))
             snapshots_.end_postponement();
         older_.limit_dropping(snapshots_.next_beginning());
         auto const& todo = writer_.step(now);
@@ -569,7 +573,8 @@ private:
     bool has_stepped_ = false;
     bool is_quiescent_ = false;
     bool wants_snapshot_ = false;
-    bool is_congested_ = false; ///< It reads no messages until the disk answers.
+    log_index reclaims_until_ = 0; ///< The memory_budget has asked for the entries up to here.
+    bool is_congested_ = false;    ///< It reads no messages until the disk answers.
     bool closes_soon_ = false;
     bool has_left_ = false; ///< The effect `closes` was given out.
     time_point closing_since_{};

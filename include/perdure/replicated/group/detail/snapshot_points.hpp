@@ -98,7 +98,7 @@ public:
 
     /// The last entry of the snapshot that waits for a backup; 0: none.
     log_index postponed() const noexcept { return postponed_ ? postponed_->index : 0; }
-    /// No backup needs the entries up to postponed() any more.
+    /// The log continues from that snapshot now.
     void end_postponement()
     {
         if (auto const next = std::exchange(postponed_, std::nullopt))
