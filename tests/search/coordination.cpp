@@ -15,6 +15,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -336,8 +337,13 @@ private:
                 own(m).held->async_lock(
                     "job", 10s,
                     handler<lease>(m, "turn", [this, &m, place](error_code ec, lease const& lock) {
-                        require(ec || place == turn_, "a waiter gets a lock out of turn; ", place,
-                                " at ", turn_);
+                        if (ec == perdure::errc::overloaded) // A small memory budget is used up.
+                            refused_places_.insert(place);
+                        auto next = turn_;
+                        while (refused_places_.contains(next))
+                            ++next;
+                        require(ec || place == next, "a waiter gets a lock out of turn; ", place,
+                                " at ", next);
                         own(m).turns[place] = lock;
                     }));
             });
@@ -355,6 +361,7 @@ private:
 
     duration lease_time_ = 1s;
     int turn_ = 0;
+    std::set<int> refused_places_;
     bool is_busy_ = false;
     random_stream pauses_ = run_.random_for("pauses");
     std::string setting_ = "setting", other_lock_ = "other";

@@ -22,12 +22,15 @@
 #include <atomic>
 #include <chrono>
 #include <ctime>
+#include <fstream>
 #include <functional>
 #include <future>
 #include <memory>
 #include <mutex>
 #include <signal.h>
+#include <sstream>
 #include <stdexcept>
+#include <string>
 #include <sys/wait.h>
 #include <thread>
 #include <vector>
@@ -58,12 +61,20 @@ private:
     std::promise<void> open_;
 };
 
-/// How many threads the process has.
+/// How many threads the process has. A thread stays in /proc for a moment after it was joined, with
+/// the kernel's flag PF_EXITING.
 std::size_t threads()
 {
     std::size_t n = 0;
-    for ([[maybe_unused]] auto const& e : std::filesystem::directory_iterator("/proc/self/task"))
-        ++n;
+    for (auto const& e : std::filesystem::directory_iterator("/proc/self/task")) {
+        std::string stat, skipped;
+        std::getline(std::ifstream(e.path() / "stat"), stat);
+        std::istringstream fields(stat.substr(stat.rfind(')') + 1));
+        for (int i = 0; i != 6; ++i)
+            fields >> skipped;
+        if (unsigned flags = 0; fields >> flags && (flags & 4) == 0)
+            ++n;
+    }
     return n;
 }
 
