@@ -363,7 +363,7 @@ struct forgetful_site : site {
     }
     pending snapshot(member_id on)
     {
-        return call([&](auto done) {
+        return call([&](auto const& done) {
             (*this)[on].async_snapshot([done](error_code ec, auto const&) { done(ec); });
         });
     }
