@@ -191,7 +191,7 @@ public:
 
 private:
     friend class disk_files;
-    friend perdure::detail::direct_io;
+    friend struct perdure::detail::direct_io;
     file(std::shared_ptr<place> p, std::string path, disk::file_id id, bool writable)
         : place_(std::move(p)), path_(std::move(path)), id_(id), writable_(writable)
     {

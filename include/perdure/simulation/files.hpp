@@ -321,7 +321,7 @@ public:
 
 private:
     friend class files;
-    friend perdure::detail::direct_io;
+    friend struct perdure::detail::direct_io;
     file(files owner, disk::file_id id, bool writable) noexcept
         : owner_(std::move(owner)), id_(id), writable_(writable)
     {

@@ -231,7 +231,7 @@ public:
 
     private:
         friend class any_files;
-        friend detail::direct_io;
+        friend struct detail::direct_io;
         explicit file(std::unique_ptr<detail::file_inside> f) : inside_(std::move(f)) {}
 
         bool write_direct(std::uint64_t offset, detail::direct_io::parts parts, error_code& ec)

@@ -237,7 +237,7 @@ public:
     }
 
 private:
-    friend detail::direct_io;
+    friend struct detail::direct_io;
 
     // The limit of system calls: 32 bits without _FILE_OFFSET_BITS=64 would cut off more.
     static constexpr std::uint64_t max_offset = (std::numeric_limits<detail::file_offset>::max)();
