@@ -162,7 +162,7 @@ private:
             disk->write(to, std::array{bytes}, ec);
     }
 
-    // What is written of a group. After an error, do not write the result.
+    // Returns the group as it goes into the file. After an error, do not write the result.
     group_builder& sealed(group_builder& g, write_result& r, error_code& ec)
     {
         if (ec)
