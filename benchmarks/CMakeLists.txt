@@ -1,9 +1,8 @@
 # One program a part: benchmarks/<part>.cpp. A peer that is not installed is left out, and the program says so.
 #
-#   perdure_benchmark(<name> PARTS <parts> [LINK <targets>])
+#   perdure_benchmark(<name> PARTS <parts> [LINK <targets>] [HEADER_ONLY])
 function(perdure_benchmark name)
-  cmake_parse_arguments(arg "" "" "PARTS;LINK" ${ARGN})
-  perdure_program(benchmark_${name} SOURCES ${name}.cpp PARTS ${arg_PARTS} LINK ${arg_LINK})
+  perdure_program(benchmark_${name} SOURCES ${name}.cpp ${ARGN})
   # Run with tiny sizes, so that a benchmark cannot rot.
   add_test(NAME benchmark/${name} COMMAND benchmark_${name} --smoke)
   set_tests_properties(benchmark/${name} PROPERTIES LABELS "benchmark" TIMEOUT 120)

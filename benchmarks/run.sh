@@ -35,6 +35,7 @@ need /usr/include/lz4.h liblz4-dev
 need /usr/include/zstd.h libzstd-dev
 need /usr/include/openssl/evp.h libssl-dev
 need /usr/bin/redis-server redis-server
+need valgrind valgrind
 need go golang
 need etcd etcd-server
 install_needed

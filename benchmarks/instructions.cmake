@@ -1,0 +1,1 @@
+perdure_benchmark(instructions PARTS standby workflow HEADER_ONLY)
