@@ -4,9 +4,14 @@
 #include "support/catch.hpp"
 #include <perdure/standby/detail/primary_core.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <map>
+#include <random>
+#include <span>
 #include <vector>
 
 using namespace perdure;
@@ -129,4 +134,64 @@ TEST_CASE("primary core: records after a gap are sent only after a copy", "[stan
     error_code ec;
     auto const& answer = p.step().messages.at(0).bytes;
     CHECK(standby_format::decode<standby_format::welcome>(answer, ec).first == 8);
+}
+
+TEST_CASE("record cache: it returns the logged records, whatever their sizes and groups",
+          "[standby][core]")
+{
+    auto const seed = GENERATE(1U, 2U, 3U, 4U);
+    CAPTURE(seed);
+    std::mt19937 random(seed);
+    auto const below = [&](std::size_t n) -> std::size_t { return random() % n; };
+    detail::record_cache cache;
+    std::deque<std::vector<std::byte>> proposed;
+    std::map<position, std::vector<std::byte>> logged;
+    position next = 1, wanted = 1;
+    for (int round = 0; round != 200; ++round) {
+        for (auto n = below(30); n != 0; --n) {
+            auto const size = below(8) == 0 ? below(below(4) == 0 ? 70'000 : 9000) : below(3);
+            cache.propose(proposed.emplace_back(size, static_cast<std::byte>(random())));
+        }
+        auto const count = below(proposed.size() + 1);
+        bool const fails = below(5) == 0;
+        fails ? cache.on_failed(count) : cache.on_logged(next, count);
+        for (std::size_t i = 0; i != count; ++i, proposed.pop_front())
+            if (!fails)
+                logged[next++] = proposed.front();
+
+        wanted += below(2) * below(next - wanted + 1);
+        cache.evict(wanted, 1 << 30);
+        REQUIRE(!cache.has(next));
+        if (wanted == next) {
+            REQUIRE(!cache.has(next - 1));
+            continue;
+        }
+        REQUIRE(cache.has(wanted));
+        auto at = wanted + below(next - wanted);
+        auto const bytes = below(100'000);
+        auto const message = cache.read(at, bytes).message(5, 0, 0);
+        error_code ec;
+        auto const m = standby_format::decode<standby_format::records>(message, ec);
+        REQUIRE(m.first == at);
+        bool is_same = m.count != 0;
+        REQUIRE(standby_format::for_each_record(m, [&](std::span<std::byte const> record) {
+            is_same = std::ranges::equal(record, logged.at(at++)) && is_same;
+        }));
+        REQUIRE(is_same);
+        REQUIRE((at == next || m.bytes.size() >= bytes));
+        REQUIRE(m.bytes.size() < bytes + 70'004);
+    }
+}
+
+TEST_CASE("record cache: its limit counts memory, and a small record takes little",
+          "[standby][core]")
+{
+    detail::record_cache cache;
+    for (position at = 1; at <= 1000; ++at) {
+        cache.propose({});
+        cache.on_logged(at, 1);
+        cache.evict(1, 10'000);
+    }
+    CHECK(cache.has(900));
+    CHECK(!cache.has(500));
 }

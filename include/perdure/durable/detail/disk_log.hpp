@@ -39,7 +39,7 @@ public:
     /// Why commands are refused now.
     virtual error_code refusal() const = 0;
     /// A command is on its way to the disk.
-    virtual void proposed(std::vector<std::byte> record) = 0;
+    virtual void proposed(std::span<std::byte const> record) = 0;
     /// The next `count` commands are on disk, or have failed. disk_log::settle() commits them.
     virtual void logged(error_code, position first, std::size_t count) = 0;
     /// The log is gone.
@@ -201,7 +201,7 @@ public:
             return;
         ++under_way_;
         if (copier_)
-            copier_->proposed({record.begin(), record.end()});
+            copier_->proposed(record);
     }
     bool waits_for_others() const override { return copier_ != nullptr; }
 
@@ -387,8 +387,9 @@ private:
         auto const last = s.first + n - 1;
         auto const ec = s.ec;
         decided_.clear();
-        for (std::size_t i = 0; i != n && !ec && !missed_; ++i)
-            decided_.push_back({s.first + i, t.records[i]});
+        if (!ec && !missed_)
+            for (auto at = s.first; auto const record : t.records)
+                decided_.push_back({at++, record});
         advance(s, n);
         if (!decided_.empty())
             missed_ = owner_->decided(decided_);

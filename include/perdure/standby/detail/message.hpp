@@ -11,6 +11,7 @@
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/position.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -225,6 +226,7 @@ bool for_each_group(records const& m, position last, std::size_t bytes_max, F&& 
 {
     constexpr std::size_t frame_bytes = 40; // At most, for each record.
     std::vector<std::span<std::byte const>> group;
+    group.reserve(std::min<std::size_t>(m.count, m.bytes.size() / 4)); // The count may be wrong.
     std::size_t size = 0;
     position at = m.first;
     bool const whole = for_each_record(m, [&](std::span<std::byte const> r) {

@@ -11,6 +11,7 @@
 #include <perdure/standby/detail/message.hpp>
 #include <perdure/standby/detail/primary_effects.hpp>
 #include <perdure/standby/detail/record_batch.hpp>
+#include <perdure/standby/detail/record_cache.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/standby/report.hpp>
 #include <perdure/time.hpp>
@@ -130,10 +131,11 @@ public:
     }
 
     /// A record is on its way to the own disk.
-    void on_proposed(std::vector<std::byte> record)
+    void on_proposed(std::span<std::byte const> record)
     {
         BOOST_ASSERT(is_open());
-        proposed_.push_back({std::move(record), settings_.wait_for});
+        cache_.propose(record);
+        proposed_.push_back(settings_.wait_for);
     }
 
     /// The oldest `count` proposed records are on the own disk. With an error they never will be.
@@ -144,15 +146,10 @@ public:
         BOOST_ASSERT(count <= proposed_.size());
         BOOST_ASSERT(ec || first > last_);
         uncommitted_.push_back({ec, first, count});
-        for (; count != 0; --count, proposed_.pop_front()) {
-            auto& r = proposed_.front();
-            if (ec)
-                continue;
-            last_ = first++;
-            count_.logged(last_, r.needed);
-            cache_bytes_ += r.bytes.size();
-            cache_.push_back({last_, std::move(r.bytes)});
-        }
+        ec ? cache_.on_failed(count) : cache_.on_logged(first, count);
+        for (; count != 0; --count, proposed_.pop_front())
+            if (!ec)
+                count_.logged(last_ = first++, proposed_.front());
     }
 
     // -- standbys
@@ -277,7 +274,7 @@ public:
     {
         if (committed_ > last_)
             return 1;
-        if (!cache_.empty() && cache_.back().at != last_)
+        if (cache_.next() != 0 && cache_.next() != last_ + 1)
             return 2;
         for (auto const& [id, s] : standbys_) {
             if (s.match > last_)
@@ -295,14 +292,6 @@ private:
     /// Once it has all parts of a copy, a standby is silent until they are on its disk.
     static constexpr std::chrono::minutes copy_timeout{1};
 
-    struct proposal {
-        std::vector<std::byte> bytes;
-        standbys needed;
-    };
-    struct cached {
-        position at;
-        std::vector<std::byte> bytes;
-    };
     struct standby {
         std::uint64_t session = 0; ///< 0: it must send a hello.
         bool following = false;
@@ -340,8 +329,7 @@ private:
         for (auto& records : uncommitted_)
             records.ec = records.ec ? records.ec : why;
         standbys_.clear();
-        cache_.clear();
-        cache_bytes_ = 0;
+        cache_.evict(last_ + 1, 0);
         effects_.clear();
     }
 
@@ -494,7 +482,7 @@ private:
         if (!s.following || s.reading || s.next > last_ ||
             s.in_flight_bytes >= settings_.sent_bytes_max)
             return;
-        if (cache_.empty() || s.next < cache_.front().at) {
+        if (!cache_.has(s.next)) {
             if (!s.has_reader && s.next < first_)
                 return end_session(id, s);
             s.reading = true;
@@ -505,16 +493,7 @@ private:
         if (s.queued_batches != 0)
             return; // Records that arrive meanwhile share the next message.
         s.has_reader = s.has_snapshot = false;
-        BOOST_ASSERT(s.next - cache_.front().at < cache_.size());
-        auto const from = cache_.begin() + static_cast<std::ptrdiff_t>(s.next - cache_.front().at);
-        auto to = from;
-        std::size_t size = 0;
-        for (; to != cache_.end() && size < batch_bytes; ++to)
-            size += record_batch::size_of(to->bytes.size());
-        record_batch batch(s.next, size);
-        for (auto r = from; r != to; ++r)
-            batch.add(r->at, r->bytes);
-        send_records(id, s, std::move(batch));
+        send_records(id, s, cache_.read(s.next, batch_bytes));
     }
 
     void send_records(member_id id, standby& s, record_batch batch)
@@ -535,10 +514,7 @@ private:
         for (auto const& [id, s] : standbys_)
             if (s.following)
                 wanted = (std::min)(wanted, s.next);
-        for (; !cache_.empty() &&
-               (cache_.front().at < wanted || cache_bytes_ > settings_.kept_bytes_max);
-             cache_.pop_front())
-            cache_bytes_ -= cache_.front().bytes.size();
+        cache_.evict(wanted, settings_.kept_bytes_max);
     }
 
     settings settings_;
@@ -553,10 +529,9 @@ private:
     position last_ = 0;  ///< The last record on the own disk.
     position committed_ = 0;
 
-    std::deque<proposal> proposed_;
+    std::deque<standbys> proposed_; ///< What each record waits for, until it is on the own disk.
     std::deque<primary_effects::commit> uncommitted_;
-    std::deque<cached> cache_;
-    std::size_t cache_bytes_ = 0;
+    record_cache cache_;
     copy_count count_;
     std::map<member_id, standby> standbys_;
     primary_effects effects_, reported_;

@@ -37,7 +37,7 @@ namespace perdure::detail {
 class vacant_copier final : public log_copier {
 public:
     error_code refusal() const override { return errc::closed; }
-    void proposed(std::vector<std::byte>) override { BOOST_ASSERT(false); }
+    void proposed(std::span<std::byte const>) override { BOOST_ASSERT(false); }
     void logged(error_code, position, std::size_t) override { BOOST_ASSERT(false); }
     void log_ended() override {}
     bool is_vacant() const noexcept override { return true; }
@@ -100,7 +100,7 @@ public:
                              has_lease());
     }
 
-    void proposed(std::vector<std::byte> record) override { core_.on_proposed(std::move(record)); }
+    void proposed(std::span<std::byte const> record) override { core_.on_proposed(record); }
 
     void logged(error_code ec, position first, std::size_t count) override
     {

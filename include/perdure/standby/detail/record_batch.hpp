@@ -40,6 +40,14 @@ public:
         ++count_;
     }
 
+    /// Adds the next `count` records, each of which follows its size already.
+    void add_encoded(std::span<std::byte const> records, std::size_t count)
+    {
+        bytes_.insert(bytes_.end(), records.begin(), records.end());
+        next_ += count;
+        count_ += static_cast<std::uint32_t>(count);
+    }
+
     position first() const noexcept { return first_; }
     position next() const noexcept { return next_; }
     std::size_t size() const { return bytes_.size() - header_bytes(); }
