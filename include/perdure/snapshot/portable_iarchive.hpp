@@ -33,6 +33,7 @@
 namespace perdure {
 
 namespace detail {
+class command_archives;
 class loaded_objects;
 } // namespace detail
 
@@ -57,6 +58,7 @@ class portable_iarchive : public boost::archive::detail::common_iarchive<portabl
     friend class boost::archive::detail::interface_iarchive<portable_iarchive>;
     friend class boost::archive::detail::common_iarchive<portable_iarchive>;
     friend class boost::archive::load_access;
+    friend class detail::command_archives;
     using base = boost::archive::detail::common_iarchive<portable_iarchive>;
 
 public:
@@ -94,6 +96,24 @@ public:
     void reset_object_address(void const*, void const*) noexcept {}
 
 private:
+    // Ends one archive. Returns whether attach() may begin another, because nothing of it is left.
+    bool detach() noexcept
+    {
+        archive_reader::detach();
+        versions_.clear();
+        return !objects_ && registered_.empty() && classes_.empty() && !has_helpers_;
+    }
+    void attach(memory_source& source)
+    {
+        archive_reader::attach(source);
+        size_ = remaining();
+    }
+    boost::archive::detail::helper_collection& get_helper_collection()
+    {
+        has_helpers_ = true;
+        return *this;
+    }
+
     // Boost 1.91 loads the value into a local variable and copies it, so later pointers to it would dangle. The bytes are Boost's.
     template <class T>
     friend void serialize(portable_iarchive& ar, boost::optional<T>& o, unsigned version)
@@ -715,6 +735,7 @@ private:
     archive_limits limits_;
     std::uint64_t size_ = remaining();
     std::uint32_t depth_ = 0;
+    bool has_helpers_ = false;
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
     void const* constructing_ = nullptr; // memory of a new object until its constructor has run
     detail::class_table versions_;

@@ -31,6 +31,7 @@
 namespace perdure {
 
 namespace detail {
+class command_archives;
 struct saved_pointers;
 } // namespace detail
 
@@ -60,6 +61,7 @@ class portable_oarchive : public boost::archive::detail::common_oarchive<portabl
     friend class boost::archive::detail::interface_oarchive<portable_oarchive>;
     friend class boost::archive::detail::common_oarchive<portable_oarchive>;
     friend class boost::archive::save_access;
+    friend class detail::command_archives;
     using base = boost::archive::detail::common_oarchive<portable_oarchive>;
 
 public:
@@ -115,6 +117,26 @@ public:
     void state_changed() noexcept;
 
 private:
+    // Ends one archive. Returns whether attach() may begin another, because nothing of it is left.
+    bool detach() noexcept
+    {
+        sink_ = nullptr;
+        begin_ = next_ = end_ = nullptr;
+        before_ = 0;
+        versions_.clear();
+        return !pointers_ && !readers_ && !has_helpers_;
+    }
+    void attach(byte_sink& sink)
+    {
+        sink_ = &sink;
+        refill();
+    }
+    boost::archive::detail::helper_collection& get_helper_collection()
+    {
+        has_helpers_ = true;
+        return *this;
+    }
+
     template <class T>
     void save_override(T const& t)
     {
@@ -564,6 +586,7 @@ private:
     archive_limits limits_;
     class_versions const* readers_ = nullptr; // null: they know what this program knows
     std::uint32_t depth_ = 0;
+    bool has_helpers_ = false;
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
     detail::class_table versions_;
     // Once there was one. Not a unique_ptr, whose destructor every program would compile.

@@ -35,6 +35,7 @@ class portable_oarchive;
 namespace perdure::detail {
 
 class any_command;
+class command_archives;
 struct command_forms;
 struct durable_types;
 /// The name and types of a named state, which shares the log of another state.
@@ -105,6 +106,8 @@ public:
     named_types const* state = nullptr;
     /// The idempotency key, if it was submitted here with one. The submitter keeps the text alive.
     command_key key;
+    /// Those of the engine that encodes or decodes it. Null: it makes its own.
+    command_archives* archives = nullptr;
 };
 
 /// A state that is saved a piece at a time; see slice_generator.

@@ -6,6 +6,7 @@
 
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/byte_command.hpp>
+#include <perdure/durable/detail/command_archives.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/listed_queries.hpp>
@@ -134,9 +135,9 @@ public:
             if (!readers)
                 return append_byte_command(record, *command);
         } else if constexpr (is_archived) {
-            if (!readers) { // Short commands need no memory from the heap then.
+            if (!readers && archives) { // Short commands need no memory from the heap then.
                 memory_sink sink;
-                portable_codec{}.encode(*command, sink);
+                archives->encode(*command, sink);
                 return append(sink.bytes());
             }
         }
@@ -149,7 +150,7 @@ public:
                 return false;
             read_byte_command(bytes, command);
         } else {
-            command = decoded(bytes, version);
+            read(bytes, version, command);
         }
         return command.has_value();
     }
@@ -207,23 +208,31 @@ private:
         }
         return Codec::encode(*command);
     }
-    static bool can_load([[maybe_unused]] std::span<std::byte const> bytes,
-                         [[maybe_unused]] std::uint16_t version)
+    bool can_load([[maybe_unused]] std::span<std::byte const> bytes,
+                  [[maybe_unused]] std::uint16_t version) const
     {
         if constexpr (is_archived && is_plain_command<Command>) {
             return true;
-        } else if constexpr (is_archived && !has_previous_version<Command>) {
-            try { // As decoded() does, without moving the command twice.
-                Command read{};
-                memory_source source(bytes);
-                portable_codec{}.decode(source, read);
-                return version == codec_version<Codec>();
-            } catch (std::exception const&) {
-                return false;
-            }
         } else {
-            return decoded(bytes, version).has_value();
+            std::optional<Command> trial;
+            read(bytes, version, trial);
+            return trial.has_value();
         }
+    }
+    /// Leaves `to` empty if the bytes hold no command.
+    void read(std::span<std::byte const> bytes, std::uint16_t version,
+              std::optional<Command>& to) const
+    {
+        if constexpr (is_archived && std::is_default_constructible_v<Command>) {
+            if (archives && version == codec_version<Codec>()) {
+                try { // As the codec does, without a new archive or a move.
+                    return archives->decode(bytes, to.emplace());
+                } catch (std::exception const&) {
+                    return to.reset();
+                }
+            }
+        }
+        to = decoded(bytes, version);
     }
     static std::optional<Command> decoded(std::span<std::byte const> bytes, std::uint16_t version)
     {

@@ -7,6 +7,7 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/detail/wall_time.hpp>
 #include <perdure/durable/detail/applied_state.hpp>
+#include <perdure/durable/detail/command_archives.hpp>
 #include <perdure/durable/detail/command_fingerprint.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/command_log.hpp>
@@ -57,7 +58,9 @@ struct state_parts {
     /// An object that a record of another caller can be decoded into.
     any_command& command_for(std::span<std::byte const> record)
     {
-        return spare_commands(codec.types, record);
+        auto& command = spare_commands(codec.types, record);
+        command.archives = &archives;
+        return command;
     }
 
     /// Decodes a record without applying it. Returns the reason for `ec`.
@@ -72,7 +75,7 @@ struct state_parts {
     /// Tells the log of an applied command, so that a group can compare its members' results.
     void report_result(position at, any_command& command, error_code const& ec, bool was_whole)
     {
-        if (!log)
+        if (!log || log->disk())
             return;
         // Members keep different numbers of results, so others may know a forgotten one.
         if (ec && ec == errc::result_forgotten)
@@ -85,6 +88,7 @@ struct state_parts {
     void propose(state_request& request, error_code& ec)
     {
         auto& command = *request.command;
+        command.archives = &archives;
         auto const& from = request.from;
         if (!command.key.text.empty())
             command.key = stamped(command.key.text);
@@ -167,6 +171,7 @@ struct state_parts {
     std::shared_ptr<snapshot_trials> trials;
     std::unique_ptr<durable_snapshots> snapshots; ///< Null once the owner is gone.
     applied_state<Types> state;
+    command_archives archives;
     other_commands<Types> spare_commands;
     static constexpr std::size_t buffer_bytes_max = 1 << 17;
     std::vector<std::byte> buffer; ///< For the record that is being proposed.

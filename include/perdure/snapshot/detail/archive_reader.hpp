@@ -93,6 +93,18 @@ public:
                 throw_archive_error(errc::malformed, "padding is not zero");
     }
 
+protected:
+    // Continues with other bytes, which lie in one piece.
+    void attach(memory_source& source)
+    {
+        auto const all = source.next();
+        source_ = &source;
+        next_ = all.data();
+        end_ = next_ + all.size();
+        rest_ = 0;
+    }
+    void detach() noexcept { source_ = nullptr; }
+
 private:
     void get_bytes_slowly(std::byte* p, std::size_t n);
     void refill();

@@ -11,6 +11,7 @@
 #include <boost/serialization/version.hpp>
 #include <boost/system/system_error.hpp>
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <climits>
@@ -231,6 +232,14 @@ public:
     }
 
     std::uint32_t const* insert(void const* key, std::type_info const& type, std::uint32_t version);
+
+    void clear() noexcept
+    {
+        if (!many_.empty())
+            std::fill(many_.begin(), many_.end(), slot());
+        few_ = {};
+        size_ = 0;
+    }
 
 private:
     struct slot {
