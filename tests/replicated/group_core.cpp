@@ -54,7 +54,7 @@ struct member {
 
     bool is_cut_off = false, disk_stalls = false, disk_is_full = false;
     bool is_released = false; ///< As perdure 0.2, it announces nothing and is never idle.
-    position written = 0, syncing = 0, appended = 0;
+    position written = 0, syncing = 0, appended = 0, trimmed = 0;
     std::chrono::milliseconds sync_time{0};
     time_point synced_at{};
     std::size_t messages_sent = 0;
@@ -163,6 +163,7 @@ private:
             send(m, c.to, std::move(bytes));
         }
         m.appended += todo.records.size();
+        m.trimmed = (std::max)(m.trimmed, todo.trim);
         m.reads.insert(m.reads.end(), todo.reads.begin(), todo.reads.end());
         m.reads_messages = todo.reading.value_or(m.reads_messages);
         for (auto const& [number, ec] : todo.changes)
@@ -231,6 +232,11 @@ TEST_CASE("group core: entries stay in memory while a snapshot or a backup may n
         auto const stream = m.core.older().follow(point + 1, nullptr);
         work();
         CHECK(log.base() == point);
+        for (int i = 0; i != 30; ++i, g.run(30ms)) {
+            REQUIRE(!g.propose(m, 1000));
+            CHECK(log.memory() <= m.options.consensus.bytes_waiting_max);
+        }
+        CHECK(m.core.older().is_only_on_disk(point + 1));
     }
     SECTION("a backup that reads from the disk")
     {
@@ -239,26 +245,33 @@ TEST_CASE("group core: entries stay in memory while a snapshot or a backup may n
             auto const at = work();
             m.core.begin_saving();
             m.core.on_saved({});
-            work();
+            auto const last = work();
+            CHECK(log.snapshot() == at);
+            CHECK(log.base() + 1 == last); // It costs no memory.
             return at;
         };
+        auto const trimmed = m.trimmed;
         auto saved = save();
         CHECK(m.core.older().is_only_on_disk(2));
-        SECTION("the member needs the space or the memory")
+        CHECK(m.trimmed == trimmed);
+        SECTION("the member needs the space")
         {
-            if (GENERATE(true, false))
-                m.disk_is_full = true;
-            else
-                m.core.reclaim_log();
+            m.disk_is_full = true;
             g.run(50ms);
-            CHECK(log.snapshot() == saved);
             m.disk_is_full = false;
         }
-        SECTION("it catches up")
+        SECTION("it catches up after several snapshots")
         {
-            stream->first = saved; // This entry is in memory.
+            for (int i = 0; i != 3; ++i) {
+                ++stream->first;
+                saved = save();
+                CHECK(m.core.older().is_only_on_disk(stream->first));
+            }
+            CHECK(m.trimmed == trimmed);
+            stream->first = saved;
             g.run(10ms);
-            CHECK(log.snapshot() == 0);
+            CHECK(m.core.older().is_only_on_disk(saved));
+            CHECK(!m.core.older().is_only_on_disk(2));
             ++stream->first;
             g.run(10ms);
         }
@@ -266,7 +279,8 @@ TEST_CASE("group core: entries stay in memory while a snapshot or a backup may n
         {
             saved = save();
         }
-        CHECK(log.snapshot() == saved);
+        CHECK(m.trimmed > trimmed);
+        CHECK(m.core.older().first() == saved + 1);
     }
     SECTION("a disk that stalls")
     {
@@ -293,10 +307,12 @@ TEST_CASE("group core: a read of the log is repeated after a shortage, but not a
     g.run(2s);
     auto const stream = older.follow(2, nullptr);
     stream->wants_more = true;
+    std::vector<log_index> reported;
     auto const fail_read = [&](system::errc_t why) {
         g.run(election_timeout);
         REQUIRE(m.reads.size() == 1);
-        older.on_read(*std::exchange(m.reads, {}).front(), make_error_code(why), 0);
+        reported.push_back(
+            older.on_read(*std::exchange(m.reads, {}).front(), make_error_code(why), 0).failed);
         g.run(10ms);
         CHECK(m.reads.empty());
     };
@@ -307,6 +323,7 @@ TEST_CASE("group core: a read of the log is repeated after a shortage, but not a
     }
     fail_read(system::io_error);
     CHECK(!older.is_only_on_disk(2));
+    CHECK(reported == std::vector<log_index>{2, 0, 2}); // One event for the whole shortage.
 }
 
 TEST_CASE("entry scan: it finds the committed entries in order, in as many passes as it takes",

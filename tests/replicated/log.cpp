@@ -57,7 +57,7 @@ std::string text(replicated_log const& log)
 using records = std::vector<std::vector<std::byte>>;
 
 /// Takes records back; an empty one cannot be read.
-replicated_log replayed(records const& all)
+replicated_log replayed(records const& all, log_index state = ~log_index(0))
 {
     replicated_log log;
     for (auto const& r : all) {
@@ -65,7 +65,7 @@ replicated_log replayed(records const& all)
         if (r.empty())
             log.replay_gap();
         else
-            log.replay(r, ec);
+            log.replay(r, ec, state);
         REQUIRE(!ec);
     }
     log.begin(99);
@@ -202,6 +202,24 @@ TEST_CASE("replicated log: with a snapshot the log begins anew, and older record
     log.append(entry(2));
     log.go_on_from(5, {3, 1});
     CHECK(log.length() == 5);
+}
+
+TEST_CASE(
+    "replicated log: earlier records stand in for a snapshot that is gone, if they are its own",
+    "[replicated][core]")
+{
+    replicated_log log;
+    records disk;
+    log.begin(7);
+    log.adopt({3, 1}, 1, entries({1, 1, 2, 3, 3}));
+    log.choose(1);
+    log.take_records(1, disk);
+    bool const is_own = GENERATE(true, false);
+    log.go_on_from(3, {is_own ? 2U : 3U, 1});
+    log.take_records(1, disk, GENERATE(0U, 1U));
+    CHECK(text(replayed(disk, 3)) == (is_own ? "3 3 " : ""));
+    CHECK(text(replayed(disk, 1)) == (is_own ? "1 2 3 3 " : ""));
+    CHECK(replayed(disk, 1).snapshot() == 3);
 }
 
 TEST_CASE("replicated log: while it is written again in parts, the disk has all of it at any time",

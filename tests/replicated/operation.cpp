@@ -372,6 +372,29 @@ struct forgetful_site : site {
         return machines.run_until([this, &m = (*this)[id]] { return m.state().count == total; },
                                   20s);
     }
+    /// The most that a budget counts until this member has caught up.
+    std::size_t peak_until_caught_up(member_id id, memory_budget const& budget)
+    {
+        std::size_t peak = 0;
+        REQUIRE(machines.run_until(
+            [&] {
+                peak = (std::max)(peak, budget.used());
+                return opened.contains(id) && members.at(id).lock()->state().count == total;
+            },
+            20s));
+        return peak;
+    }
+    /// Flips a bit in its newest snapshots.
+    void rot_snapshots(member_id id, std::size_t count)
+    {
+        auto& disk = machines.disk(name(id));
+        auto paths = disk.paths();
+        std::erase_if(paths, [](std::string const& p) { return !p.ends_with(".snap"); });
+        std::ranges::sort(paths);
+        REQUIRE(paths.size() >= count);
+        for (; count != 0; --count, paths.pop_back())
+            disk.flip(paths.back(), disk.contents(paths.back()).size() / 2);
+    }
     bool has_snapshot(member_id id)
     {
         return std::ranges::any_of(machines.disk(name(id)).paths(),
@@ -460,6 +483,13 @@ TEST_CASE("older entries: a member gets a snapshot if the disk cannot supply the
     simulation::options o;
     o.disk.read_min = 20ms; // A read is in flight most of the time.
     forgetful_site s(3, o);
+    std::vector<durable_event> events;
+    s.tune = [&, earlier = s.tune](replicated_options& to) {
+        earlier(to);
+        to.storage.on_event = [&](durable_event const& e) { events.push_back(e); };
+    };
+    s.start(1);
+    s.pass(2s);
     s.crash(3);
     s.pass(1s);
     s.write(1, 100);
@@ -471,6 +501,7 @@ TEST_CASE("older entries: a member gets a snapshot if the disk cannot supply the
         s.start(3);
         REQUIRE(s.machines.run_until([&m = s[3]] { return m.state().count > 500'000; }, 10s));
     };
+    std::size_t failures = 1;
     SECTION("they are damaged")
     {
         disk.flip(segment, end - 200);
@@ -485,9 +516,13 @@ TEST_CASE("older entries: a member gets a snapshot if the disk cannot supply the
     {
         start_reading();
         s.result(s.snapshot(1));
+        failures = 0;
     }
     CHECK(s.catches_up(3));
     CHECK(s.has_snapshot(3));
+    CHECK(events.size() == failures);
+    for (auto const& e : events)
+        CHECK((e.kind == durable_event_kind::read_failed && e.cause && e.at > 1));
     s.write(3, 1);
 }
 
@@ -515,18 +550,71 @@ TEST_CASE("older entries: a member may close, or be destroyed, during a read")
     CHECK(!s.has_snapshot(3));
 }
 
-TEST_CASE("older entries: a lone member keeps those after the snapshot that its log needs next")
+TEST_CASE("older entries: a restart applies them instead of keeping them")
 {
-    forgetful_site s(1);
+    auto const budget = std::make_shared<memory_budget>(std::size_t{1} << 30);
+    forgetful_site s(3, {}, budget);
+    bool const has_snapshot = GENERATE(false, true);
+    s.write(1, 10);
+    if (has_snapshot)
+        s.result(s.snapshot(1));
+    s.write(1, 3);
+    s.crash(3);
+    s.write(1, 25);
+    s.result(s.add(1, s.address(3)));
+    s.write(2, 25);
+    s.write(1, 2, 0); // Their records have the commit index.
+    s.crash(1);
+    s.crash(2);
+    SECTION("they still reach a member that lags")
+    {
+        s.start(1);
+        CHECK(s.peak_until_caught_up(1, *budget) <= 3 * s.kept);
+        s.start(3);
+        CHECK(s.catches_up(3));
+        CHECK(!s.has_snapshot(3));
+    }
+    SECTION("a member that becomes a new disk writes them again")
+    {
+        s.damage_tail(1);
+        for (member_id const id : {1U, 2U, 3U})
+            s.start(id);
+        s.write(2, 1);
+        REQUIRE(s.catches_up(1));
+        s.pass(3s);
+        for (member_id const id : {1U, 2U, 3U})
+            s.crash(id);
+        s.start(1);
+        CHECK(s.catches_up(1));
+    }
+}
+
+TEST_CASE("older entries: a lone voter keeps them on its disk, in case its snapshot rots")
+{
+    auto const budget = std::make_shared<memory_budget>(std::size_t{1} << 30);
+    forgetful_site s(1, {}, budget);
     auto const first_segment = s.log_end(1).first;
-    for (int i = 0; i != 6; ++i) {
+    auto const rounds = GENERATE(1, 6);
+    bool const restarts = GENERATE(false, true);
+    for (int i = 0; i != rounds; ++i) {
         s.write(1, 20);
         s.result(s.snapshot(1));
+        s.write(1, 20);
+        CHECK(budget->used() <= 3 * s.kept);
+        if (restarts) {
+            s.start(1);
+            CHECK(s.peak_until_caught_up(1, *budget) <= 3 * s.kept);
+        }
     }
     s.pass(1s);
-    CHECK(!s.machines.disk(s.name(1)).exists(first_segment));
-    s.start(1);
-    CHECK(s.catches_up(1));
+    CHECK(s.machines.disk(s.name(1)).exists(first_segment) == (rounds == 1));
+    s.crash(1);
+    s.rot_snapshots(1, 1);
+    for (int i = 0; i != 2; ++i) {
+        s.start(1);
+        CHECK(s.catches_up(1));
+        s.write(1, 3);
+    }
 }
 
 TEST_CASE("operation: founders that have lost their disks join their group again")

@@ -5,6 +5,7 @@
 #include "support/temporary_directory.hpp"
 #include <perdure/replicated/group/detail/founding_mark.hpp>
 #include <perdure/replicated/group/detail/log_share.hpp>
+#include <perdure/replicated/memory_budget.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_log.hpp>
 #include <perdure/simulation/cluster.hpp>
@@ -706,7 +707,8 @@ using text_group = basic_replicated<texts, std::string, simulation::world>;
 /// Three machines with three groups. Each process opens them all on one log.
 class three_groups {
 public:
-    three_groups()
+    explicit three_groups(std::function<void(replicated_options&)> tune = {})
+        : tune_(std::move(tune))
     {
         for (member_id id = 1; id <= 3; ++id)
             listed_.push_back({id, machines.address(name(id)).to_string() + ":7000"});
@@ -737,6 +739,8 @@ public:
                              .log = processes_.at(id).log};
         o.storage.snapshot_every_bytes = 4000;
         o.storage.type = "texts";
+        if (tune_)
+            tune_(o);
         return o;
     }
     /// Opens one more member on the first machine, and closes it again.
@@ -771,6 +775,7 @@ private:
         std::shared_ptr<shared_log> log = small_log();
         std::map<int, std::unique_ptr<text_group>> groups{};
     };
+    std::function<void(replicated_options&)> tune_;
     std::vector<member_address> listed_;
     std::map<member_id, process> processes_;
 
@@ -802,6 +807,25 @@ TEST_CASE("shared log: groups survive power cuts of all their members", "[replic
     CHECK(c.add(3, 2) == 1);
     CHECK(!c.disk(1).exists("shared/wal-00000000000000000001.seg"));
     CHECK(!c.disk(1).exists("1/snapshots/LOCK"));
+}
+
+TEST_CASE("shared log: snapshots limit the entries in memory", "[replicated][sim]")
+{
+    auto const budget = std::make_shared<memory_budget>(std::size_t{1} << 30); // It only counts.
+    three_groups c([&](replicated_options& o) {
+        o.consensus.bytes_kept = 0;
+        o.memory = o.self == 1 ? budget : nullptr;
+    });
+    std::size_t peak = 0;
+    for (int i = 0; i != 200; ++i, c.machines.run_for(20ms)) {
+        if (i == 100)
+            c.machines.restart("1");
+        REQUIRE(c.add(2, 1, std::string(200, 'x')) != 0);
+        peak = (std::max)(peak, budget->used());
+    }
+    auto const limit = c.options(1, 1).storage.snapshot_every_bytes;
+    CHECK(peak > limit / 2);
+    CHECK(peak <= limit * 3 / 2);
 }
 
 TEST_CASE("shared log: a member does not vouch for a command that the log has lost",

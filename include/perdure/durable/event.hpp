@@ -34,6 +34,9 @@ enum class durable_event_kind : std::uint8_t {
     differs,
     /// A snapshot was taken, but old records could not be removed. The next snapshot tries again.
     trim_failed,
+    /// A group's member could not read older commands from its log. The member or backup that needs
+    /// them gets a snapshot instead. After a shortage of descriptors or memory, the read is repeated.
+    read_failed,
 };
 
 /// In a few words, for people.
@@ -54,6 +57,8 @@ constexpr std::string_view to_string(durable_event_kind k) noexcept
         return "a command came to another result on another member";
     case durable_event_kind::trim_failed:
         return "the log could not be trimmed";
+    case durable_event_kind::read_failed:
+        return "the log could not be read";
     }
     return "unknown event";
 }

@@ -98,7 +98,7 @@ struct durable_options {
      *  size of the encoded state. One is also taken after an opening that found the log longer on the disk than twice
      *  this and four segments, as many short lives of the process make it.
      *
-     *  A group's member holds these commands in memory after a restart. There, each command after the first 1024 counts 128 bytes more.
+     *  A group's member on a shared log holds these commands in memory. In every group, each command after the first 1024 counts 128 bytes more.
      */
     std::uint64_t snapshot_every_bytes = 64U << 20;
 

@@ -77,7 +77,9 @@ public:
      *  - On other members than the leader, status() has no position and no age, and async_reach()
      *    fails with errc::unavailable.
      *  - While the storage is unreachable, the leader keeps replica_options::bytes_waiting_max of
-     *    commands for it. If it needs more, the backup resumes with a snapshot.
+     *    commands for it. If it needs more, the backup resumes with a snapshot. A leader with its
+     *    own log also keeps all unread commands on its disk, unless the disk is full or the backup
+     *    reads none from one snapshot to the next.
      *
      *  @param group    a `replicated`, `coordination` or `replicated_workflows`
      *  @param connect  returns a back end for the same storage on all members. It is called whenever

@@ -32,7 +32,7 @@ template <class World>
 class disk_log;
 
 /// The state engine that owns a log. A log calls it on the loop, and never inside a call of its own,
-/// except replay() and start().
+/// except those of the opening.
 class log_owner {
 public:
     /// The records stay valid until this returns. Returns why the state applies no more commands.
@@ -65,14 +65,16 @@ public:
     virtual void save(bool may_be_ahead) = 0;
     /// A command had another result elsewhere.
     virtual void differs(position, std::string detail) = 0;
+    /// The log could not read this entry for another machine.
+    virtual void not_read(position, error_code) = 0;
     /// The last position whose command the state shows.
     virtual position shown() const noexcept = 0;
 
-    // -- for the first opening of a group that was restored from a backup
+    // -- for the opening of a group
 
-    /// During replay(): the entry at this position is no command.
+    /// Before start(): the entry at this position is no command.
     virtual void pass_over(position) = 0;
-    /// During start(): moves the state and its fencing tokens ahead to a position, and saves it.
+    /// After a restore: moves the state and its fencing tokens ahead to a position, and saves it.
     virtual void leap(position, std::vector<std::byte> resume,
                       shared_function<void(error_code)>) = 0;
 

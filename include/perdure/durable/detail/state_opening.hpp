@@ -93,6 +93,15 @@ public:
         return ec;
     }
 
+    /// See log_owner::pass_over.
+    void pass_over(position at)
+    {
+        bool const was_whole = parts_.state.whole();
+        parts_.state.skip(at);
+        if (!was_whole && parts_.log)
+            parts_.log->arrived(at, parts_.state.digest());
+    }
+
     /// Completes the report. `in` is the subdirectory that an error of the system is about.
     void conclude(error_code const& ec, char const* in)
     {
@@ -219,7 +228,11 @@ private:
     {
         if (recovery_.skip(c.at))
             return;
-        recovery_.replay(parts_.command_for(c.record), c.at, c.record, ec);
+        auto& command = parts_.command_for(c.record);
+        bool const was_whole = parts_.state.whole();
+        auto const result = recovery_.replay(command, c.at, c.record, ec);
+        if (!ec && parts_.log && !parts_.log->disk()) // Only a group compares results.
+            parts_.report_result(c.at, command, was_whole ? result : errc::result_forgotten, true);
         replayed_bytes_ += c.record.size();
         ++replayed_count_;
         if (!ec && report_.commands_replayed % 4096 == 0)

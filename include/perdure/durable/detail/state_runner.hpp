@@ -383,7 +383,7 @@ private:
         if (core_.may_save())
             saver_.take(may_be_ahead);
     }
-    void pass_over(position at) override { parts_.state.skip(at); }
+    void pass_over(position at) override { opening_.pass_over(at); }
     void leap(position at, std::vector<std::byte> resume, callback done) override
     {
         parts_.state.leap(at);
@@ -404,6 +404,10 @@ private:
     void differs(position at, std::string detail) override
     {
         tell({durable_event_kind::differs, at, {}, std::move(detail), {}});
+    }
+    void not_read(position at, error_code ec) override
+    {
+        tell({durable_event_kind::read_failed, at, ec, options().directory + "/log", {}});
     }
     void not_trimmed(error_code ec) override { saver_.not_trimmed(ec); }
 

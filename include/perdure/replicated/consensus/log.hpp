@@ -285,9 +285,11 @@ public:
 
     /** Reads back a record from take_records(). Pass the records in their order.
      *
-     *  @param ec  unsupported_version, malformed: the log is as before.
+     *  @param ec     unsupported_version, malformed: the log is as before.
+     *  @param state  the last entry of the snapshot that was loaded. The entries after it stay even
+     *                if the log continues from a later snapshot, because that one is gone.
      */
-    void replay(std::span<std::byte const> record, error_code& ec)
+    void replay(std::span<std::byte const> record, error_code& ec, log_index state = ~log_index(0))
     {
         auto const r = detail::decode_record(detail::shared_bytes_access::borrow(record), ec);
         if (!ec && r.length > (r.anew ? r.snapshot : length()) + r.entries.size() + omitted_max)
@@ -295,7 +297,7 @@ public:
         if (ec || (!r.anew && disk_ == 0)) // The beginning that it adds to was trimmed.
             return;
         if (r.anew)
-            replay_beginning(r);
+            replay_beginning(r, state);
         has_gap_ = false;
         disk_ = r.disk;
         boot_ = r.boot;
@@ -379,6 +381,12 @@ private:
     {
         if (!begins_anew_ && !rewrites())
             drop_surplus(bytes, (std::min)(last, first_unwritten_ - 1));
+    }
+    // Whether go_on_from() and begin() would leave a replayed log as it is, and so need no entries.
+    bool continues_from(log_index i, ballot b) const
+    {
+        return snapshot_ == i && snapshot_ballot_ == b && !begins_anew_ && !rewrites() && whole() &&
+               !has_gap_;
     }
     void drop_surplus(std::size_t bytes, log_index last)
     {
@@ -478,18 +486,28 @@ private:
         return bytes > part && length() - snapshot_ < omitted_max;
     }
 
-    void replay_beginning(log_record const& r)
+    void replay_beginning(log_record const& r, log_index state)
     {
+        bool const continues = r.disk == disk_ && r.snapshot >= snapshot_ && r.snapshot <= length();
         // Entries that the record leaves out follow in parts. Until the last part, the records
         // before it are not trimmed.
-        if (r.first > r.snapshot + 1 && r.disk == disk_ && r.snapshot >= base_ &&
-            r.snapshot <= length()) {
-            drop_through(r.snapshot);
+        bool const has_parts = continues && r.first > r.snapshot + 1;
+        // An equal ballot proves that the earlier entries are those that the snapshot had.
+        bool const replaces_snapshot = continues && r.snapshot > (std::max)(state, base_) &&
+                                       !is_lost(r.snapshot) &&
+                                       proposed(r.snapshot) == r.snapshot_ballot;
+        if (has_parts || replaces_snapshot) {
+            drop_through(replaces_snapshot ? state : r.snapshot);
         } else {
             *this = {};
+            base_ = r.snapshot;
         }
-        base_ = snapshot_ = rewritten_ = r.snapshot;
-        base_ballot_ = snapshot_ballot_ = r.snapshot_ballot;
+        if (!has_parts) // The record and those that follow have all later entries.
+            truncate(chosen_ = r.snapshot);
+        if (base_ == r.snapshot)
+            base_ballot_ = r.snapshot_ballot;
+        snapshot_ = rewritten_ = r.snapshot;
+        snapshot_ballot_ = r.snapshot_ballot;
         begins_anew_ = rewrites_at_once_ = false;
     }
 

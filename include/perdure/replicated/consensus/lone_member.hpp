@@ -34,10 +34,13 @@ namespace perdure {
  */
 class lone_member {
 public:
-    /// Sets the point up to which a snapshot holds the state.
+    /// Sets the point up to which a snapshot holds the state. Call it first.
     void restore(log_point p) { point_ = std::move(p); }
     /// Replays the next record of the log. @param ec  see replicated_log::replay
-    void replay(std::span<std::byte const> record, error_code& ec) { log_.replay(record, ec); }
+    void replay(std::span<std::byte const> record, error_code& ec)
+    {
+        log_.replay(record, ec, point_.index);
+    }
     /// Reports that records between the last one and the next cannot be read.
     void replay_gap() { log_.replay_gap(); }
 

@@ -135,14 +135,18 @@ public:
     /// Reports that the state was loaded from a snapshot with this point.
     void restore(log_point p) { applied_ = std::move(p); }
     /// Replays the next record of this member's log. @param ec  see replicated_log::replay
-    void replay(std::span<std::byte const> record, error_code& ec) { log_.replay(record, ec); }
+    void replay(std::span<std::byte const> record, error_code& ec)
+    {
+        log_.replay(record, ec, applied_.index);
+    }
     /// Reports that records between the last one and the next cannot be read.
     void replay_gap() { log_.replay_gap(); }
 
     /// Ends recovery. From now on the member sends and receives messages.
     void start(time_point now)
     {
-        if (applied_.index != 0 || log_.base() != 0)
+        // A driver that drops stored entries may have applied some since it loaded its snapshot.
+        if ((applied_.index != 0 || log_.snapshot() != 0) && !retention_.drops_stored())
             log_.go_on_from(applied_.index, applied_.proposed);
         log_.begin(random_ | 1);
         heartbeats_.begin(random_);

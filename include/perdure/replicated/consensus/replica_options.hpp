@@ -61,7 +61,8 @@ struct replica_options {
      *  command counts 128 bytes more than its size.
      *
      *  A `replicated` state with its own log reads older commands from its disk, back to its last
-     *  snapshot. With a shared_log, and in a bare replica, commands stay until a snapshot has them.
+     *  snapshot, and a restart keeps to the limit too. With a shared_log, and in a bare replica,
+     *  commands stay until a snapshot has them.
      */
     std::size_t bytes_kept = std::size_t{16} << 20;
     /// After a snapshot, the entries that follow it are written to the log again, this many bytes

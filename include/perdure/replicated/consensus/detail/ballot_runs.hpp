@@ -14,7 +14,7 @@
 namespace perdure::detail {
 
 /// The ballots of committed entries, which stay known when the entries leave memory. An index and
-/// a ballot identify an entry. It takes one element for each leader since the log's snapshot.
+/// a ballot identify an entry. It takes one element for each leader whose entries the disk has.
 class ballot_runs {
 public:
     /// Adds the entries up to `last`. Precondition: they are committed, and none is lost.
@@ -24,15 +24,26 @@ public:
             last_ = log.base();
             runs_.assign(1, {last_, log.proposed(last_)});
         }
+        if (last <= last_)
+            return;
         // The entries of one ballot are adjacent.
         for (auto const newest = log.proposed(last); last_ < last && runs_.back().second != newest;)
             if (auto const b = log.proposed(++last_); b != runs_.back().second)
                 runs_.emplace_back(last_, b);
         last_ = last;
-        while (runs_.size() > 1 && runs_[1].first <= log.snapshot())
+    }
+    /// The ballots before this entry are no longer needed.
+    void forget_before(log_index i)
+    {
+        while (runs_.size() > 1 && runs_[1].first <= i)
             runs_.erase(runs_.begin());
     }
 
+    /// The ballots are known from this entry to the log's memory.
+    log_index first(replicated_log const& log) const
+    {
+        return runs_.empty() || last_ < log.base() ? log.base() : runs_.front().first;
+    }
     /// The last entry whose ballot is known.
     log_index last() const noexcept { return last_; }
     /// The default if the ballot is unknown.

@@ -8,6 +8,7 @@
 #include <perdure/replicated/consensus/detail/member_view.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/log.hpp>
+#include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
@@ -47,6 +48,8 @@ public:
     /// @param last_heartbeat  Members that were active at this time count.
     void compact(member_view const& me, replicated_log& log, time_point last_heartbeat)
     {
+        if (drops_stored())
+            ballots_.extend(log, me.applied.index);
         auto last = log.snapshot();
         for (auto const& r : me.heartbeats.reports())
             if (r.chosen < previous_snapshot_ && r.round != 0 && me.is_active(r, last_heartbeat))
@@ -66,8 +69,21 @@ public:
     void drop_stored_until(log_index last) { drops_until_ = last; }
     /// Whether that was ever allowed.
     bool drops_stored() const { return drops_until_.has_value(); }
-    /// Includes all entries that drop_stored() has dropped since the snapshot.
+    /// Those of the entries that were dropped since then.
     ballot_runs const& ballots() const { return ballots_; }
+    void forget_ballots_before(log_index i) { ballots_.forget_before(i); }
+
+    /// During the replay: drops the oldest entry. Precondition: it is committed.
+    void drop_replayed(replicated_log& log)
+    {
+        ballots_.extend(log, log.base() + 1);
+        log.drop_through(log.base() + 1);
+    }
+    /// Whether a member with this snapshot can start without the entries that its replay dropped.
+    static bool starts_without_entries(replicated_log const& log, log_point const& snapshot)
+    {
+        return log.continues_from(snapshot.index, snapshot.proposed);
+    }
 
     /// Call it in each step. @param stored  the commit index on this member's disk
     void drop_stored(member_view const& me, replicated_log& log, log_index stored,

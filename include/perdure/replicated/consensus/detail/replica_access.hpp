@@ -94,9 +94,26 @@ struct replica_access {
     // -- for a member that reads entries from its disk; see older_entries
 
     /// See log_retention::drop_stored_until. The log must not continue from an earlier snapshot.
-    static void drop_stored_until(replica& r, log_index last)
+    /// @param oldest  The disk has the entries after this one.
+    static void drop_stored_until(replica& r, log_index last, log_index oldest)
     {
         r.retention_.drop_stored_until(last);
+        r.retention_.forget_ballots_before(oldest);
+    }
+    /// See log_retention::drop_replayed.
+    static void drop_replayed(replica& r) { r.retention_.drop_replayed(r.log_); }
+    /// Before start(): the records will be replayed once more.
+    static void forget_replayed(replica& r)
+    {
+        r.log_ = {};
+        r.retention_ = {};
+    }
+    /// Before start(): the state has applied the entries up to this point during the replay.
+    /// Precondition: log_retention::starts_without_entries.
+    static void resume_at(replica& r, log_point point)
+    {
+        r.applied_ = std::move(point);
+        r.retention_.drop_stored_until(0);
     }
     static ballot_runs const& dropped_ballots(replica const& r) { return r.retention_.ballots(); }
     /// Removes from the last step's messages the catch-up responses that have entries or name a

@@ -100,13 +100,16 @@ public:
         return replica_.point();
     }
     /// @param incomplete  This disk has lost a part of the log.
-    void on_recovered(time_point now, bool incomplete)
+    /// @param applied     see group_replay::applied
+    void on_recovered(time_point now, bool incomplete, log_point const* applied = nullptr)
     {
+        snapshots_.on_loaded();
+        if (applied)
+            replica_access::resume_at(replica_, *applied);
         negotiate(settings_, replica_, options_.consensus, now);
         requests_.on_snapshot_loaded();
         writer_.note_state();
         beginning_.open(now, incomplete);
-        snapshots_.on_loaded();
     }
     /// The connections are open. @param heartbeats  see peer_engine::share_heartbeats
     void on_listening(std::shared_ptr<process_heartbeats const> heartbeats = nullptr)
@@ -251,7 +254,7 @@ public:
     void on_written(error_code ec, position first, std::size_t count, time_point now)
     {
         if (takes_part() && !ec)
-            ec = writer_.on_written(first, count, now, next_);
+            ec = writer_.on_written(first, count, now);
         if (ec)
             fail({ec, "the log of this member"});
         else if (std::exchange(is_congested_, false))
@@ -277,7 +280,6 @@ public:
     {
         replica_access::reclaim_log(replica_);
         wants_snapshot_ = replica_.point().index > replica_.log().snapshot();
-        reclaims_until_ = replica_.point().index;
     }
     /// Whether only a snapshot can free that memory, and none has begun since.
     bool wants_snapshot() const noexcept { return wants_snapshot_ && takes_part(); }
@@ -286,7 +288,8 @@ public:
     /// See snapshot_points::on_saved.
     void on_saved(std::span<log_index const> kept)
     {
-        if (auto const ec = snapshots_.on_saved(kept, older_.backup_needs(replica_.log().base())))
+        older_.on_snapshot();
+        if (auto const ec = snapshots_.on_saved(kept))
             fail({ec, "the snapshot of this member"});
     }
     void on_not_saved() noexcept { snapshots_.on_not_saved(); }
@@ -436,11 +439,9 @@ private:
         negotiate(settings_, replica_, options_.consensus, now);
         if (is_quiescent_)
             quiescence_.skip_tick(now);
-        // Space and memory matter more than a gap in a backup, which its next snapshot covers.
-        if (auto const last = snapshots_.postponed();
-            last != 0 && (disk_is_full || replica_.log().snapshot() < reclaims_until_ ||
-                          !older_.backup_needs(last)))
-            snapshots_.end_postponement();
+        // Space matters more than a gap in a backup, which its next snapshot covers.
+        writer_.trim(disk_is_full ? snapshots_.needed() : older_.needed(snapshots_.needed()),
+                     next_);
         older_.limit_dropping(snapshots_.next_beginning());
         auto const& todo = writer_.step(now);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
@@ -480,8 +481,7 @@ private:
     bool has_own_work() const
     {
         return !life_.is(phase::open) || !changes_.empty() || wants_snapshot_ || older_.is_busy() ||
-               snapshots_.postponed() != 0 || !settings_.is_ready() ||
-               (settings_.proposal() && replica_.lead().leading());
+               !settings_.is_ready() || (settings_.proposal() && replica_.lead().leading());
     }
 
     void stop_if_log_diverges()
@@ -557,7 +557,7 @@ private:
 
     group_beginning beginning_{replica_, options_};
     replica_writer writer_{replica_};
-    older_entries older_{replica_, writer_.positions()};
+    older_entries older_{replica_, writer_.positions(), writer_.beginnings()};
     snapshot_points snapshots_{replica_};
     pending_requests requests_{replica_};
     pending_changes changes_{replica_, options_.self};
@@ -573,8 +573,7 @@ private:
     bool has_stepped_ = false;
     bool is_quiescent_ = false;
     bool wants_snapshot_ = false;
-    log_index reclaims_until_ = 0; ///< The memory_budget has asked for the entries up to here.
-    bool is_congested_ = false;    ///< It reads no messages until the disk answers.
+    bool is_congested_ = false; ///< It reads no messages until the disk answers.
     bool closes_soon_ = false;
     bool has_left_ = false; ///< The effect `closes` was given out.
     time_point closing_since_{};

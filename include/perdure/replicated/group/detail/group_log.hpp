@@ -54,6 +54,8 @@ public:
         auto const first = parts_.log->first_position();
         if (auto const ec = parts_.replay.begin(resume, first, *parts_.codec.types.state, report))
             return done(ec);
+        if (parts_.reads_entries())
+            parts_.replay.limit_memory(parts_.options.consensus.bytes_kept);
         auto replayed = unless_stopped([this, done](error_code ec, position) {
             done(
                 ec ? ec
@@ -63,8 +65,8 @@ public:
             return replayed(error_code(), first);
         parts_.log->replay(first,
                            unless_stopped([this](position at, std::span<std::byte const> record) {
-                               core_.on_record(at, record.size());
                                parts_.replay.take(at, record, *parts_.owner);
+                               core_.on_record(at, record.size());
                            }),
                            std::move(replayed));
     }
@@ -100,9 +102,13 @@ public:
             [this, &report, done](error_code ec, bool is_damaged) {
                 if (ec)
                     return done(ec);
-                if (is_damaged)
-                    core_.on_damaged_tail(parts_.replay.newest_members(), parts_.now());
-                parts_.log->begin_writing(report.log, done);
+                replay_again(is_damaged, [this, &report, done, is_damaged](error_code failed) {
+                    if (failed)
+                        return done(failed);
+                    if (is_damaged)
+                        core_.on_damaged_tail(parts_.replay.newest_members(), parts_.now());
+                    parts_.log->begin_writing(report.log, done);
+                });
             });
     }
 
@@ -242,6 +248,23 @@ private:
                  [&report, done](error_code ec, bool is_set) {
                      done(is_set ? founding_mark::refusal(report.detail) : ec);
                  });
+    }
+
+    /// See group_replay::repeats.
+    void replay_again(bool has_damaged_tail, done_function const& done)
+    {
+        auto const first = parts_.log->first_position();
+        if (!parts_.replay.repeats(first, has_damaged_tail))
+            return done({});
+        parts_.log->replay(first,
+                           unless_stopped([this](position at, std::span<std::byte const> record) {
+                               parts_.replay.take(at, record, *parts_.owner);
+                           }),
+                           unless_stopped([this, done](error_code ec, position) {
+                               done(ec ? ec
+                                       : parts_.replay.end(parts_.log->next_position(),
+                                                           *parts_.owner, parts_.options));
+                           }));
     }
 
     /// See restored_log.

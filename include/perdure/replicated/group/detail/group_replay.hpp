@@ -7,6 +7,8 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/consensus/detail/log_retention.hpp>
+#include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/restored_log.hpp>
@@ -14,6 +16,7 @@
 #include <perdure/wal/position.hpp>
 
 #include <boost/core/demangle.hpp>
+#include <boost/system/errc.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -22,13 +25,22 @@
 #include <span>
 #include <string>
 #include <typeinfo>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/// Recovers a replica from the snapshot and the log on this member's disk.
-///
-/// Invariant: the replica gets no record after one has failed.
+/* Recovers a replica from the snapshot and the log on this member's disk.
+ *
+ * A log that exceeds the limit of memory is read twice. The first pass only examines the entries
+ * that it drops, because the end of the log shows whether the member can start without them. If it
+ * can, the second pass applies them. If the member must write them again, as after damage, the
+ * second pass keeps them.
+ *
+ * Invariants:
+ * 1. The replica gets no record after one has failed.
+ * 2. The replica lacks only entries that the state has, once the last pass has ended.
+ */
 class group_replay {
 public:
     explicit group_replay(replica& r) : replica_(r) {}
@@ -51,9 +63,12 @@ public:
         }
         if (!ec)
             loaded_ = replica_.point().index;
+        point_ = replica_.point();
         next_ = first;
         return ec;
     }
+    /// The oldest committed entries leave memory while the log takes more than this.
+    void limit_memory(std::size_t bytes) noexcept { memory_max_ = bytes; }
 
     void take(position at, std::span<std::byte const> record, log_owner& owner)
     {
@@ -69,12 +84,16 @@ public:
         restored_.reset(); // The new group was founded.
         pass_gap(at);
         next_ = at + 1;
+        auto const disk = replica_.log().disk();
         replica_.replay(record, failed_);
+        has_other_disk_ = has_other_disk_ || (disk != 0 && disk != replica_.log().disk());
         if (failed_ == errc::malformed) // Its checksum is right: another program wrote it.
             failed_ = errc::wrong_type;
         if (failed_)
             report_->detail = "log: record " + std::to_string(at) +
                               " is none of a replicated state, or of a newer program";
+        else
+            drop_surplus(owner);
     }
 
     /// @param next  the position after the log's last record.
@@ -88,18 +107,40 @@ public:
             pass_gap(next);
             examine_commands(owner);
         }
+        if (!failed_ && is_applying_ && !starts_without_entries()) {
+            failed_ = make_error_code(boost::system::errc::resource_unavailable_try_again);
+            report_->detail = "its log has changed between two readings";
+        }
         if (!failed_)
             examine_disk(options.self, options.joins);
         // The replica would note each entry in between as lost. A snapshot that does not list this
         // disk may be from before a restore, at which indexes leap by millions.
         bool const is_own = replica_.members().find(options.self, replica_.log().disk()) != nullptr;
-        if (!failed_ && !is_own && replica_.log().base() > loaded_ + (log_index{1} << 24)) {
+        if (!failed_ && !is_own && replica_.log().base() > point_.index + (log_index{1} << 24)) {
             failed_ = errc::no_good_snapshot;
             report_->detail = "its log continues from a snapshot that is lost; start this member "
                               "with an empty directory";
         }
         return failed_;
     }
+
+    /// Call it after end(). @returns whether take() and end() must get all records once more.
+    bool repeats(position first, bool has_damaged_tail)
+    {
+        if (!has_dropped_)
+            return false;
+        is_applying_ = !has_damaged_tail && starts_without_entries();
+        if (is_applying_ && point_.index == loaded_)
+            return is_applying_ = false; // The snapshot has all that were dropped.
+        if (!is_applying_)
+            memory_max_ = unlimited;
+        replica_access::forget_replayed(replica_);
+        point_ = replica_.point();
+        next_ = first;
+        return true;
+    }
+    /// The point that the state has reached. Null if it is that of the snapshot.
+    log_point const* applied() const noexcept { return is_applying_ ? &point_ : nullptr; }
 
     /// Null unless the directory comes from a backup, and this opening must found a group.
     restored_log const* restored() const noexcept { return restored_ ? &*restored_ : nullptr; }
@@ -108,9 +149,9 @@ public:
     configuration newest_members() const
     {
         auto const& all = replica_.log();
-        auto newest = replica_.members();
+        auto newest = point_.members;
         error_code ignored;
-        for (auto i = (std::max)(all.base(), loaded_); i++ < all.length();)
+        for (auto i = (std::max)(all.base(), point_.index); i++ < all.length();)
             if (all.at(i).kind() == entry_kind::configuration)
                 newest = decode_configuration(all.at(i).bytes(), ignored);
         return newest;
@@ -122,6 +163,45 @@ public:
     bool incomplete() const noexcept { return incomplete_; }
 
 private:
+    static constexpr std::size_t unlimited = ~std::size_t(0);
+
+    bool starts_without_entries() const
+    {
+        return !incomplete_ && !has_other_disk_ &&
+               log_retention::starts_without_entries(replica_.log(), replica_.point());
+    }
+
+    void drop_surplus(log_owner& owner)
+    {
+        auto const& all = replica_.log();
+        while (all.memory() > memory_max_ && all.whole() && all.base() < all.chosen() &&
+               (all.base() < point_.index || (all.base() == point_.index && advance(owner)))) {
+            replica_access::drop_replayed(replica_);
+            has_dropped_ = true;
+        }
+    }
+
+    /// Examines or applies the entry after point_. @returns false if it must stay in memory.
+    bool advance(log_owner& owner)
+    {
+        auto const at = point_.index + 1;
+        auto const e = replica_.log().at(at);
+        if (!examine_command(at, owner))
+            return false;
+        error_code ec;
+        if (e.kind() == entry_kind::configuration)
+            if (auto next = decode_configuration(e.bytes(), ec); !ec)
+                point_.members = std::move(next);
+        bool const takes_effect = e.kind() != entry_kind::configuration && point_.take(e.from());
+        point_.index = at;
+        point_.proposed = e.proposed();
+        if (decided_command const c{.at = at, .record = e.bytes()}; is_applying_ && takes_effect)
+            failed_ = owner.decided({&c, 1});
+        else if (is_applying_)
+            owner.pass_over(at);
+        return !failed_;
+    }
+
     void pass_gap(position until)
     {
         BOOST_ASSERT(report_ && !failed_);
@@ -131,20 +211,26 @@ private:
         incomplete_ = true;
     }
 
-    /// Refuses a log whose commands have another type. Commands of a newer program pass, because
-    /// they may never be chosen.
     void examine_commands(log_owner& owner)
     {
         auto const& all = replica_.log();
-        for (auto i = (std::max)(all.base(), loaded_); i++ < all.length() && !failed_;) {
-            std::string reason;
-            if (all.at(i).kind() == entry_kind::command)
-                owner.examine(all.at(i).bytes(), reason, failed_);
-            if (failed_ == errc::unsupported_version)
-                failed_ = {};
-            if (failed_)
-                report_->detail = "log: entry " + std::to_string(i) + " " + reason;
+        for (auto i = (std::max)(all.base(), loaded_); i++ < all.length() && !failed_;)
+            examine_command(i, owner);
+    }
+
+    /// Refuses a log whose commands have another type. Commands of a newer program pass, because
+    /// they may never be chosen. @returns whether this program can read the entry.
+    bool examine_command(log_index i, log_owner& owner)
+    {
+        std::string reason;
+        error_code ec;
+        if (auto const e = replica_.log().at(i); e.kind() == entry_kind::command)
+            owner.examine(e.bytes(), reason, ec);
+        if (ec && ec != errc::unsupported_version) {
+            failed_ = ec;
+            report_->detail = "log: entry " + std::to_string(i) + " " + reason;
         }
+        return !ec;
     }
 
     /// Refuses another member's directory. With it, this member's disk would count as lost, and two
@@ -174,7 +260,12 @@ private:
     position next_ = 1;
     error_code failed_;
     log_index loaded_ = 0;
+    log_point point_{}; ///< After the last entry that the snapshot has, or that was dropped.
+    std::size_t memory_max_ = unlimited;
+    bool has_dropped_ = false;
+    bool is_applying_ = false;
     bool incomplete_ = false;
+    bool has_other_disk_ = false; ///< The disk's id changes within the log.
     std::optional<restored_log> restored_;
 };
 

@@ -102,9 +102,9 @@ public:
     error_code listen()
     {
         begin_exchanging();
-        if (parts_.log->wal()) // In a shared log, the records of all groups would have to be read.
+        if (parts_.reads_entries())
             core_.older().enable();
-        core_.on_recovered(parts_.now(), parts_.replay.incomplete());
+        core_.on_recovered(parts_.now(), parts_.replay.incomplete(), parts_.replay.applied());
         peers_.set_identity(parts_.options.joins);
         error_code ec;
         peers_.open(ec);
@@ -253,8 +253,11 @@ private:
                     files, [&](position, bytes record) { scan->take(record); }, ec);
             },
             this->on_loop([this, scan](error_code ec) {
-                if (auto const wake =
-                        core_.older().on_read(*scan, ec, parts_.log->first_position()))
+                auto const [wake, failed] =
+                    core_.older().on_read(*scan, ec, parts_.log->first_position());
+                if (failed != 0)
+                    parts_.owner->not_read(failed, ec);
+                if (wake)
                     wake();
                 run();
             }));

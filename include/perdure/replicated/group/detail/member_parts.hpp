@@ -50,6 +50,8 @@ struct member_parts {
     /// Leases must expire while the machine is suspended.
     time_point now() const { return world.now_with_suspend(); }
     bool disk_is_full() const { return log && log->is_full(); }
+    /// Whether entries can come from the disk. A shared log would have to read those of all groups.
+    bool reads_entries() const { return log->wal() != nullptr; }
 
     World world;
     replicated_options options;

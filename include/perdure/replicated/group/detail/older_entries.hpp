@@ -16,6 +16,7 @@
 #include <perdure/replicated/group/detail/entry_positions.hpp>
 #include <perdure/replicated/group/detail/entry_scan.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
+#include <perdure/replicated/group/detail/log_beginnings.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/position.hpp>
 
@@ -37,7 +38,9 @@ struct entry_stream {
     bool wants_more = false; ///< The reader waits for the disk.
     bool is_reading = false;
     std::shared_ptr<entry_scan> scan{};
-    shared_function<void()> wake{}; ///< The runner calls it after each read, unless it is empty.
+    shared_function<void()> wake{};  ///< The runner calls it after each read, unless it is empty.
+    log_index first_at_snapshot = 0; ///< Of a backup: `first` at the member's last snapshot.
+    bool is_stalled = false;         ///< The backup read nothing between the last two snapshots.
 
     log_index end() const noexcept { return first + entries.size(); }
 };
@@ -55,11 +58,14 @@ struct entry_stream {
  * Its stream continues with the entries in memory. The replica would send only one message for each
  * round trip, so under load it would drop them before the member has them.
  *
+ * The disk keeps the entries that a backup lacks, unless it reads none from one snapshot to the next.
+ *
  * Invariant: each reader has at most one read in flight.
  */
 class older_entries {
 public:
-    older_entries(replica& r, entry_positions const& positions) : replica_(r), positions_(positions)
+    older_entries(replica& r, entry_positions const& positions, log_beginnings const& beginnings)
+        : replica_(r), positions_(positions), beginnings_(beginnings)
     {
     }
 
@@ -70,21 +76,36 @@ public:
     log_index first() const
     {
         auto const& log = replica_.log();
-        return (std::min)(log.base(), (std::max)(log.snapshot(), unreadable_)) + 1;
+        auto const known = replica_access::dropped_ballots(replica_).first(log);
+        return (std::min)(log.base(), (std::max)({oldest(), known, unreadable_})) + 1;
     }
     bool is_only_on_disk(log_index i) const { return i >= first() && i <= replica_.log().base(); }
-    /// Whether step() still has something to end or to repeat.
-    bool is_busy() const noexcept { return !members_.empty() || retry_at_.has_value(); }
-    /// Whether a backup still lacks an entry up to `last`, and can get it.
-    bool backup_needs(log_index last) const
+    /// Whether step() still has something to end or to repeat, or a trim waits for a backup.
+    bool is_busy() const noexcept
     {
-        return std::ranges::any_of(backups_, [&](auto const& weak) {
-            auto const s = weak.lock();
-            return s && s->end() >= first() && s->end() <= last;
-        });
+        return !members_.empty() || retry_at_.has_value() || holds_log_;
     }
 
-    /// Begins a stream for a backup. While it exists, the replica keeps the entries that it lacks.
+    /// Lowers `last` to the entry after which backups need the disk's entries.
+    log_index needed(log_index last)
+    {
+        holds_log_ = false;
+        for (auto const& weak : backups_)
+            if (auto const s = weak.lock();
+                s && !s->is_stalled && s->end() <= last && is_enabled_ && s->end() >= first()) {
+                last = s->end() - 1;
+                holds_log_ = true;
+            }
+        return last;
+    }
+    void on_snapshot()
+    {
+        for (auto const& weak : backups_)
+            if (auto const s = weak.lock())
+                s->is_stalled = std::exchange(s->first_at_snapshot, s->first) == s->first;
+    }
+
+    /// Begins a stream for a backup. The replica keeps the entries that it lacks, as for a member.
     std::shared_ptr<entry_stream> follow(log_index from, shared_function<void()> wake)
     {
         auto made = std::make_shared<entry_stream>();
@@ -100,10 +121,12 @@ public:
     {
         if (!is_enabled_)
             return;
+        auto const& log = replica_.log();
         for (auto const& weak : backups_)
-            if (auto const s = weak.lock())
+            if (auto const s = weak.lock();
+                s && s->end() > log.base() && log.memory() <= options().bytes_waiting_max)
                 last = (std::min)(last, s->end() - 1);
-        replica_access::drop_stored_until(replica_, last);
+        replica_access::drop_stored_until(replica_, last, oldest());
     }
 
     /// Call it after each step of the replica, whose messages it changes.
@@ -132,14 +155,16 @@ public:
             read(*weak.lock(), out);
     }
 
-    /// One of group_effects::reads has ended.
-    /// @param oldest  the log's first record
-    /// @returns the entry_stream::wake of its reader.
-    shared_function<void()> on_read(entry_scan& scan, error_code ec, position oldest)
+    struct read_outcome {
+        shared_function<void()> wake{}; ///< See entry_stream::wake.
+        log_index failed = 0;           ///< An entry that cannot be read, if that is news; else 0.
+    };
+    /// One of group_effects::reads has ended. @param front  the log's first record
+    read_outcome on_read(entry_scan& scan, error_code ec, position front)
     {
         auto* const s = stream_of(scan);
         if (!s)
-            return nullptr;
+            return {};
         BOOST_ASSERT(s->is_reading);
         s->is_reading = false;
         auto i = scan.next - scan.found.size();
@@ -147,13 +172,18 @@ public:
             if (i++ == s->end()) // Else the reader has moved on.
                 s->entries.push_back(std::move(e));
         s->wants_more = s->wants_more && s->entries.empty();
-        if (is_shortage(ec))
-            has_met_shortage_ = true;
-        else if (ec && scan.from >= oldest) // Else a trim has disturbed it, and a new scan will do.
-            unreadable_ = replica_.log().base();
         if (ec)
             s->scan = nullptr;
-        return s->wake;
+        bool has_failed = false;
+        if (is_shortage(ec)) {
+            has_met_shortage_ = true;
+            has_failed = !is_short_;
+        } else if (ec && scan.from >= front && is_only_on_disk(s->end())) { // Else it met a trim.
+            unreadable_ = replica_.log().base();
+            has_failed = true;
+        }
+        is_short_ = is_shortage(ec);
+        return {s->wake, has_failed ? s->end() : 0};
     }
 
 private:
@@ -168,6 +198,7 @@ private:
     };
 
     replica_options const& options() const { return replica_access::options(replica_); }
+    log_index oldest() const { return (std::min)(beginnings_.oldest(), replica_.log().snapshot()); }
     std::chrono::nanoseconds tick() const
     {
         return options().election_timeout / ticks_per_election_timeout;
@@ -250,7 +281,10 @@ private:
 
     replica& replica_;
     entry_positions const& positions_;
+    log_beginnings const& beginnings_;
     bool is_enabled_ = false;
+    bool holds_log_ = false;        ///< For a backup.
+    bool is_short_ = false;         ///< The last read has met a shortage.
     log_index unreadable_ = 0;      ///< A read has failed, so the entries up to here count as gone.
     bool has_met_shortage_ = false; ///< Since the last step.
     std::optional<time_point> retry_at_; ///< After a shortage, no read begins before this time.

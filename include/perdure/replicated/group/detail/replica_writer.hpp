@@ -13,6 +13,7 @@
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/entry_positions.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
+#include <perdure/replicated/group/detail/log_beginnings.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/position.hpp>
 
@@ -36,10 +37,17 @@ public:
     explicit replica_writer(replica& r) : replica_(r) {}
 
     entry_positions const& positions() const noexcept { return positions_; }
-    /// Call it before the replica replays this record.
+    log_beginnings const& beginnings() const noexcept { return beginnings_; }
+    /// Call it after the replica has replayed this record.
     void note_record(position at, std::size_t bytes)
     {
-        positions_.add(replica_.log().length(), at, bytes);
+        auto const& log = replica_.log();
+        positions_.add(length_, at, bytes);
+        if (log.snapshot() != snapshot_ || log.disk() != disk_)
+            beginnings_.add(log.snapshot(), at);
+        if (!log.rewrites())
+            beginnings_.finish();
+        note_state();
     }
     /// Notes the replica's state as that of the disk. Call it once the log is replayed.
     void note_state()
@@ -49,6 +57,7 @@ public:
         promised_ = log.promised();
         chosen_ = log.chosen();
         length_ = log.length();
+        snapshot_ = log.snapshot();
     }
 
     /// Steps the replica. Its records wait here, until write() lets them go to the disk.
@@ -78,7 +87,8 @@ public:
         BOOST_ASSERT(in_flight_.empty() || in_flight_.back().number < todo.change);
         BOOST_ASSERT(out.records.empty() && has_records());
         std::swap(out.records, records_);
-        pending_write w{todo.change, length_, todo.begins_anew, todo.trim, out.records.size()};
+        pending_write w{todo.change,      length_,   replica_.log().snapshot(),
+                        todo.begins_anew, todo.trim, out.records.size()};
         for (std::size_t i = 0; i != w.records; ++i)
             w.bytes += out.records.bytes_of(i);
         note_state();
@@ -88,10 +98,9 @@ public:
         bytes_in_flight_ += w.bytes;
     }
 
-    /// These records are on disk. Trims what the replica no longer needs.
-    error_code on_written(position first, std::size_t count, time_point now, group_effects& out)
+    /// These records are on disk.
+    error_code on_written(position first, std::size_t count, time_point now)
     {
-        position needed = 0; // The first record to keep.
         std::uint64_t number = 0;
         for (; count != 0; in_flight_.pop_front()) {
             if (in_flight_.empty() || in_flight_.front().records > count)
@@ -99,9 +108,9 @@ public:
             auto const& w = in_flight_.front();
             number = w.number;
             if (w.begins_anew)
-                began_anew_ = first;
+                beginnings_.add(w.snapshot, first);
             if (w.trim)
-                needed = began_anew_;
+                beginnings_.finish();
             positions_.add(w.earlier_length, first, w.bytes);
             first += w.records;
             count -= w.records;
@@ -111,11 +120,18 @@ public:
         BOOST_ASSERT(!in_flight_.empty() || bytes_in_flight_ == 0);
         silent_since_ = now;
         replica_.stored(on_disk(number));
-        if (needed > 1) {
-            out.trim = needed - 1;
-            positions_.trim(needed);
-        }
+        has_written_ = true;
         return {};
+    }
+
+    /// Removes records from the disk, but none that the entries after `needed` depend on.
+    void trim(log_index needed, group_effects& out)
+    {
+        // On a full disk, the records that the opening has found may not be durable yet.
+        if (auto const first = has_written_ ? beginnings_.trim(needed) : 0) {
+            out.trim = first - 1;
+            positions_.trim(first);
+        }
     }
 
     /// Whether records pile up in memory, because the disk is full or has stalled.
@@ -130,6 +146,7 @@ private:
     struct pending_write {
         std::uint64_t number = 0;
         log_index earlier_length = 0; ///< Of the log before these records.
+        log_index snapshot = 0;
         bool begins_anew = false, trim = false;
         std::size_t records = 0, bytes = 0;
     };
@@ -141,9 +158,11 @@ private:
     ballot promised_{};
     log_index chosen_ = 0;
     log_index length_ = 0;
+    log_index snapshot_ = 0;
 
     entry_positions positions_;
-    position began_anew_ = 0; ///< The record at which the log last began anew.
+    log_beginnings beginnings_;
+    bool has_written_ = false;
     fifo<pending_write> in_flight_;
     std::size_t bytes_in_flight_ = 0;
     time_point silent_since_{}; ///< The disk has owed an answer since then.

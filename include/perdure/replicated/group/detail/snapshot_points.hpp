@@ -10,33 +10,31 @@
 #include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 
-#include <algorithm>
 #include <cstddef>
-#include <deque>
-#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/* The log positions of a member's snapshots, both its own and fetched ones. It decides from which
- * one the replica's log continues.
- *
- * That trims the disk's log, so it is postponed while a backup reads from there. The next snapshot
- * ends the wait, which limits the disk space and the memory that a stalled backup takes.
+/* The log positions of a member's snapshots, both its own and fetched ones. The log continues
+ * from the newest one, and this class decides how far back its disk must reach.
  *
  * Invariants:
  * 1. The newest snapshot only advances, and is never ahead of the state.
  * 2. The log continues from a snapshot that is safe.
- * 3. The replica has in memory the entries after each snapshot from which the log may yet continue.
+ * 3. The replica has in memory the entries after the snapshot that is being saved.
  */
 class snapshot_points {
 public:
     explicit snapshot_points(replica& r) : replica_(r) {}
 
     /// The state was loaded, or has no snapshot, as of the replica's point.
-    void on_loaded() { newest_ = replica_.point(); }
+    void on_loaded()
+    {
+        newest_ = replica_.point();
+        needed_ = is_alone() ? 0 : newest_.index;
+    }
     /// The last entry of the newest snapshot that is safe here.
     log_index newest() const noexcept { return newest_.index; }
     /// The last entry of the snapshot that was begun last.
@@ -44,16 +42,9 @@ public:
 
     /// The replica must keep the entries after this one in memory, because they are written again
     /// if the log continues from a snapshot at this entry.
-    log_index next_beginning() const
-    {
-        auto const present = replica_.log().snapshot();
-        for (auto const& p : older_)
-            if (p.index > present)
-                return p.index;
-        if (newest_.index > present)
-            return newest_.index;
-        return is_saving_ ? saving_.index : ~log_index(0);
-    }
+    log_index next_beginning() const noexcept { return is_saving_ ? saving_.index : ~log_index(0); }
+    /// The disk must keep the entries after this one.
+    log_index needed() const noexcept { return needed_; }
 
     /// @returns the bytes that the snapshot must carry.
     std::vector<std::byte> begin_saving()
@@ -65,44 +56,22 @@ public:
     }
 
     void on_not_saved() noexcept { is_saving_ = false; }
-    /// @param kept          the last entries of the snapshots that the store keeps
-    /// @param is_disk_read  A backup needs entries that are only on the disk.
+    /// @param kept  the last entries of the snapshots that the store keeps
     /// @returns broken_invariant if the log does not continue from the new snapshot.
-    error_code on_saved(std::span<log_index const> kept, bool is_disk_read)
+    error_code on_saved(std::span<log_index const> kept)
     {
         is_saving_ = false;
         if (saving_.index < newest_.index)
             return {}; // A newer one was fetched meanwhile.
         BOOST_ASSERT(replica_.log().base() <= saving_.index);
-        older_.push_back(std::exchange(newest_, saving_));
-        // If the new snapshot rots, other voters have its entries. A lone member keeps them itself.
-        bool const is_alone = replica_.members().voters().size() <= 1;
-        auto const needed = first_needed(newest_.index, older_.back().index, kept,
-                                         {replica_.log().snapshot(), replica_.point().index});
-        if (!needed)
+        auto const previous = std::exchange(newest_, saving_).index;
+        auto const oldest =
+            first_needed(newest_.index, previous, kept, {needed_, replica_.point().index});
+        if (!oldest || replica_.log().snapshot() > newest_.index)
             return PERDURE_BROKEN_INVARIANT;
-        while (older_.size() > 1 && older_[1].index <= *needed)
-            older_.pop_front();
-        bool const has_waited = std::exchange(postponed_, std::nullopt).has_value();
-        if (!is_alone || older_.front().index <= *needed) {
-            auto const& next = is_alone ? older_.front() : newest_;
-            if (is_disk_read && !has_waited && next.index > replica_.log().snapshot())
-                postponed_ = next;
-            else
-                replica_.snapshot_taken(next);
-        }
-        BOOST_ASSERT(replica_.log().snapshot() <= newest_.index);
-        BOOST_ASSERT(replica_.log().base() <= next_beginning());
+        needed_ = is_alone() ? *oldest : newest_.index;
+        replica_.snapshot_taken(newest_);
         return {};
-    }
-
-    /// The last entry of the snapshot that waits for a backup; 0: none.
-    log_index postponed() const noexcept { return postponed_ ? postponed_->index : 0; }
-    /// The log continues from that snapshot now.
-    void end_postponement()
-    {
-        if (auto const next = std::exchange(postponed_, std::nullopt))
-            replica_.snapshot_taken(*next);
     }
 
     /// A fetched snapshot is on disk, so the log may continue from it.
@@ -120,6 +89,7 @@ public:
             return 0;
         BOOST_ASSERT(point.index > newest_.index && replica_.log().snapshot() == point.index);
         newest_ = point;
+        needed_ = point.index;
         return point.index;
     }
 
@@ -131,11 +101,12 @@ public:
     }
 
 private:
+    /// If a snapshot rots, other voters have its entries. A lone voter keeps them on its own disk.
+    bool is_alone() const { return replica_.members().voters().size() <= 1; }
+
     replica& replica_;
     log_point newest_{};
-    std::deque<log_point>
-        older_; ///< Earlier snapshots of this process that the store may still have.
-    std::optional<log_point> postponed_;
+    log_index needed_ = 0;
     log_point saving_{};
     bool is_saving_ = false;
 };
