@@ -666,6 +666,12 @@ private:
             return;
         if (role_.preparing() && m.chosen > log_.chosen())
             follower_.ask(m.from, applied_.index, log_, outbox_);
+        // The promise has waited for a disk. Its sender has learned more entries meanwhile, and
+        // this leader has dropped them, so under load no sync would ever fit.
+        if (auto const* const r = heartbeats_.find(m.from);
+            r && r->disk == m.disk && role_.leading() && retention_.drops_stored() &&
+            m.chosen < log_.base())
+            m.chosen = (std::max)(m.chosen, (std::min)(r->chosen, log_.chosen()));
         role_.promised(std::move(m));
     }
 
