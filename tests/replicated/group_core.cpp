@@ -685,6 +685,8 @@ TEST_CASE("group core: steps without news do not wake an idle group", "[replicat
     g.run(1s);
     CHECK(caller.confirmed_reads == read);
     CHECK(sent() == before + 4);
+    for (int i = 0; i != 2; ++i) // Neither of its lists of messages keeps memory.
+        CHECK(caller.core.step(g.now, false).consensus.data() == nullptr);
 }
 
 TEST_CASE("group core: overload does not slow the heartbeats that a released member expects",

@@ -76,6 +76,19 @@ struct replica_access {
         r.command_memory_.shrink(true);
     }
 
+    /// Frees the empty lists of messages, which an election has made long. Call it after a step.
+    static void free_lists(replica& r)
+    {
+        auto const release = []<class List>(List& list) {
+            if (list.empty())
+                list = List();
+        };
+        release(r.effects_.messages);
+        release(r.outbox_.next_.messages);
+        release(r.outbox_.held_);
+        release(r.outbox_.in_flight_);
+    }
+
     /// As replica::withdraw(), for a command that must not take effect much later. The member stops
     /// sending it once all commands in flight are withdrawn. Further commands wait for that.
     static bool expire(replica& r, std::uint64_t ticket)

@@ -475,6 +475,8 @@ private:
         is_quiescent_ = quiescence_.step(now, next_) && next_.deadline > now && !has_own_work();
         if (is_quiescent_ || options_.memory) // A budget does not count spare memory.
             replica_access::free_spare_memory(replica_);
+        if (is_quiescent_)
+            replica_access::free_lists(replica_);
         stop_if_log_diverges();
     }
 
