@@ -82,6 +82,24 @@ TEST_CASE("damaged tail: a sector that was not written looks torn")
     }
 }
 
+TEST_CASE("damaged tail: a write that ends at any byte before its seal looks torn")
+{
+    constexpr std::size_t record_bytes = 600;
+    for (std::size_t written = 1; written <= wal_format::frame_bytes + record_bytes; ++written) {
+        last_write write(record_bytes);
+        std::ranges::fill(std::span(write.bytes).subspan(written), std::byte{});
+        CAPTURE(written);
+        CHECK(write.looks_torn());
+    }
+}
+
+TEST_CASE("damaged tail: zeros in a record do not hide the seal that follows its damaged header")
+{
+    last_write write(400);
+    std::fill_n(&write.bytes[8], wal_format::frame_bytes - 8 + 400, std::byte{});
+    CHECK_FALSE(write.looks_torn());
+}
+
 TEST_CASE("damaged tail: a member keeps its vote only after the slowest election has failed")
 {
     using namespace std::chrono_literals;

@@ -75,7 +75,7 @@ public:
         for (member_id id = 1; id <= 3; ++id) {
             auto& core = members_.emplace_back(id, bytes_kept).core;
             core.on_program({}, {});
-            core.on_recovered(now, false);
+            core.on_recovered(now, {});
             core.on_listening(shares_heartbeats ? members_.back().heartbeats : nullptr);
         }
         for (auto& m : members_)

@@ -465,6 +465,7 @@ private:
             }
         });
         add_mishap("rot", [this](member& m, random_stream& random) { rot(m, random); });
+        add_mishap("garble", [this](member& m, random_stream& random) { garble(m, random); });
         cluster_.fault("shift_quorum", 2, [this](random_stream& random) { shift_quorum(random); });
     }
     void add_mishap(std::string const& name, mishap const& befall)
@@ -502,6 +503,27 @@ private:
         auto const at = size - 1 - random.below(is_new ? std::min<std::size_t>(size, 300) : size);
         note("  ", m.host.name, ": a bit flips in ", path, " at ", at, " of ", size);
         m.host.disk().flip(path, at);
+    }
+    /// Overwrites the newest segment from some byte on, so that nothing shows how many writes are lost.
+    void garble(member& m, random_stream& random)
+    {
+        m.host.cut_power();
+        has_lost_disks_ = m.is_damaged = true;
+        constexpr std::size_t header = perdure::wal_format::page_bytes;
+        auto files = m.host.files("disk");
+        for (auto file = files.rbegin(); file != files.rend(); ++file) {
+            auto& [path, bytes] = *file;
+            auto const last = std::find_if(bytes.rbegin(), bytes.rend(),
+                                           [](std::byte b) { return b != std::byte{}; });
+            auto const used = static_cast<std::size_t>(bytes.rend() - last);
+            if (!path.ends_with(perdure::wal_format::segment_suffix) || used <= header)
+                continue;
+            auto const from = header + random.below(used - header);
+            note("  ", m.host.name, ": ", path, " is garbled from ", from, " to ", used);
+            for (auto at = from; at != used; ++at)
+                bytes[at] = std::byte{0x55};
+            return m.host.disk().put(path, bytes);
+        }
     }
     /// Cuts off one member and then another, so that the two quorums share few members. One of these restarts.
     void shift_quorum(random_stream& random)

@@ -24,9 +24,12 @@
 
 namespace perdure {
 
+class replica;
+
 namespace detail {
 class log_retention;
 class planned_records;
+struct replica_access;
 } // namespace detail
 
 /** One member's copy of the replicated log, in memory and on its disk (etcd: `raftLog`).
@@ -374,6 +377,18 @@ public:
 private:
     friend detail::log_retention;
     friend detail::planned_records;
+    friend detail::replica_access;
+    friend replica;
+
+    // As begin(), but a log that has lost everything keeps entry 1 as lost. All members see from
+    // its length that it has a history, even after a restart, and so found no group with it.
+    void begin_with_history(std::uint64_t name)
+    {
+        bool const has_lost_end = has_gap_;
+        begin(name);
+        if (has_lost_end && length() == 0)
+            push_lost();
+    }
 
     // As release(), but also drops entries after the snapshot, unless records must still get them.
     // Precondition: go_on_from() will get no index before `last`.

@@ -148,7 +148,7 @@ public:
         // A driver that drops stored entries may have applied some since it loaded its snapshot.
         if ((applied_.index != 0 || log_.snapshot() != 0) && !retention_.drops_stored())
             log_.go_on_from(applied_.index, applied_.proposed);
-        log_.begin(random_ | 1);
+        log_.begin_with_history(random_ | 1);
         heartbeats_.begin(random_);
         election_.seen({}, now);
         discovery_.start(now);

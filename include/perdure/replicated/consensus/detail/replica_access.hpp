@@ -29,6 +29,9 @@ struct replica_access {
         return r.take_step(now, &records);
     }
 
+    /// Before start(): whether a gap ends the log, so that start() will make it a new disk.
+    static bool has_lost_end(replica const& r) { return r.log_.has_gap_; }
+
     /// Before start(), for a member that keeps its vote although its last write is lost. Promises a
     /// ballot above `highest`, which forces an election that assumes nothing about this log. The
     /// member does not campaign before `until`, so that one with an intact log can.

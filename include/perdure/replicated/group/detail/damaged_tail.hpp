@@ -23,13 +23,13 @@
  *
  * The log drops both alike, because nothing later proves that they were durable. But a torn write
  * was never acknowledged, while damage may hit a write that was. A crash leaves a sector of the
- * write blank, so a bad frame without such a sector counts as damaged. tail_recovery.hpp has the
- * consequences. A damaged record that itself fills a sector with zeros cannot be told from a torn
- * one.
+ * write blank. A full disk may end it at any byte, but then no seal follows. Any other bad frame
+ * counts as damaged, and group_beginning.hpp has the consequences. A damaged record that itself
+ * fills a sector with zeros cannot be told from a torn one.
  */
 namespace perdure::detail {
 
-/// Whether a blank sector explains the first bad frame of the group that begins at `group`.
+/// Whether an unfinished write explains the first bad frame of the group that begins at `group`.
 template <class File>
 bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
 {
@@ -42,7 +42,16 @@ bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
             file.read_at(from, bytes, ec);
         return bytes;
     };
+    auto const is_blank = [&](std::uint64_t from, std::uint64_t to) {
+        constexpr std::uint64_t piece = 65536;
+        for (; from < to && !ec; from += piece)
+            if (!std::ranges::all_of(read(from, (std::min)(from + piece, to)),
+                                     [](std::byte b) { return b == std::byte{}; }))
+                return false;
+        return true;
+    };
     auto frame = group, end = group;
+    bool ends_write = false;
     std::uint64_t zeros = 0; // These end the frame in any case, so their sector proves nothing.
     for (;; frame = end) {
         end = frame + frame_bytes;
@@ -52,6 +61,7 @@ bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
         end = frame + header->frame_size();
         if (end > size)
             break;
+        ends_write = header->type == frame_type::seal || header->type == frame_type::footer;
         auto const payload = read(frame + frame_bytes, frame + frame_bytes + header->size);
         if (header->type == frame_type::seal)
             zeros = seal_reserved;
@@ -61,16 +71,21 @@ bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
             break;
     }
     for (auto at = frame / sector * sector; at < end - zeros && end <= size && !ec; at += sector)
-        if (std::ranges::all_of(read((std::max)(at, group), at + sector),
-                                [](std::byte b) { return b == std::byte{}; }))
+        if (is_blank((std::max)(at, group), at + sector))
             return true;
-    return end > size;
+    return end > size || (!ends_write && is_blank(end, size));
 }
 
 /// The directories of a log; see wal_options.
 struct log_paths {
     std::string directory, second_directory;
 };
+
+/// Whether an opening has found the last positions lost, which the replay sees as a gap.
+inline bool ends_with_gap(recovery_report const& found)
+{
+    return !found.lost.empty() && found.lost.back().last == found.recovered.last;
+}
 
 /// Whether the log may have lost acknowledged records at its end, which the replay cannot see.
 template <class Files>
@@ -87,9 +102,7 @@ bool has_damaged_tail(Files& files, log_paths const& log, recovery_report const&
     };
     if (found.outcome == recovery_outcome::torn_tail)
         return is_damaged(found.reason, found.segment, found.offset);
-    bool const ends_with_gap =
-        !found.lost.empty() && found.lost.back().last == found.recovered.last;
-    if (found.end_reason == wal_damage::none || ends_with_gap || found.recovered.empty())
+    if (found.end_reason == wal_damage::none || ends_with_gap(found))
         return false;
     return found.end_segment.empty() ||
            is_damaged(found.end_reason, found.end_segment, found.end_offset);
@@ -98,13 +111,19 @@ bool has_damaged_tail(Files& files, log_paths const& log, recovery_report const&
 /// The name of the file that records a damaged tail.
 inline constexpr char damaged_tail_name[] = "damaged-tail";
 
+/// The contents of that file.
+inline std::vector<std::byte> damaged_tail_note(std::uint64_t disk, std::uint32_t boot)
+{
+    return encode_fields(disk, boot);
+}
+
 /** Whether this opening, or an earlier one, has found a damaged tail, and the member has written
  *  nothing since. Run it before the log cuts the tail off, because it records the finding in the
  *  file `damaged-tail`.
  *
  *  @param disk, boot  of the last intact record. The next start changes one of them, which makes
  *                     the file obsolete.
- *  @param is_known    A shared log has found one.
+ *  @param is_known    A shared log has found one, or the whole log is gone.
  */
 template <class Files>
 bool note_damaged_tail(Files& files, std::string const& directory, log_paths const& log,
@@ -112,7 +131,7 @@ bool note_damaged_tail(Files& files, std::string const& directory, log_paths con
                        bool is_known, error_code& ec)
 {
     std::string const name = damaged_tail_name;
-    auto const note = encode_fields(disk, boot);
+    auto const note = damaged_tail_note(disk, boot);
     if (read_small_file(files, directory + '/' + name, ec) == note)
         return true;
     if (ec == boost::system::errc::no_such_file_or_directory)

@@ -13,6 +13,7 @@
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/time.hpp>
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
@@ -24,9 +25,14 @@ namespace perdure::detail {
  * One or two founders first listen whether a group exists that has them as members. Their disks may
  * be new, and their list of members may be that of the group's first day.
  *
- * A member with a damaged tail first hears the others, as tail_recovery says.
+ * A member that may have lost its last records must not act as if it had never written them:
  *
- * Invariant: only a replica that has not started and has no entries joins.
+ * - If only its tail is damaged, it first hears the others, as tail_recovery says.
+ * - Otherwise it starts as a new disk, which has no vote and founds no group.
+ * - A new disk drops the entries that it does not know to be committed. So a member that knows no
+ *   other member writes nothing until one calls, because its log may be the only copy.
+ *
+ * Invariant: only a replica that has not started and has no history joins.
  */
 class group_beginning {
 public:
@@ -37,30 +43,33 @@ public:
     /// The log has dropped a damaged tail. Call it before open().
     void lost_tail(configuration newest, time_point now)
     {
-        if (newest.index != 0) {
+        // It cannot keep its vote without its disk's id, or without members to ask.
+        if (newest.index == 0 || replica_.log().disk() == 0 || has_lost_end())
+            replica_.replay_gap();
+        else
             tail_.emplace(std::move(newest), options_.self, options_.consensus.election_timeout,
                           now);
-        } else if (replica_.log().length() != 0) {
-            // The list of members is lost too, so it becomes a new disk without asking them. That
-            // empties its log, but a member with a history must not found another group.
-            replica_.replay_gap();
-            replica_access::delay_bootstrap(replica_, (time_point::max)());
-        }
     }
     /// Null unless it waits because of a damaged tail.
     tail_recovery const* tail() const noexcept { return tail_ ? &*tail_ : nullptr; }
 
-    /// @param incomplete  This disk has lost a part of the log.
-    void open(time_point now, bool incomplete)
+    /// @param newest  the last configuration on this disk; its index is 0 if there is none.
+    void open(time_point now, configuration const& newest)
     {
         if (tail_) {
             begins_at_ = (time_point::max)();
             return recover_tail(now);
         }
+        auto const& known = newest.index != 0 ? newest.members : options_.consensus.members;
+        if (has_lost_end() && known.size() == 1) {
+            begins_at_ = (time_point::max)();
+            own_group_ = newest.group;
+            return;
+        }
         // Others call again after retry_max at the latest.
         auto const to_be_called = options_.network.retry_max + options_.consensus.election_timeout;
         if (may_found_group_of(1)) {
-            begins_at_ = incomplete ? (time_point::max)() : now + to_be_called;
+            begins_at_ = now + to_be_called;
             return;
         }
         if (may_found_group_of(2)) // Two founders are a minority of a group that has grown to five.
@@ -81,8 +90,10 @@ public:
             tail_->raise_timeout(replica_access::options(replica_).election_timeout);
             tail_->hear(m, now);
             recover_tail(now);
-        } else if (m.group != 0) {
+        } else if (m.group != 0 && !has_lost_end()) {
             join(m, now);
+        } else if (m.group != 0 && (own_group_ == 0 || m.group == own_group_)) {
+            begin(now);
         }
     }
     /// The heartbeat of a member with a damaged tail, if one is due.
@@ -116,12 +127,16 @@ public:
                    "; if that one is gone for good, delete the file damaged-tail in this member's "
                    "directory and restart, "
                    "which may lose commands";
-        return begins_at_ == (time_point::max)()
-                   ? "the log of this disk is lost, and no other member has called"
+        return has_lost_end()
+                   ? "this disk may have lost the end of its log, and no other member has called; "
+                     "if there is none, see `perdure-inspect alone`, or empty the directory to "
+                     "found a new group"
                    : "it listens whether there is a group that has this member";
     }
 
 private:
+    bool has_lost_end() const { return replica_access::has_lost_end(replica_); }
+
     /// Whether it may found a group of this size, at an address that an earlier group may know.
     bool may_found_group_of(std::size_t founders) const
     {
@@ -133,7 +148,7 @@ private:
     /// A member of this group calls. It has the log, or the listed members have it.
     void join(message const& m, time_point now)
     {
-        BOOST_ASSERT(!begun_ && replica_.log().length() == 0);
+        BOOST_ASSERT(!begun_ && replica_.log().length() == 0 && !has_lost_end());
         log_point known;
         known.members = {
             .group = m.group, .index = 1, .sizes = {}, .members = options_.consensus.members};
@@ -158,14 +173,17 @@ private:
 
     void begin(time_point now)
     {
+        [[maybe_unused]] bool const has_history = has_lost_end();
         begun_ = true;
         replica_.start(now);
+        BOOST_ASSERT(!has_history || replica_.log().length() != 0);
     }
 
     replica& replica_;
     replicated_options const& options_;
     bool begun_ = false;
     time_point begins_at_{};
+    std::uint64_t own_group_ = 0; ///< Whose call it waits for; 0: that of any group.
     std::optional<tail_recovery> tail_;
     time_point next_heartbeat_ = (time_point::min)();
 };

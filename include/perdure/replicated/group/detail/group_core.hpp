@@ -99,9 +99,10 @@ public:
         replica_.restore(std::move(point));
         return replica_.point();
     }
-    /// @param incomplete  This disk has lost a part of the log.
-    /// @param applied     see group_replay::applied
-    void on_recovered(time_point now, bool incomplete, log_point const* applied = nullptr)
+    /// @param newest   the last configuration on this disk.
+    /// @param applied  see group_replay::applied
+    void on_recovered(time_point now, configuration const& newest,
+                      log_point const* applied = nullptr)
     {
         snapshots_.on_loaded();
         if (applied)
@@ -109,7 +110,7 @@ public:
         negotiate(settings_, replica_, options_.consensus, now);
         requests_.on_snapshot_loaded();
         writer_.note_state();
-        beginning_.open(now, incomplete);
+        beginning_.open(now, newest);
     }
     /// The connections are open. @param heartbeats  see peer_engine::share_heartbeats
     void on_listening(std::shared_ptr<process_heartbeats const> heartbeats = nullptr)

@@ -79,6 +79,8 @@ public:
             report.detail = "it holds '" + stored->type + "', not '" + m.type + "'";
             return errc::wrong_type;
         }
+        // The manifest is written after the log.
+        has_lost_log_ = stored && report.log.outcome == recovery_outcome::created;
         m.of = manifest::kind::member;
         m.log = parts_.log->id();
         return {};
@@ -93,7 +95,8 @@ public:
             [directory = parts_.options.directory,
              second = parts_.options.storage.log.second_directory, found = report.log,
              disk = last.disk(), boot = last.boot(),
-             is_known = parts_.log->has_damaged_tail()](auto& files, error_code& ec) {
+             is_known = has_lost_log_ || parts_.log->has_damaged_tail()](auto& files,
+                                                                         error_code& ec) {
                 founding_mark(directory).remove_if_set(files);
                 return note_damaged_tail(files, directory,
                                          {state_directory(directory).log(), second}, found, disk,
@@ -102,6 +105,8 @@ public:
             [this, &report, done](error_code ec, bool is_damaged) {
                 if (ec)
                     return done(ec);
+                if (parts_.replay.restored() && (is_damaged || ends_with_gap(report.log)))
+                    return done(restored_log::refusal_of_lost_end(report.detail));
                 replay_again(is_damaged, [this, &report, done, is_damaged](error_code failed) {
                     if (failed)
                         return done(failed);
@@ -282,6 +287,7 @@ private:
     std::shared_ptr<group_runner<World>> runner_;
     member_parts<World>& parts_ = runner_->parts();
     group_core& core_ = parts_.core;
+    bool has_lost_log_ = false; ///< The directory has had a log, and has none now.
     backup_feed feed_{core_.shared_consensus(), core_.results(), core_.older(),
                       parts_.options.consensus.bytes_waiting_max, [this] { runner_->run_later(); }};
 };

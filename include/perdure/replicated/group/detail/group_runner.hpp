@@ -104,7 +104,7 @@ public:
         begin_exchanging();
         if (parts_.reads_entries())
             core_.older().enable();
-        core_.on_recovered(parts_.now(), parts_.replay.incomplete(), parts_.replay.applied());
+        core_.on_recovered(parts_.now(), parts_.replay.newest_members(), parts_.replay.applied());
         peers_.set_identity(parts_.options.joins);
         error_code ec;
         peers_.open(ec);

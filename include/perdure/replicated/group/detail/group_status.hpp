@@ -29,6 +29,14 @@ inline std::string why_not_joined(replica const& r, replica_options const& o, ti
                    std::to_string(other.id);
         else if (group == 0)
             group = other.called_by;
+    member_id has_history = r.log().length() != 0 ? o.self : 0;
+    for (auto const& other : r.others().reports())
+        if (other.length != 0)
+            has_history = other.id;
+    if (group == 0 && has_history != 0)
+        return "member " + std::to_string(has_history) +
+               " has lost its log, so no new group is founded; start a member that has the group, "
+               "or empty all directories";
     if (group == 0)
         return {};
     return "group " + std::to_string(group) +

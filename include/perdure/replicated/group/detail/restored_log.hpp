@@ -101,6 +101,14 @@ public:
         return {};
     }
 
+    /// Records after the restored ones are lost, so the member may have founded its group already.
+    static error_code refusal_of_lost_end(std::string& detail)
+    {
+        detail = "it was restored from a backup, but has lost later records; restore it again, or "
+                 "empty the directory if the new group has other members";
+        return errc::acknowledged_data_lost;
+    }
+
     /// The index at which the new group begins, once end() has succeeded.
     log_index first() const noexcept { return first_; }
 

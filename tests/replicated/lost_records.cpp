@@ -1,0 +1,293 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// A member that has lost records neither votes nor founds a group as if it had not.
+
+#include "replicated/site.hpp"
+#include "support/catch.hpp"
+#include <perdure/replicated/replicated.hpp>
+#include <perdure/replicated/shared_log.hpp>
+#include <perdure/simulation/cluster.hpp>
+#include <perdure/simulation/disk_files.hpp>
+#include <perdure/wal/basic_wal.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+using namespace test::operation;
+
+namespace {
+
+enum class loss : std::uint8_t {
+    first_and_last_entry,
+    first_entry_and_tail,
+    all_but_first_record,
+    all_records,
+    segments,
+    log_directory,
+};
+
+auto losses()
+{
+    return Catch::Generators::values({loss::first_and_last_entry, loss::first_entry_and_tail,
+                                      loss::all_but_first_record, loss::all_records, loss::segments,
+                                      loss::log_directory});
+}
+
+/// Makes a member's only segment unreadable, from the group with this number on.
+void garble(site& s, member_id id, int group)
+{
+    auto& disk = s.machines.disk(site::name(id));
+    auto const [path, end] = s.log_end(id);
+    auto bytes = disk.contents(path);
+    std::size_t at = wal_format::page_bytes;
+    while (group != 0) {
+        auto const frame = wal_format::decode_frame(&bytes[at]).value();
+        at += frame.frame_size();
+        group -= frame.type == wal_format::frame_type::seal ? 1 : 0;
+    }
+    for (; at != end; ++at)
+        bytes[at] = std::byte{0x55};
+    disk.put(path, bytes);
+}
+
+/// Flips a bit in each copy of a text in a member's newest segment.
+void damage(site& s, member_id id, std::string_view text)
+{
+    auto& disk = s.machines.disk(site::name(id));
+    auto const path = s.log_end(id).first;
+    auto const bytes = disk.contents(path);
+    auto const all = as_text(bytes);
+    REQUIRE(all.find(text) != all.npos);
+    for (auto at = all.find(text); at != all.npos; at = all.find(text, at + text.size()))
+        disk.flip(path, at);
+}
+
+/// Executes a last command of 1000 bytes, and then stops these members and damages their logs.
+void lose(site& s, std::vector<member_id> const& ids, loss what)
+{
+    s.result(s.execute(1, 1000));
+    if (what == loss::first_and_last_entry)
+        s.pass(2s); // A later seal proves the loss.
+    for (auto const id : ids) {
+        s.crash(id);
+        auto& disk = s.machines.disk(site::name(id));
+        error_code ec;
+        switch (what) {
+        case loss::first_and_last_entry:
+        case loss::first_entry_and_tail:
+            damage(s, id, s.address(1).address);
+            s.damage_tail(id);
+            break;
+        case loss::all_but_first_record:
+        case loss::all_records:
+            garble(s, id, what == loss::all_records ? 1 : 2);
+            break;
+        case loss::segments:
+        case loss::log_directory:
+            for (auto const& path : disk.paths())
+                if (path.starts_with("state/log/") &&
+                    (what == loss::log_directory || path.ends_with(".seg")))
+                    simulation::disk_files(disk).remove(path, ec);
+            break;
+        }
+    }
+}
+
+bool has_in_log(site& s, member_id id, std::string_view text)
+{
+    auto const& disk = s.machines.disk(site::name(id));
+    return std::ranges::any_of(disk.paths(), [&](std::string const& path) {
+        auto const bytes = disk.contents(path);
+        return path.ends_with(".seg") && as_text(bytes).find(text) != std::string_view::npos;
+    });
+}
+
+} // namespace
+
+TEST_CASE("lost records: a lone member founds no second group, however often it starts")
+{
+    auto const what = GENERATE(losses());
+    bool const has_fixed_port = GENERATE(true, false);
+    CAPTURE(what, has_fixed_port);
+    site s(1, [&](replicated_options& o) {
+        if (!has_fixed_port)
+            o.network.listen = "0.0.0.0:0";
+    });
+    s.result(s.execute(1, 500));
+    lose(s, {1}, what);
+    for (int starts = 0; starts != 3; ++starts) {
+        s.start(1);
+        s.pass(3s);
+        REQUIRE(*s.wait(s.execute(1, 1)).ec == errc::unavailable);
+        CHECK_THAT(s[1].status().why_no_leader, Catch::Contains("lost"));
+    }
+    if (what == loss::first_and_last_entry || what == loss::first_entry_and_tail)
+        CHECK(has_in_log(s, 1, std::string(500, 'x'))); // No other disk has it.
+    s.wipe(1);
+    s.start(1);
+    CHECK(s.result(s.execute(1, 1)) == 1);
+}
+
+TEST_CASE("lost records: a member that lists only itself returns to the group that has grown")
+{
+    auto const what = GENERATE(losses());
+    CAPTURE(what);
+    site s(1);
+    s.grow(2);
+    s.grow(3);
+    s.pass(1s);
+    lose(s, {1}, what);
+    s.machines.isolate("1");
+    s.start(1);
+    s.pass(3s);
+    if (GENERATE(false, true)) { // It restarts as a new disk that has learnt nothing yet.
+        auto const is_called = [&] {
+            return s[1].status().why_no_leader.find("called") == std::string::npos;
+        };
+        s.machines.heal();
+        REQUIRE(s.machines.run_until(is_called, 10s));
+        s.machines.isolate("1");
+        s.pass(1s);
+        s.start(1);
+        s.pass(3s);
+    }
+    REQUIRE(*s.wait(s.execute(1, 1)).ec == errc::unavailable);
+    s.machines.heal();
+    s.pass(8s);
+    CHECK(s.result(s.query(1)) == 1000);
+    CHECK(s.seen(2, 1).role == member_role::voter);
+}
+
+TEST_CASE("lost records: no founder takes a member that has lost its log for a new one")
+{
+    auto const what = GENERATE(losses());
+    CAPTURE(what);
+    site s(2);
+    lose(s, {2}, what);
+    s.wipe(1);
+    for (int starts = 0; starts != 2; ++starts) {
+        s.start(1);
+        s.start(2);
+        s.pass(3s);
+        REQUIRE(*s.wait(s.execute(1, 1)).ec == errc::unavailable);
+        for (member_id const id : {1U, 2U})
+            CHECK_THAT(s[id].status().why_no_leader, Catch::Contains("member 2 has lost its log"));
+    }
+    s.wipe(2);
+    s.start(2);
+    CHECK(s.result(s.execute(1, 1)) == 1);
+}
+
+TEST_CASE("lost records: a member does not vouch for first entries that it has dropped")
+{
+    auto const what = GENERATE(losses());
+    CAPTURE(what);
+    site s(3);
+    s.machines.isolate("3");
+    lose(s, {2}, what);
+    s.machines.heal();
+    s.machines.isolate("1");
+    for (int starts = 0; starts != 2; ++starts) {
+        s.start(2);
+        s.pass(3s);
+        auto const read = s.wait(s.query(3));
+        CAPTURE(read.value);
+        REQUIRE(*read.ec == errc::unavailable);
+    }
+    s.machines.heal();
+    s.pass(5s);
+    CHECK(s.result(s.query(2)) == 1000);
+    CHECK(s.seen(3, 2).role == member_role::voter);
+}
+
+TEST_CASE("lost records: a lone member keeps its entries if a shared log may have lost its last")
+{
+    site s(1, [](replicated_options& o) {
+        o.log = std::make_shared<shared_log>(wal_options{.directory = "shared"});
+        o.group = "own";
+    });
+    s.result(s.execute(1, 500));
+    auto const length = s.seen(1, 1).length;
+    s.crash(1);
+
+    // Another group writes later, and only its record is damaged.
+    auto const tune = s.tune;
+    s.tune = [&](replicated_options& o) {
+        tune(o);
+        o.directory = o.group = "other";
+    };
+    s.start(1);
+    s.result(s.execute(1, 1000));
+    s.result(s.execute(1, 1));
+    s.crash(1);
+    s.machines.disk("1").flip(s.log_end(1).first, s.log_end(1).second - 800);
+
+    s.tune = tune;
+    for (int starts = 0; starts != 2; ++starts) {
+        s.start(1);
+        s.pass(3s);
+        CHECK(s.seen(1, 1).length == length);
+        CHECK_THAT(s[1].status().why_no_leader, Catch::Contains("perdure-inspect alone"));
+    }
+}
+
+TEST_CASE("lost records: a restored member founds one group only")
+{
+    bool const is_proven = GENERATE(false, true);
+    site s(1);
+    s.wipe(1);
+    // The crash comes before the restored records are trimmed.
+    s.machines.add("restore", [](simulation::world const& w) {
+        auto const log = std::make_shared<basic_wal<simulation::world>>(
+            w, wal_options{.directory = "state/log"});
+        log->async_open([log = log.get()](error_code, recovery_report const&) {
+            log->async_append(std::vector{detail::backup_end_tag}, [log](error_code, position) {
+                log->async_append(std::vector(1000, std::byte{'x'}), [](error_code, position) {});
+            });
+        });
+        return log;
+    });
+    s.pass(is_proven ? 2s : 80ms);
+    s.machines.crash("restore");
+    for (auto const& path : s.machines.disk("restore").paths())
+        s.machines.disk("1").put(path, s.machines.disk("restore").contents(path));
+    s.machines.disk("1").flip(s.log_end(1).first, s.log_end(1).second - 500);
+    for (int starts = 0; starts != 2; ++starts) {
+        s.start(1);
+        s.pass(1s);
+        CHECK(s.opened.at(1) == errc::acknowledged_data_lost);
+    }
+}
+
+TEST_CASE("lost records: a write that has found no space does not pass for damage")
+{
+    simulation::options o;
+    o.disk.no_space = 0.1;
+    site s(1, {}, o);
+    int mistaken = 0;
+    for (std::size_t size = 1; size < 900; size += 7) {
+        while (!s[1].status().no_space) {
+            auto const command = s.execute(1, size);
+            REQUIRE(
+                s.machines.run_until([&] { return command->ec || s[1].status().no_space; }, 10s));
+        }
+        s.machines.kill("1");
+        do {
+            s.start(1);
+            s[1];
+        } while (s.opened.at(1));
+        if (auto& disk = s.machines.disk("1"); disk.exists("state/damaged-tail")) {
+            ++mistaken;
+            error_code ec;
+            simulation::disk_files(disk).remove("state/damaged-tail", ec);
+        }
+    }
+    // A few writes end within their seal, and the log finds no space to erase it either.
+    CHECK(mistaken < 15);
+}
