@@ -592,7 +592,7 @@ void leave_shared_log()
     fs::rename(root / "own", root / "member1");
 }
 
-/// Neither a copy nor a repair may hide that the last write of member 1 is damaged.
+/// No command may hide from member 1 that it has lost its last records.
 void damaged_tail()
 {
     auto r = expect("backup member1 sound", 0);
@@ -609,8 +609,88 @@ void damaged_tail()
     auto const note = contents(root / "hurt_copy")["damaged-tail"];
     check(note.size() == 12 && !fs::exists(root / "hurt/damaged-tail"),
           "only the copy gets the note", r);
+
+    auto const ends_with_gap = [](std::string const& log) {
+        auto const text = inspect("dump " + log + " --json").text;
+        return text.substr(text.rfind("{\"kind\"")).starts_with("{\"kind\":\"gap\"");
+    };
+    r = expect("convert member1 sound_log", 0);
+    check(!ends_with_gap("sound_log"), "an intact log is converted as it is", r);
+    r = expect("convert hurt converted", 1);
+    check(ends_with_gap("converted"), "a converted log shows its lost end", r);
+    r = expect("backup hurt/log only_log", 1);
+    check(ends_with_gap("only_log"), "a copy of the log alone shows its lost end", r);
+
+    r = expect("restore member1 set_back --position 3", 0);
+    check(contents(root / "set_back")["damaged-tail"] == note, "an earlier copy gets the note", r);
+    r = expect("cut sound --position 9999 --apply", 0);
+    check(!fs::exists(root / "sound/damaged-tail"), "a cut that drops nothing leaves no note", r);
+    r = expect("cut sound --position 3 --apply", 0);
+    check(contents(root / "sound")["damaged-tail"] == note, "a cut leaves the note", r);
+    r = expect("cut sound/log --position 0 --apply", 0);
+    check(contents(root / "sound")["damaged-tail"] == std::string(12, '\0'),
+          "the note fits a log without records", r);
+    fs::copy(root / "hurt", root / "hurt_cut", fs::copy_options::recursive);
+    r = expect("cut hurt_cut --position 9999 --apply", 0);
+    check(contents(root / "hurt_cut")["damaged-tail"] == note, "a cut notes a damaged tail", r);
+
     r = expect("repair hurt --apply", 0);
     check(contents(root / "hurt")["damaged-tail"] == note, "a repair leaves the note", r);
+}
+
+/// A shared log loses a record of one group. Another group of one member continues with all it had.
+void lone_member_of_damaged_log()
+{
+    using member = perdure::replicated<total, long>;
+    boost::asio::io_context io;
+    auto const wait = [&](auto const& start) {
+        bool done = false;
+        start([&](perdure::error_code ec, auto const&) {
+            failures += ec.failed();
+            done = true;
+        });
+        for (io.restart(); !done && io.run_one() != 0;) {
+        }
+    };
+    auto const log_in = [](char const* directory) {
+        return std::make_shared<perdure::shared_log>(
+            perdure::wal_options{.directory = root / directory, .segment_bytes = 65536});
+    };
+    auto const open = [&](std::string const& name, std::shared_ptr<perdure::shared_log> log) {
+        auto m = std::make_unique<member>(io, perdure::replicated_options{.directory = root / name,
+                                                                          .self = 1,
+                                                                          .members = {{1, ""}},
+                                                                          .group = name,
+                                                                          .log = std::move(log)});
+        wait([&](auto done) { m->async_open(done); });
+        return m;
+    };
+    {
+        auto const log = log_in("lone_log");
+        auto const spared = open("spared", log), struck = open("struck", log);
+        for (auto* const m : {spared.get(), spared.get(), struck.get(), struck.get(), struck.get()})
+            wait([&](auto done) { m->async_execute(1, done); });
+        fs::copy(root / "lone_log", root / "crashed_log");
+    }
+    io.restart();
+    io.run();
+    auto const segment = "wal-00000000000000000001.seg"s;
+    auto const bytes = contents(root / "crashed_log")[segment];
+    flip(root / "crashed_log" / segment,
+         static_cast<std::streamoff>(bytes.rfind("struck", bytes.rfind("struck") - 1)));
+    {
+        auto const spared = open("spared", log_in("crashed_log"));
+        check(spared->status().why_no_leader.find("perdure-inspect alone") != std::string::npos,
+              "the member names the way out", {});
+        wait([&](auto done) {
+            spared->async_close([done](perdure::error_code ec) { done(ec, 0); });
+        });
+    }
+    expect("backup spared rescued --shared-log crashed_log", 0);
+    auto const r = expect("alone rescued --apply", 0);
+    auto const rescued = open("rescued", nullptr);
+    wait([&](auto done) { rescued->async_execute(1, done); });
+    check(rescued->state().value == 3, "it has its last command", r);
 }
 
 /// Two of three members have lost their disks: the third one goes on, from a snapshot or from its log alone.
@@ -753,6 +833,7 @@ int main(int argc, char** argv)
     for (auto const* m : {"member1", "member2", "member3"})
         fs::remove_all(root / m);
     group(true, true);
+    lone_member_of_damaged_log();
     fs::remove_all(root);
     std::cout << (failures == 0 ? "all as promised\n"s
                                 : std::to_string(failures) + " checks failed\n");

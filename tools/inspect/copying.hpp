@@ -21,6 +21,8 @@ struct copy_range {
     /// Of the copy.
     std::optional<perdure::wal_format::checksum_kind> checksum;
     std::uint64_t segment_bytes = 64u << 20;
+    /// A lost position ends the copy.
+    bool ends_with_gap = false;
 };
 
 struct copied_log {
@@ -126,6 +128,8 @@ inline copied_log copy_log(places const& from, std::string const& to, copy_range
                 [](position_range) {});
             if (!c.error)
                 c.error = again.error;
+            if (!c.error && range.ends_with_gap)
+                out.gap({last + 1, last + 1}, c.error);
             if (!c.error)
                 out.finish(c.error);
             c.records = out.records();

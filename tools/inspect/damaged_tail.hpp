@@ -10,44 +10,60 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
+/* A repair, a cut or a copy leaves a log that looks whole. A group's member must still learn that
+ * it has lost its last records, because it may have acknowledged them.
+ */
 namespace inspect {
 
-/** Writes the file `damaged-tail` if `at` is a member whose own log has a damaged end. A repair or
- *  a copy erases that end, so the member could not find it any more.
+/** The contents of the file `damaged-tail` for a member's log that is kept up to `last`. Nothing if
+ *  that loses no records, or if it is no member's log.
  *
- *  Precondition: `at` has a log and a state.
- *
- *  @param root  the member's directory, or that of its copy
+ *  Precondition: `at` has a log.
  */
-inline void note_damaged_tail(places const& at, perdure::recovery_mode mode,
-                              std::string const& root, error_code& ec)
+inline std::optional<std::vector<std::byte>>
+lost_tail(places const& at, perdure::recovery_mode mode, position last, error_code& ec)
 {
     if (at.identity && at.identity->of != manifest::kind::member)
-        return;
+        return std::nullopt;
     auto source = at.open_log();
     perdure::replicated_log entries;
+    auto note = perdure::detail::damaged_tail_note(0, 0);
     error_code foreign;
-    bool ends_with_gap = false;
+    bool drops_records = false;
     auto const log = read_log(
         source, mode,
-        [&](position, std::span<std::byte const> record, std::uint64_t) {
-            ends_with_gap = false;
-            if (!foreign)
+        [&](position p, std::span<std::byte const> record, std::uint64_t) {
+            drops_records = p > last;
+            if (!foreign || at.identity) // The records of a restore may come first.
                 entries.replay(record, foreign);
+            if (!drops_records)
+                note = perdure::detail::damaged_tail_note(entries.disk(), entries.boot());
         },
         [&](perdure::position_range) {
-            ends_with_gap = true;
+            drops_records = true;
             entries.replay_gap();
         });
-    if (log.error || foreign || entries.disk() == 0)
-        return;
-    bool const drops_gap = ends_with_gap && root != at.state->root(); // A copy ends with a record.
+    if (log.error || (!at.identity && (foreign || entries.disk() == 0)))
+        return std::nullopt;
     files fs;
-    perdure::detail::note_damaged_tail(fs, root, {*at.log, at.second}, log.report, entries.disk(),
-                                       entries.boot(), drops_gap, ec);
+    if (drops_records ||
+        perdure::detail::has_damaged_tail(fs, {*at.log, at.second}, log.report, ec))
+        return note;
+    return std::nullopt;
+}
+
+/// Writes that file, if it is needed. @param root  the member's directory, or that of its copy
+inline void note_lost_tail(places const& at, perdure::recovery_mode mode, position last,
+                           std::string const& root, error_code& ec)
+{
+    files fs;
+    if (auto const note = lost_tail(at, mode, last, ec); note && !ec)
+        perdure::detail::write_small_file(fs, root, perdure::detail::damaged_tail_name, *note, ec);
 }
 
 } // namespace inspect

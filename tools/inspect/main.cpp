@@ -461,10 +461,14 @@ private:
         }
     }
 
-    int copy(copy_range const& range, bool with_snapshots)
+    int copy(copy_range range, bool with_snapshots)
     {
         error_code ec;
         bool const is_state = at_.log != args_.paths[0] && at_.snapshots != args_.paths[0];
+        // The copy of a log alone has no member's directory for a note.
+        range.ends_with_gap = !is_state && at_.log && lost_tail(at_, mode(), range.last, ec);
+        if (ec)
+            return failed(*at_.log, ec);
         files fs;
         draft target(fs, args_.paths[1],
                      is_state  ? draft_layout::state
@@ -491,8 +495,8 @@ private:
         if (is_state)
             copy_identity(*at_.state, state_directory(target.root()), c.source.log,
                           c.positions.last + 1, ec);
-        if (!ec && is_state && at_.log && !at_.binding && c.positions.last < range.last)
-            note_damaged_tail(at_, mode(), target.root(), ec);
+        if (!ec && is_state && at_.log && !at_.binding)
+            note_lost_tail(at_, mode(), range.last, target.root(), ec);
         if (!ec && is_state && at_.log)
             copy_damaged_tail_note(*at_.state, state_directory(target.root()), ec);
         if (ec) {
@@ -647,12 +651,12 @@ private:
         return !ec;
     }
 
-    // Run it before a repair. Returns false after an error.
-    bool note_tail(recovery_mode mode)
+    // Run it before a repair or a cut. Returns false after an error.
+    bool note_tail(recovery_mode mode, position last = perdure::wal_format::position_limit)
     {
         error_code ec;
         if (at_.state)
-            note_damaged_tail(at_, mode, at_.state->root(), ec);
+            note_lost_tail(at_, mode, last, at_.state->root(), ec);
         if (ec)
             failed(at_.state->root(), ec);
         return !ec;
@@ -858,7 +862,7 @@ private:
             return clean;
         }
         std::string copy;
-        if (!is_free() || !copy_aside(copy))
+        if (!is_free() || !copy_aside(copy) || !note_tail(mode(), last))
             return input_output;
         return change(mode(), [&](perdure::wal& log, boost::asio::io_context& io) {
             error_code ec;
@@ -886,13 +890,17 @@ private:
                     break;
                 }
         auto source = at_.open_log();
+        // A gap at the end leaves the log as it once was, so its last entries are kept too.
+        bool follows_gap = false;
         auto const log = read_log(
             source, recovery_mode::salvage,
             [&](position, std::span<std::byte const> record, std::uint64_t) {
+                if (std::exchange(follows_gap, false))
+                    m.replay_gap();
                 if (!ec)
                     m.replay(record, ec);
             },
-            [&](position_range) { m.replay_gap(); });
+            [&](position_range) { follows_gap = true; });
         if (!ec)
             ec = log.error;
         return m;

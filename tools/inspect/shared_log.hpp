@@ -128,7 +128,7 @@ inline copied_log copy_stream(places const& from, std::string const& root,
     c.records = out.records();
     if (files fs; !c.error && found.extent.has_damaged_tail)
         perdure::detail::write_small_file(fs, root, perdure::detail::damaged_tail_name,
-                                          perdure::detail::encode_fields(last.disk, last.boot),
+                                          perdure::detail::damaged_tail_note(last.disk, last.boot),
                                           c.error);
     if (log_directory copy(to, {}); !c.error)
         c.entries = entries_of(from, c.source.log, copy, mode);
