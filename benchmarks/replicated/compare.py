@@ -36,6 +36,7 @@ ON_THE_LOOP = Contender("perdure", "ELECTION_MS=1000 FILE_THREADS=0")  # The eve
 ONE_GROUP = {
     "perdure": [PERDURE],
     "perdure, sync on the loop": [ON_THE_LOOP],
+    "perdure, spare_delay 0": [Contender("perdure", "ELECTION_MS=1000 NO_SPARES=1")],  # As the peers and the floor send.
     "dragonboat": tuned_go("dragonboat", "LOG=tan WORKERS=1"),
     "hashicorp/raft": tuned_go("hashicorp"),
     "floor": [Contender("floor")],

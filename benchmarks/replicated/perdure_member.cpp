@@ -5,6 +5,7 @@
  *
  *   ELECTION_MS   the election timeout
  *   FILE_THREADS  the groups write their files on a pool of so many threads; 0: on the event loop
+ *   NO_SPARES     all followers get each command at once
  *   OWN_LOGS      each of several groups has its own log, instead of a shared one
  */
 
@@ -73,6 +74,8 @@ public:
                 perdure::wal_options{.directory = given_.directory + "/log"});
         if (auto const* const ms = std::getenv("ELECTION_MS"))
             options.consensus.election_timeout = std::chrono::milliseconds(std::stoi(ms));
+        if (std::getenv("NO_SPARES"))
+            options.spare_delay = {};
         asio::any_io_executor for_files;
         if (auto const* const threads = std::getenv("FILE_THREADS")) {
             for_files = io.get_executor();

@@ -32,6 +32,7 @@
 // every PERDURE_DECL function.
 #if defined(PERDURE_COMPILE_STORAGE) || defined(PERDURE_COMPILE_SNAPSHOT)
 #define PERDURE_SOURCE
+#include <perdure/detail/streaming_copy.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>

@@ -95,6 +95,7 @@ private:
     void add(replica_effects const&) {}
     void add(detail::byte_arena const&) {}
     void add(detail::ballot_runs const&) {} // Empty in a bare replica.
+    void add(detail::spare_delay const&) {} // It has no limit there.
     void add(std::map<log_index, log_entry> const&) {}
 
     // A structured binding names all members of a struct, or does not compile.
@@ -109,7 +110,8 @@ private:
             auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = v;
             io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
         } else if constexpr (std::is_same_v<T, follower_progress>) {
-            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o] = v;
+            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, is_spare] =
+                v; // No effect here.
             io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o);
         } else if constexpr (requires { v.change, v.promised; }) { // What the outbox has saved.
             auto const& [a, b, c, d, e, f] = v;
@@ -184,7 +186,8 @@ using ls = leadership;
 template struct fields<ls, &ls::phase_, &ls::ballot_, &ls::transferred_by_, &ls::followers_,
                        &ls::highest_commit_, &ls::best_log_, &ls::best_first_, &ls::best_entries_,
                        &ls::inherited_, &ls::to_append_, &ls::end_of_log_, &ls::transfer_target_,
-                       &ls::transfer_index_, &ls::has_transferred_, &ls::leased_since_>;
+                       &ls::transfer_index_, &ls::has_transferred_, &ls::owes_commit_,
+                       &ls::holds_entries_, &ls::leased_since_>;
 template struct fields<following, &following::message_bytes_, &following::owes_promise_,
                        &following::owes_accepted_, &following::has_prepare_,
                        &following::candidate_log_, &following::snapshot_in_flight_,
@@ -209,9 +212,9 @@ template struct fields<
     r, &r::options_, &r::random_, &r::started_at_, &r::log_, &r::retention_, &r::outbox_,
     &r::effects_, &r::applied_, &r::quorum_, &r::is_member_, &r::was_just_removed_,
     &r::recent_commit_indexes_, &r::heartbeats_, &r::last_heartbeat_, &r::next_tick_, &r::ticks_,
-    &r::election_, &r::no_campaign_before_, &r::role_, &r::commit_delay_, &r::transfer_deadline_,
-    &r::transferred_by_, &r::follower_, &r::catch_up_, &r::discovery_, &r::first_settings_,
-    &r::command_memory_, &r::commands_, &r::forwarder_, &r::reads_>;
+    &r::election_, &r::no_campaign_before_, &r::role_, &r::commit_delay_, &r::spare_delay_,
+    &r::transfer_deadline_, &r::transferred_by_, &r::follower_, &r::catch_up_, &r::discovery_,
+    &r::first_settings_, &r::command_memory_, &r::commands_, &r::forwarder_, &r::reads_>;
 
 } // namespace test::print
 

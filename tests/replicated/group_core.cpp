@@ -16,6 +16,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <stdexcept>
 #include <utility>
 #include <vector>
 
@@ -28,7 +29,8 @@ namespace {
 constexpr std::chrono::milliseconds election_timeout{100};
 constexpr std::chrono::seconds patience{2};
 
-replicated_options options_of(member_id self, std::size_t bytes_kept)
+replicated_options options_of(member_id self, std::size_t bytes_kept,
+                              std::chrono::nanoseconds spare_delay)
 {
     replicated_options o;
     o.directory = "member";
@@ -36,6 +38,9 @@ replicated_options options_of(member_id self, std::size_t bytes_kept)
     o.members = {{1, "one:1"}, {2, "two:1"}, {3, "three:1"}};
     o.consensus.election_timeout = election_timeout;
     o.patience = patience;
+    o.spare_delay = spare_delay;
+    if (spare_delay != 0ms)
+        o.consensus.message_bytes = 5'000;
     o = detail::checked(std::move(o));
     o.consensus.bytes_waiting_max = 10'000;
     o.consensus.bytes_kept = bytes_kept;
@@ -44,7 +49,10 @@ replicated_options options_of(member_id self, std::size_t bytes_kept)
 
 /// A core, and all that its effects have done.
 struct member {
-    member(member_id self, std::size_t bytes_kept) : options(options_of(self, bytes_kept)) {}
+    member(member_id self, std::size_t bytes_kept, std::chrono::nanoseconds spare_delay)
+        : options(options_of(self, bytes_kept, spare_delay))
+    {
+    }
 
     replicated_options options;
     detail::group_core core{options, 1000 * std::uint64_t{options.self}};
@@ -70,10 +78,11 @@ struct member {
 class group {
 public:
     /// @param shares_heartbeats  as on shared connections
-    explicit group(bool shares_heartbeats = false, std::size_t bytes_kept = 1 << 24)
+    explicit group(bool shares_heartbeats = false, std::size_t bytes_kept = 1 << 24,
+                   std::chrono::nanoseconds spare_delay = 0ms)
     {
         for (member_id id = 1; id <= 3; ++id) {
-            auto& core = members_.emplace_back(id, bytes_kept).core;
+            auto& core = members_.emplace_back(id, bytes_kept, spare_delay).core;
             core.on_program({}, {});
             core.on_recovered(now, {});
             core.on_listening(shares_heartbeats ? members_.back().heartbeats : nullptr);
@@ -111,6 +120,16 @@ public:
         }
     }
 
+    /// One step of a member, whose messages take no time.
+    void step_and_deliver(member& from)
+    {
+        for (auto const& m : from.core.step(now, false).consensus) {
+            std::vector<std::byte> bytes;
+            encode_message(m.message, bytes);
+            at(m.to).core.receive(m.message.from, detail::group_message::kind::consensus, bytes,
+                                  now);
+        }
+    }
     void lose_messages() { network_.clear(); }
     /// The change requests that were held back arrive.
     void deliver_delayed()
@@ -405,12 +424,7 @@ TEST_CASE("group core: the commit index waits for the next command, unless someb
     SECTION("a follower reads")
     {
         follower.core.read(g.now);
-        for (auto const& m : follower.core.step(g.now, false).consensus) {
-            std::vector<std::byte> bytes;
-            encode_message(m.message, bytes);
-            g.at(m.to).core.receive(m.message.from, detail::group_message::kind::consensus, bytes,
-                                    g.now);
-        }
+        g.step_and_deliver(follower);
         step();
         CHECK(informed() == 2);
     }
@@ -433,6 +447,117 @@ TEST_CASE("group core: the commit index waits for the next command, unless someb
         CHECK(leader.core.step(g.now, false).closes);
         CHECK(informed() == 2);
     }
+}
+
+TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
+          "[replicated][core]")
+{
+    constexpr auto limit = 6ms, round = 4ms;
+    group g(false, 1 << 24, limit);
+    auto& leader = g.leader();
+    auto& spare = g.follower();
+    auto& fast = g.at(6 - leader.options.self - spare.options.self);
+    auto const& log = leader.core.consensus().log();
+    auto const unsent = [&](member const& m) {
+        auto const& all = leader.core.consensus().lead().followers();
+        return log.length() + 1 -
+               std::ranges::find(all, m.options.self, &follower_progress::id)->next;
+    };
+    auto const submit = [&](std::size_t size = 10) {
+        REQUIRE(!g.propose(leader, size));
+        g.run(1ms);
+    };
+    auto const keep_busy = [&](std::chrono::milliseconds time) {
+        for (; time != 0ms; --time)
+            submit();
+    };
+    // Continues until the step in which the spare follower begins to miss entries.
+    auto const begin_holding = [&] {
+        for (int i = 0; unsent(spare) != 1; ++i) {
+            REQUIRE(i != 100);
+            submit();
+        }
+    };
+    spare.sync_time = 1ms;
+    keep_busy(20ms);
+    begin_holding();
+
+    SECTION("it needs fewer syncs, and gets all entries in the end")
+    {
+        auto const spare_before = spare.appended, fast_before = fast.appended;
+        keep_busy(300ms);
+        CHECK(fast.appended - fast_before == 300);
+        CHECK(spare.appended - spare_before < 120);
+        begin_holding();
+        CHECK(leader.core.deadline() < g.now + limit);
+        g.run(limit + round);
+        CHECK(spare.core.consensus().point().index == log.length());
+    }
+    SECTION("a quiet group holds nothing back")
+    {
+        for (int i = 0; i != 10; ++i) {
+            g.run(limit);
+            submit();
+            CHECK(unsent(spare) == 0);
+        }
+    }
+    SECTION("it stands in for a member that stalls, and then is no longer spare")
+    {
+        (GENERATE(true, false) ? leader : fast).disk_stalls = true;
+        submit();
+        g.run(limit + round);
+        CHECK(log.chosen() == log.length());
+        for (int i = 0; i != 20; ++i) {
+            submit();
+            CHECK(unsent(spare) == 0);
+        }
+    }
+    SECTION("the next entry waits too")
+    {
+        submit();
+        CHECK(unsent(spare) == 2);
+    }
+    SECTION("the entries fill a message")
+    {
+        submit(leader.options.consensus.message_bytes);
+        CHECK(unsent(spare) == 0);
+    }
+    SECTION("it forwards a command, or reads")
+    {
+        if (GENERATE(true, false))
+            REQUIRE(!g.propose(spare));
+        else
+            spare.core.read(g.now);
+        g.step_and_deliver(spare);
+        g.run(1ms);
+        CHECK(unsent(spare) == 0);
+    }
+    SECTION("the members change, or the leader hands over or closes")
+    {
+        auto const what = GENERATE(0, 1, 2);
+        if (what == 0)
+            REQUIRE(leader.core.recovering_replica().add(4, "four:1", g.now) ==
+                    change_outcome::begun);
+        else if (what == 1)
+            REQUIRE(leader.core.recovering_replica().hand_over(spare.options.self, g.now));
+        else
+            leader.core.close(g.now - election_timeout); // The time for a transfer is over.
+        g.run(1ms);
+        CHECK(unsent(spare) == 0);
+    }
+}
+
+TEST_CASE("group options: by default, the commands in flight fit a released member's messages",
+          "[replicated][core]")
+{
+    constexpr std::size_t mib = 1 << 20;
+    replicated_options o{.directory = "member", .self = 1, .members = {{1, "a:1"}, {2, "b:1"}}};
+    CHECK(detail::checked(o).consensus.bytes_under_way == 4 * mib);
+    o.consensus.command_bytes_max = o.network.message_bytes_max = 10'000;
+    CHECK(detail::checked(o).consensus.bytes_under_way == mib);
+    CHECK(detail::checked(o).network.message_bytes_max == 40 * mib);
+    o.spare_delay = -1ms;
+    CHECK_THROWS_AS(detail::checked(o), std::invalid_argument);
 }
 
 TEST_CASE("group core: steps take turns with two lists of messages", "[replicated][core]")
@@ -480,8 +605,9 @@ TEST_CASE("member sender: a batch arrives as the entries that it holds", "[repli
         static detail::channel_progress progress(member_id, std::uint8_t) { return {}; }
         error_code send_parts(member_id to, std::uint8_t, detail::message_parts message)
         {
-            bytes all(detail::total_size(message));
-            detail::parts_reader(message).read(all.data(), all.size());
+            bytes all;
+            for (auto const part : message)
+                all.insert(all.end(), part.begin(), part.end());
             got[to].emplace_back(all.begin() + 1, all.end());
             return {};
         }

@@ -613,8 +613,10 @@ TEST_CASE("planned records have the bytes of those that are encoded at once", "[
         records expected, made;
         detail::planned_records planned;
         CHECK(planned.take(log, 200, 100) == same.take_records(200, expected, 100));
-        for (std::size_t i = 0; i != planned.size(); ++i)
-            planned.encode(i, made.emplace_back(planned.bytes_of(i)).data());
+        for (std::size_t i = 0; i != planned.size(); ++i) {
+            detail::record_writer to(made.emplace_back(planned.bytes_of(i)).data());
+            planned.encode(i, to);
+        }
         CHECK(made == expected);
     }
 }

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <functional>
 #include <random>
 #include <string>
 #include <vector>
@@ -236,6 +237,62 @@ TEST_CASE("peer format: messages come out as they were put in, however they are 
         CHECK(out.waiting() + wire.size() + (1 << 20) >= unread);
         write_all(out);
         CHECK(out.waiting() == 0);
+    }
+}
+
+TEST_CASE("peer format: a message is written from where it lies, and only its rest is queued",
+          "[replicated][core]")
+{
+    for (unsigned seed = 0; seed != 300; ++seed) {
+        CAPTURE(seed);
+        std::mt19937 random(seed);
+        auto const below = [&](std::size_t n) { return random() % n; };
+        auto const message = pattern(1 + below(seed % 2 ? 300'000 : 40'000), seed);
+        std::vector<std::span<std::byte const>> parts; // Some are empty.
+        for (auto rest = std::span(message); !rest.empty();) {
+            parts.push_back(rest.first(std::min(rest.size(), below(2 << (8 + seed % 10)))));
+            rest = rest.subspan(parts.back().size());
+        }
+
+        peer_outbox out(1 << 20, peer_outbox::small);
+        bytes wire;
+        auto const is_whole = seed % 3 == 0;
+        auto const spans_taken = seed % 3 == 1 ? below(70) : ~std::size_t{0}; // Often whole frames.
+        auto room = seed % 3 == 2 ? below(message.size()) : ~std::size_t{0};
+        std::size_t spans_seen = 0, in_place = 0;
+        out.write_through(1, parts, [&](message_parts spans) {
+            auto const before = wire.size();
+            for (auto span : spans) {
+                span = span.first(spans_seen++ < spans_taken ? std::min(room, span.size()) : 0);
+                wire.insert(wire.end(), span.begin(), span.end());
+                room -= span.size();
+                if (std::less_equal()(message.data(), span.data()) &&
+                    std::less()(span.data(), message.data() + message.size()))
+                    in_place += span.size();
+            }
+            return wire.size() - before;
+        });
+        CHECK(out.progress(1).written == wire.size());
+        if (is_whole)
+            CHECK((out.waiting() == 0 && in_place == message.size()));
+
+        out.put_message(0, pattern(5, 0)); // It must not cut into a frame that is partly written.
+        auto const rest = write_all(out);
+        wire.insert(wire.end(), rest.begin(), rest.end());
+        peer_inbox in(1 << 20);
+        std::array<std::vector<bytes>, 2> received;
+        format::frame f;
+        error_code ec;
+        auto unread = std::span<std::byte const>(wire);
+        while (auto const n = decode(unread, f, ec)) {
+            unread = unread.subspan(n);
+            if (std::span<std::byte const> whole; in.take(f, whole, ec))
+                received.at(f.channel).push_back(copy(whole));
+            REQUIRE(!ec);
+        }
+        CHECK(unread.empty());
+        REQUIRE((received[0].size() == 1 && received[1].size() == 1));
+        CHECK((received[0].front() == pattern(5, 0) && received[1].front() == message));
     }
 }
 

@@ -254,8 +254,9 @@ TEST_CASE("shared log: records are encoded into the buffer of the log", "[replic
         std::string text(std::size_t i) const { return writer::text("a", first + i); }
         std::size_t size() const override { return 2; }
         std::size_t bytes_of(std::size_t i) const override { return text(i).size(); }
-        void encode(std::size_t i, std::byte* to) const override
+        void encode(std::size_t i, detail::record_writer& writer) const override
         {
+            auto* const to = writer.claim(bytes_of(i));
             text(i).copy(reinterpret_cast<char*>(to), bytes_of(i));
             address = reinterpret_cast<std::uintptr_t>(to);
         }

@@ -54,6 +54,7 @@ protected:
             return ::operator new(bytes);
         auto* const taken = spare_;
         spare_ = taken->next;
+        __builtin_prefetch(spare_, 1); // A long queue's nodes have left the cache.
         --spares_;
         return taken;
     }
@@ -78,6 +79,7 @@ protected:
         BOOST_ASSERT(size_ != 0 && l != &end_);
         l->previous->next = l->next;
         l->next->previous = l->previous;
+        __builtin_prefetch(l->next->next, 1);
         --size_;
     }
 

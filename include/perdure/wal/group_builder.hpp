@@ -216,13 +216,13 @@ private:
         return {first, whole};
     }
 
-    // As add_record(), for a record that `encode(std::byte*)` writes in its place.
+    // As add_record(), for a record that `encode(std::byte*)` writes in its place. That function
+    // returns the record's checksum.
     void emplace_record(std::size_t size, auto const& encode)
     {
         auto* const payload = begin_frame(size);
-        encode(payload);
-        end_frame(wal_format::frame_type::record, next_++, payload, size,
-                  wal_format::payload_checksum(checksum_, {payload, size}));
+        auto const checksum = encode(payload);
+        end_frame(wal_format::frame_type::record, next_++, payload, size, checksum);
         ++records_;
     }
 

@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 
+#include <algorithm>
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
@@ -32,6 +33,15 @@ void append_byte_command(std::vector<std::byte>& record, Command const& command)
     auto const* const bytes = reinterpret_cast<std::byte const*>(command.data());
     record.insert(record.end(), count, count + sizeof count);
     record.insert(record.end(), bytes, bytes + command.size());
+}
+
+/// Whether append_byte_command() makes these bytes of the command.
+template <byte_command Command>
+bool is_byte_command(std::span<std::byte const> encoded, Command const& command)
+{
+    byte_reader reader(encoded);
+    return reader.u64() == command.size() &&
+           std::ranges::equal(reader.bytes(reader.remaining()), std::as_bytes(std::span(command)));
 }
 
 /// Reads into `to`, and reuses its memory unless that is far too large. Leaves it empty if the count

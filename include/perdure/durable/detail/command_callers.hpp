@@ -40,7 +40,7 @@ public:
     /// The caller of the core's last request. Null if it is gone, or if the loop has shut down.
     waiting_operation* take(state_request const& request)
     {
-        return request.command ? all_->waiters.pop_front() : nullptr;
+        return request.command ? take_waiter(all_->waiters) : nullptr;
     }
 
     /// Aborts the callers of one named state. Their commands may still take effect.

@@ -58,7 +58,8 @@ public:
         std::vector<std::span<std::byte const>> records;
         for (auto* to = buffer.get(); records.size() != source.size();
              to += records.back().size()) {
-            source.encode(records.size(), to);
+            record_writer writer(to);
+            source.encode(records.size(), writer);
             records.emplace_back(to, source.bytes_of(records.size()));
         }
         append(records, ec);

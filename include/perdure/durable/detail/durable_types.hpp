@@ -102,6 +102,8 @@ public:
 
     /// Why the command was refused on submission, for example because its type threw.
     error_code not_kept;
+    /// It was submitted here, so decode() gets only the bytes that append_to() has made of it.
+    bool is_proposed = false;
     /// The named state that it changes; null for the unnamed state.
     named_types const* state = nullptr;
     /// The idempotency key, if it was submitted here with one. The submitter keeps the text alive.

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_DURABLE_TYPES_OF_HPP
 #define PERDURE_DURABLE_DETAIL_DURABLE_TYPES_OF_HPP
 
+#include <perdure/detail/invariant.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/byte_command.hpp>
 #include <perdure/durable/detail/command_archives.hpp>
@@ -148,7 +149,9 @@ public:
         if constexpr (is_archived && byte_command<Command>) {
             if (version != codec_version<Codec>())
                 return false;
-            read_byte_command(bytes, command);
+            if (!is_proposed) // Otherwise that would copy the same bytes over them.
+                read_byte_command(bytes, command);
+            PERDURE_COSTLY_ASSERT(!command || is_byte_command(bytes, *command));
         } else {
             read(bytes, version, command);
         }

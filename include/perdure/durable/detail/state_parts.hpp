@@ -103,6 +103,7 @@ struct state_parts {
         if (!command.key.text.empty() && !ec && is_compared(command, readers))
             translate_encode([&] { add_fingerprint(command, readers); }, ec);
         request.bytes = buffer.size();
+        command.is_proposed = true;
         if (!ec)
             log->propose(buffer, ec);
         else if (readers && ec == errc::unsupported_version)

@@ -421,6 +421,8 @@ private:
         while (!has_ended() && (e = core_.step()).what != kind::none) {
             if (e.what == kind::apply) {
                 apply(core_.decision(), core_.request(), completed);
+                if (completed.size() == waiters_per_post) // They are still in the cache.
+                    post(completed);
             } else if (e.what == kind::reject || e.what == kind::drop || e.what == kind::complete) {
                 complete(e, completed);
             } else {

@@ -117,7 +117,8 @@ public:
         bytes_ -= commands_.front().bytes.size();
         in_flight_bytes_ -= commands_.front().bytes.size();
         commands_.pop_front();
-        --in_flight_;
+        if (--in_flight_ > prefetch_distance)
+            __builtin_prefetch(&commands_[prefetch_distance]);
         sent_ -= sent_ != 0;
         ++applied_;
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
@@ -153,6 +154,8 @@ private:
         shared_bytes bytes{};
         bool withdrawn = false;
     };
+
+    static constexpr std::size_t prefetch_distance = 16; // A large batch has left the cache.
 
     bool has_expired() const { return in_flight_ != 0 && commands_.front().ticket <= expired_; }
 

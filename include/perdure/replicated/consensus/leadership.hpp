@@ -50,7 +50,18 @@ struct follower_progress {
     unsigned quiet = 0;                 ///< Heartbeat intervals without progress.
     std::vector<log_index> under_way{}; ///< The messages in flight, each by its last index.
     log_index awaited = 0; ///< The last command that it forwarded. Its caller waits for the commit.
+    bool is_spare = false; ///< The last commit did not need it.
 };
+
+namespace detail {
+
+/// The messages that a leader's step may leave to a later one.
+struct deferrals {
+    bool commit = false;        ///< See commit_delay.
+    bool spare_entries = false; ///< See spare_delay.
+};
+
+} // namespace detail
 
 /** The roles of candidate and leader (Paxos: the proposer), for one ballot.
  *
@@ -134,6 +145,7 @@ public:
             next.push_back(known ? std::move(*known)
                                  : follower_progress{.id = m.id, .disk = m.disk});
             next.back().votes = m.role == member_role::voter;
+            next.back().is_spare = false; // The quorum may need it now.
         }
         followers_ = std::move(next);
         end_of_log_.reset();
@@ -245,30 +257,46 @@ public:
         });
     }
 
+    /// Appends the queued commands to the log. @returns the size of the new entries.
+    std::size_t append_queued(replicated_log& log)
+    {
+        if (to_append_.empty() || !may_append(log))
+            return 0;
+        std::size_t bytes = 0;
+        for (auto& e : std::exchange(to_append_, {})) {
+            e.proposed = ballot_;
+            if (e.from.disk != log.disk())
+                note_forwarded(e.from.disk, log.length() + 1);
+            log.append(e);
+            bytes += detail::entry_overhead + e.bytes.size();
+        }
+        return bytes;
+    }
+
     /// Appends the queued commands, and replicates the log: sends each follower the entries that
     /// it lacks, and the commit index. `size` is the approximate size of a message. `most` limits
-    /// the messages in flight to one follower. With `defers_commit`, the commit index waits for the
-    /// next entries, unless the follower is known to need it.
+    /// the messages in flight to one follower. Only perdure's own driver passes `may_defer`.
     void bring_log(replicated_log& log, following const& teacher, outbox& out, std::size_t size,
-                   std::size_t most, bool defers_commit = false)
+                   std::size_t most, detail::deferrals may_defer = {})
     {
-        if (may_append(log))
-            for (auto& e : std::exchange(to_append_, {})) {
-                e.proposed = ballot_;
-                if (e.from.disk != log.disk())
-                    note_forwarded(e.from.disk, log.length() + 1);
-                log.append(e);
-            }
-        defers_commit = defers_commit && transfer_target_ == 0;
+        append_queued(log);
+        if (transfer_target_ != 0)
+            may_defer = {};
+        holds_entries_ = owes_commit_ = false;
         for (auto& f : followers_) {
             if (std::exchange(f.waits, false))
                 send_sync(f, log, teacher, out, size);
             if (f.next <= log.base() && f.synced) // The entries that it needs are compacted.
                 restart_sync(f);
+            if (may_defer.spare_entries && may_hold_entries(f, log)) {
+                holds_entries_ = true; // They will carry the commit index.
+                continue;
+            }
             if (f.synced)
                 send_accepts(f, log, out, size, is_stalled(f) ? 1 : most);
-            if (lacks_commit(f, log) && (!defers_commit || needs_commit(f)))
+            if (lacks_commit(f, log) && (!may_defer.commit || needs_commit(f)))
                 send_accept(f, {}, log, out);
+            owes_commit_ = owes_commit_ || lacks_commit(f, log);
             if (f.id == transfer_target_ && f.synced && f.through == log.length()) {
                 transfer_target_ = 0;
                 has_transferred_ = true;
@@ -279,11 +307,9 @@ public:
     }
 
     /// Whether bring_log() has deferred the commit index for a follower.
-    bool owes_commit(replicated_log const& log) const
-    {
-        return std::ranges::any_of(
-            followers_, [&](follower_progress const& f) { return lacks_commit(f, log); });
-    }
+    bool owes_commit() const { return owes_commit_; }
+    /// Whether bring_log() has held entries back from a spare follower.
+    bool holds_entries() const { return holds_entries_; }
 
     /// Advances a follower's match index: its disk has the log up to the message's length. A
     /// repeated length is a rejection, because the follower lacks the next entries.
@@ -311,6 +337,13 @@ public:
         return detail::reached_by(
             enough, log_index{0}, own, followers_,
             [](follower_progress const& f) { return f.votes && f.synced ? f.through : 0; });
+    }
+
+    /// Notes which followers were not needed to commit this entry.
+    void note_commit(log_index at)
+    {
+        for (auto& f : followers_)
+            f.is_spare = !f.votes || f.through < at;
     }
 
     /// Resends lost messages after one election timeout, two, four, and then every eight. Call it
@@ -453,6 +486,12 @@ private:
         return f.told < (std::max)(f.awaited, inherited_);
     }
 
+    bool may_hold_entries(follower_progress const& f, replicated_log const& log) const
+    {
+        return f.is_spare && f.synced && f.next <= log.length() && !needs_commit(f) &&
+               !log.changes_members();
+    }
+
     void note_forwarded(std::uint64_t disk, log_index at)
     {
         for (auto& f : followers_)
@@ -502,6 +541,7 @@ private:
     member_id transfer_target_ = 0;
     log_index transfer_index_ = 0; // the last index when the transfer began
     bool has_transferred_ = false;
+    bool owes_commit_ = false, holds_entries_ = false; // after the last bring_log()
     time_point leased_since_ = (time_point::max)();
 };
 

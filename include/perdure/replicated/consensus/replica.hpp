@@ -19,6 +19,7 @@
 #include <perdure/replicated/consensus/detail/member_view.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/detail/planned_records.hpp>
+#include <perdure/replicated/consensus/detail/spare_delay.hpp>
 #include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/election.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
@@ -443,9 +444,19 @@ private:
     void append_and_replicate(time_point now)
     {
         role_.drop_duplicates(applied_, log_);
-        role_.bring_log(log_, follower_, outbox_, options_.message_bytes,
-                        options_.messages_under_way, commit_delay_.may_defer(now));
-        commit_delay_.update(role_.owes_commit(log_), now);
+        auto const size = options_.message_bytes;
+        auto const appended = role_.append_queued(log_);
+        role_.bring_log(log_, follower_, outbox_, size, options_.messages_under_way,
+                        {.commit = commit_delay_.may_defer(now),
+                         .spare_entries = spare_delay_.may_hold(appended, size, now)});
+        commit_delay_.update(role_.owes_commit(), now);
+    }
+
+    // A follower may be waiting, so the next step defers nothing.
+    void hurry()
+    {
+        commit_delay_.hurry();
+        spare_delay_.hurry();
     }
 
     // Paxos phase 2a (Raft: AppendEntries). following::reply responds at the end of the step.
@@ -472,7 +483,11 @@ private:
     void advance_commit_index()
     {
         auto const own_match = me().is_voter() ? outbox_.stored_length(role_.attempt()) : 0;
-        log_.choose(role_.choosable(quorum_->sizes().acceptances, own_match));
+        auto const reached = role_.choosable(quorum_->sizes().acceptances, own_match);
+        if (reached <= log_.chosen())
+            return;
+        log_.choose(reached);
+        role_.note_commit(reached);
     }
 
     void apply_committed_entries()
@@ -564,7 +579,7 @@ private:
         outbox_.join(applied_.members.group);
         quorum_.emplace(applied_.members.voters(), applied_.members.sizes);
         reads_.restart();
-        commit_delay_.hurry();
+        hurry();
         if (!me().is_follower())
             role_.follow(applied_.members, options_.self);
         bool const is_member = applied_.members.find(options_.self, log_.disk()) != nullptr;
@@ -741,7 +756,8 @@ private:
         if (outbox_.next().commands.size() == applied_per_step || retention_.is_unfinished())
             return now;
         if (role_.leading())
-            return (std::min)(next_tick_, commit_delay_.deadline());
+            return (std::min)({next_tick_, commit_delay_.deadline(),
+                               role_.holds_entries() ? spare_delay_.deadline() : next_tick_});
         auto const deadline = election_deadline();
         return deadline <= now ? next_tick_ : (std::min)(next_tick_, deadline);
     }
@@ -773,7 +789,7 @@ private:
             discovery_.called(m.group, now);
         catch_up_.on_heartbeat(me(), m, group_to_follow(now));
         detail::check_leader_reachable(me(), election_, now);
-        commit_delay_.hurry(); // The sender's reads will wait for the index in the response.
+        hurry(); // The sender's reads will wait for the index in the response.
 
         auto const own = me().report(now);
         detail::heartbeat_response response{.round = request.round,
@@ -925,6 +941,7 @@ private:
     time_point no_campaign_before_ = (time_point::min)();
     leadership role_; // follower, candidate or leader
     detail::commit_delay commit_delay_;
+    detail::spare_delay spare_delay_;
     time_point transfer_deadline_{};
     ballot transferred_by_{}; // the leader that has asked this member to campaign, in this step
     following follower_;

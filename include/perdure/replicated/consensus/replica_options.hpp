@@ -47,22 +47,22 @@ struct replica_options {
     /// The most commands that this member has in flight: sent and not applied yet. At least 1.
     std::size_t commands_under_way = 4096;
     /// The most bytes of commands in flight; a single command may be larger.
-    std::size_t bytes_under_way = std::size_t{1} << 20;
+    std::size_t bytes_under_way = std::size_t{4} << 20;
     /// The most bytes of commands that are not applied yet. More commands are refused with
     /// errc::overloaded. Only their encoded size counts; a memory_budget also counts their callers.
     std::size_t bytes_waiting_max = std::size_t{64} << 20;
     /// Longer commands are refused with errc::too_large.
     std::size_t command_bytes_max = std::size_t{4} << 20;
     /// A message or record takes no more entries once it has this many bytes; at least 1.
-    std::size_t message_bytes = std::size_t{256} << 10;
+    std::size_t message_bytes = std::size_t{512} << 10;
     unsigned messages_under_way = 32; ///< The most messages in flight to each follower; at least 1.
     /** Applied commands are kept in memory for members that lag, up to this many bytes. While a
      *  member catches up, up to bytes_waiting_max are kept for it. After the first 1024, each
      *  command counts 128 bytes more than its size.
      *
      *  A `replicated` state with its own log reads older commands from its disk, back to its last
-     *  snapshot, and a restart keeps to the limit too. With a shared_log, and in a bare replica,
-     *  commands stay until a snapshot has them.
+     *  snapshot, and a restart keeps to the limit too. It keeps only 1 MiB of those that all members
+     *  have. With a shared_log, and in a bare replica, commands stay until a snapshot has them.
      */
     std::size_t bytes_kept = std::size_t{16} << 20;
     /// After a snapshot, the entries that follow it are written to the log again, this many bytes

@@ -84,6 +84,14 @@ struct replicated_options {
     /// Groups that share this object have one limit for their commands in memory. Empty: only the
     /// limits of `consensus` and `storage` apply.
     std::shared_ptr<memory_budget> memory{};
+    /** A busy leader sends each command at once only to the followers that its last commit needed.
+     *  The spare followers get batches, at most this much later, which saves most of their messages
+     *  and syncs. A command still commits only once a quorum has it on disk.
+     *
+     *  If a member of that quorum stalls, commands take up to this much longer. 0: all followers
+     *  get each command at once. More than a 16th of the election timeout counts as that 16th.
+     */
+    std::chrono::nanoseconds spare_delay = std::chrono::milliseconds(5);
 };
 
 namespace detail {
@@ -128,6 +136,11 @@ inline void adjust_limits(replicated_options& o)
     auto const proposers = 2 * (std::max<std::size_t>)(o.members.size(), 5); // With room to spare.
     auto const of_each = (std::min)((std::max)(c.bytes_under_way, c.command_bytes_max),
                                     peer_format::message_bytes_limit / proposers);
+    // Released members have a default of 1 MiB, and accept no longer messages than that needs.
+    if (c.bytes_under_way == replica_options().bytes_under_way)
+        c.bytes_under_way = (std::min)(
+            c.bytes_under_way,
+            (std::max)({std::size_t{1} << 20, message / proposers, c.command_bytes_max}));
     // A member that lags gets `message_bytes` of entries and one more, or parts of a snapshot.
     auto const catching_up = std::min<std::size_t>(
         (std::max)(c.message_bytes + c.command_bytes_max, snapshot_part_bytes) + 4096,
@@ -151,6 +164,8 @@ inline replicated_options checked(replicated_options o)
     require(!o.directory.empty(), "directory", "empty", "name a directory for this member's part");
     require(o.patience >= std::chrono::milliseconds(1) && o.patience <= std::chrono::hours(24),
             "patience", o.patience.count(), "nanoseconds from 1 ms to a day");
+    require(o.spare_delay.count() >= 0, "spare_delay", o.spare_delay.count(),
+            "nanoseconds, from 0");
     auto const* const own = listed(o, o.self);
     require(own != nullptr, "self", o.self, "one of members, which name this member too");
     o.storage.directory = o.directory;

@@ -136,9 +136,16 @@ public:
         if (refusal_ || size > record_max_ || !blocked_.empty() || !fits(size))
             return std::nullopt;
         group_.make_room(size); // All or nothing, even without memory.
-        for (std::size_t i = 0; i != records.size(); ++i)
-            group_.emplace_record(records.bytes_of(i),
-                                  [&](std::byte* to) { records.encode(i, to); });
+        bool const is_crc = segment_.checksum == wal_format::checksum_kind::crc32c;
+        for (std::size_t i = 0; i != records.size(); ++i) {
+            auto const bytes = records.bytes_of(i);
+            group_.emplace_record(bytes, [&](std::byte* to) {
+                record_writer writer(to, is_crc && is_direct_);
+                records.encode(i, writer);
+                return is_crc ? writer.checksum()
+                              : wal_format::payload_checksum(segment_.checksum, {to, bytes});
+            });
+        }
         enter(log_waiter());
         return next_duty(false);
     }
@@ -235,6 +242,7 @@ public:
         sync = last_sync_ = std::exchange(sync_, false);
         group_.begin(segment_, out.last() + 1);
         group_.reserve(reserved());
+        is_direct_ = offset.has_value();
         if (offset)
             group_.align_with(*offset + out.size() + group_builder::seal_size);
         last_threads_ = std::exchange(threads_, 0);
@@ -557,6 +565,7 @@ private:
     bool memory_only_ = false; // Somebody in waiters_ does not wait for a write.
     bool sync_ = false;
     bool last_sync_ = false; // Of the group that was taken last.
+    bool is_direct_ = false; // The group will probably be written with direct I/O.
     std::uint64_t pauses_ = 0;
     std::uint64_t resumes_ = 0;
     bool held_ = false;   // Somebody has the baton.

@@ -45,6 +45,21 @@ protected:
 
 using waiting_list = intrusive_list<waiting_operation>;
 
+/// Neighbours with the same executor share a post. It is bounded, so that a loop gets to its other work.
+inline constexpr std::size_t waiters_per_post = 64;
+
+/// As pop_front(). Many waiters do not fit into the cache, so it fetches a later one meanwhile.
+inline waiting_operation* take_waiter(waiting_list& waiters) noexcept
+{
+    constexpr std::uintptr_t usual_size = 384, line = 64;
+    auto* const first = waiters.pop_front();
+    if (auto const* const later = waiters.empty() ? nullptr : waiters.next(*waiters.front()))
+        for (std::uintptr_t at = 0; at <= usual_size; at += line)
+            __builtin_prefetch(reinterpret_cast<void const*>( // NOLINT(performance-no-int-to-ptr)
+                reinterpret_cast<std::uintptr_t>(later) + at));
+    return first;
+}
+
 inline void destroy_waiters(waiting_list waiters) noexcept
 {
     while (waiting_operation* w = waiters.pop_front())
@@ -61,7 +76,7 @@ public:
 
     void operator()()
     {
-        while (waiting_operation* w = waiters_.pop_front()) {
+        while (waiting_operation* w = take_waiter(waiters_)) {
             // If this handler throws, the others are called all the same.
             struct rest {
                 waiter_batch& batch;
@@ -103,15 +118,13 @@ private:
     waiting_list waiters_;
 };
 
-// Neighbours with the same executor share a post. It is bounded, so that a loop gets to its other work.
 inline void post_waiters(waiting_list waiters)
 {
-    static constexpr std::size_t batch_max = 64;
     while (waiting_operation* const first = waiters.pop_front()) {
         auto const& route = first->route; // The batch keeps it until post() has made its copy.
         waiting_list batch;
         batch.push_back(*first);
-        while (!waiters.empty() && batch.size() < batch_max &&
+        while (!waiters.empty() && batch.size() < waiters_per_post &&
                route.shares_entry(waiters.front()->route))
             batch.push_back(*waiters.pop_front());
         route.post(waiter_batch(std::move(batch)));

@@ -24,6 +24,7 @@ namespace perdure::detail {
  *
  * Entries go only once a snapshot covers them, unless the driver can read them from the disk; see
  * older_entries. Then those that an active member lacks stay, again up to `bytes_waiting_max`.
+ * Those that all members have go sooner, so that the log's memory stays in the processor's cache.
  *
  * Under a memory_budget, all entries go that no active member lacks.
  *
@@ -91,9 +92,14 @@ public:
     {
         auto const limit = log.base() + entries_per_call;
         auto const last = (std::min)({drops_until_.value_or(0), stored, me.applied.index, limit});
-        if (last <= log.base() || log.memory() <= me.options.bytes_kept)
+        auto const always_kept = (std::min)(me.options.bytes_kept, bytes_kept_for_nobody);
+        if (last <= log.base() || log.memory() <= always_kept)
             return;
         ballots_.extend(log, me.applied.index);
+        auto needless = last;
+        for (auto const& r : me.heartbeats.reports())
+            needless = (std::min)(needless, r.chosen);
+        log.release_stored(always_kept, needless);
         log.release_stored(me.options.bytes_kept,
                            (std::min)(last, reached_by_all(me, last_heartbeat)));
         log.release_stored((std::max)(me.options.bytes_kept, me.options.bytes_waiting_max), last);
@@ -102,6 +108,8 @@ public:
 
 private:
     static constexpr log_index entries_per_call = 16384;
+    // A member that restarts may have stored an earlier commit index than it has reported.
+    static constexpr std::size_t bytes_kept_for_nobody = std::size_t{1} << 20;
 
     // The lowest commit index of the other members that are active.
     static log_index reached_by_all(member_view const& me, time_point last_heartbeat)

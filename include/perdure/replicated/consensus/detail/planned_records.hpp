@@ -35,9 +35,13 @@ public:
     {
         return encoded_size(plans_[record].head, plans_[record].entries);
     }
-    void encode(std::size_t record, std::byte* to) const override
+    void encode(std::size_t record, record_writer& to) const override
     {
-        encode_with_entries(plans_[record].head, plans_[record].entries, unchecked_writer{to});
+        auto const& [head, entries] = plans_[record];
+        unchecked_writer out{to.claim(size_of_head(head))};
+        encode_head(head, entries.count, out);
+        for (auto const& part : entries.parts)
+            to.bytes(part.view());
     }
 
     bool empty() const noexcept { return plans_.empty(); }

@@ -51,6 +51,11 @@ struct replica_access {
     {
         r.commit_delay_.set_limit(limit);
     }
+    /// See spare_delay.
+    static void delay_spares(replica& r, std::chrono::nanoseconds limit)
+    {
+        r.spare_delay_.set_limit(limit);
+    }
 
     /// The configuration::settings that a group gets if this member bootstraps it.
     static void bootstrap_with(replica& r, std::vector<std::byte> const& settings)

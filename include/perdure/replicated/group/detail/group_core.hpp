@@ -69,6 +69,8 @@ public:
     {
         [[maybe_unused]] auto const ec = life_.begin_opening();
         replica_access::delay_commits(replica_, std::chrono::milliseconds(1));
+        replica_access::delay_spares(
+            replica_, (std::min)(options.spare_delay, options.consensus.election_timeout / 16));
     }
     group_core(group_core const&) = delete;
     group_core& operator=(group_core const&) = delete;
@@ -324,6 +326,7 @@ public:
         [[maybe_unused]] auto const ec = life_.begin_closing();
         closing_since_ = now;
         replica_access::delay_commits(replica_, {}); // There may be no later step.
+        replica_access::delay_spares(replica_, {});
     }
     /// The log is closed, or the owner is gone.
     void on_closed() noexcept { life_.closed(); }

@@ -80,14 +80,13 @@ public:
 
     std::size_t size() const override { return 1; }
     std::size_t bytes_of(std::size_t) const override { return bytes_; }
-    void encode(std::size_t, std::byte* to) const override
+    void encode(std::size_t, record_writer& to) const override
     {
-        to = std::ranges::copy(head_, to).out;
+        to.bytes(head_);
         for (std::size_t i = 0; i != records_->size(); ++i) {
-            auto const bytes = records_->bytes_of(i);
-            store_little(to, static_cast<std::uint32_t>(bytes));
-            records_->encode(i, to + sizeof(std::uint32_t));
-            to += sizeof(std::uint32_t) + bytes;
+            auto const bytes = static_cast<std::uint32_t>(records_->bytes_of(i));
+            store_little(to.claim(sizeof bytes), bytes);
+            records_->encode(i, to);
         }
     }
 

@@ -4,7 +4,6 @@
 #ifndef PERDURE_REPLICATED_LINK_DETAIL_MESSAGE_PARTS_HPP
 #define PERDURE_REPLICATED_LINK_DETAIL_MESSAGE_PARTS_HPP
 
-#include <algorithm>
 #include <cstddef>
 #include <span>
 
@@ -20,31 +19,6 @@ inline std::size_t total_size(message_parts parts) noexcept
         size += part.size();
     return size;
 }
-
-/// Copies a message piece by piece.
-class parts_reader {
-public:
-    explicit parts_reader(message_parts parts) noexcept : rest_(parts) {}
-
-    /// Precondition: so many bytes are left.
-    void read(std::byte* to, std::size_t size) noexcept
-    {
-        while (size != 0) {
-            if (part_.empty()) {
-                part_ = rest_.front();
-                rest_ = rest_.subspan(1);
-            }
-            auto const n = (std::min)(size, part_.size());
-            to = std::copy_n(part_.data(), n, to);
-            part_ = part_.subspan(n);
-            size -= n;
-        }
-    }
-
-private:
-    std::span<std::byte const> part_; ///< The unread bytes of the part before `rest_`.
-    message_parts rest_;
-};
 
 } // namespace perdure::detail
 

@@ -79,6 +79,7 @@ struct peer_connection {
     unsigned unused_tick = 0;            ///< When peer_engine::set_unused marked it; 0: it is used.
     bool reading = false;
     bool writing = false;
+    bool keeps_up = false;       ///< The socket has taken all of the last write at once.
     bool holds_messages = false; ///< New messages wait for the end of the loop's turn.
     unsigned held = 0;           ///< The number of those that wait.
     bool is_busy = false;        ///< Several had to wait the last time.

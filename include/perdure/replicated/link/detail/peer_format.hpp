@@ -9,6 +9,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/link/detail/message_parts.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -167,13 +168,18 @@ inline std::uint64_t identity_in(frame const& f) noexcept
     return has ? load_little<std::uint64_t>(f.payload.data()) : 0;
 }
 
-/// Writes the header for a payload of `size` bytes that starts at `frame + frame_header`.
-inline void put_header(std::byte* frame, kind k, std::uint8_t channel, std::size_t size) noexcept
+/// Writes the header for a payload of `size` bytes that starts at `frame + frame_header`, and
+/// continues with `elsewhere`.
+inline void put_header(std::byte* frame, kind k, std::uint8_t channel, std::size_t size,
+                       message_parts elsewhere = {}) noexcept
 {
-    store_little(frame + 4, static_cast<std::uint16_t>(size));
+    store_little(frame + 4, static_cast<std::uint16_t>(size + total_size(elsewhere)));
     frame[6] = static_cast<std::byte>(k);
     frame[7] = static_cast<std::byte>(channel);
-    store_little(frame, crc32c({frame + 4, frame_header - 4 + size}));
+    auto crc = crc32c({frame + 4, frame_header - 4 + size});
+    for (auto const part : elsewhere)
+        crc = crc32c(part, crc);
+    store_little(frame, crc);
 }
 
 /// The size of the frame that has this header, including the header.

@@ -113,7 +113,7 @@ public:
     std::uint64_t held() const noexcept { return held_; }
 
 private:
-    static constexpr std::size_t spare_bytes_max = std::size_t{512} << 10;
+    static constexpr std::size_t spare_bytes_max = std::size_t{1} << 20;
 
     struct partial_message {
         std::size_t size = 0; ///< The announced size; 0: the channel has no partial message.

@@ -197,8 +197,13 @@ public:
             return errc::too_large;
         if (!c->outbox.has_room(channel, size))
             return errc::overloaded;
-        c->outbox.put_parts(channel, message);
-        write_soon(c);
+        if (c->keeps_up &&
+            size > (c->holds_messages ? peer_outbox::block_bytes : peer_outbox::small)) {
+            send_long(c, channel, message);
+        } else {
+            c->outbox.put_parts(channel, message);
+            write_soon(c);
+        }
         return {};
     }
 
@@ -609,6 +614,21 @@ private:
         }
     }
 
+    /// A long message is worth its own write, which saves copying it.
+    void send_long(connection_ptr const& c, std::uint8_t channel, message_parts message)
+    {
+        c->holds_messages = true;
+        flush(c);
+        if (c->writing)
+            return c->outbox.put_parts(channel, message);
+        error_code ec;
+        c->outbox.write_through(channel, message, [&](message_parts spans) {
+            std::array<asio::const_buffer, frames_in_place::spans_max> buffers;
+            return stream_access::write_at_once(c->stream, as_buffers(spans, buffers), ec);
+        });
+        continue_writing(c, ec);
+    }
+
     /// The messages of one turn of the loop share a write. On a quiet connection the first one does
     /// not wait for others, so a lone request or reply costs no further turn.
     void write_soon(connection_ptr const& c)
@@ -641,7 +661,14 @@ private:
     /// not notify the listener.
     void flush(connection_ptr const& c)
     {
-        if (auto const ec = write_at_once(*c)) {
+        if (!c->writing && c->outbox.waiting() != 0)
+            continue_writing(c, write_at_once(*c));
+    }
+    /// @param ec  the error of a write at once
+    void continue_writing(connection_ptr const& c, error_code ec)
+    {
+        c->keeps_up = !ec && c->outbox.waiting() == 0;
+        if (ec) {
             c->writing = true; // It writes no more. The listener must not be called from send().
             run_on(executor_, [self = this->shared_from_this(), c, ec] { self->drop(c, ec); });
         } else if (c->outbox.waiting() != 0) {
@@ -670,10 +697,14 @@ private:
     static std::span<asio::const_buffer const> gather(connection& c, write_buffers& to)
     {
         std::array<std::span<std::byte const>, std::tuple_size_v<write_buffers>> next;
-        auto const count = c.outbox.gather(next);
-        std::transform(next.begin(), next.begin() + count, to.begin(),
-                       [](auto part) { return asio::buffer(part.data(), part.size()); });
-        return std::span(to).first(count);
+        return as_buffers(std::span(next).first(c.outbox.gather(next)), to);
+    }
+    static std::span<asio::const_buffer const> as_buffers(message_parts spans,
+                                                          std::span<asio::const_buffer> to)
+    {
+        std::ranges::transform(spans, to.begin(),
+                               [](auto part) { return asio::buffer(part.data(), part.size()); });
+        return to.first(spans.size());
     }
 
     void write(connection_ptr const& c)

@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/link/detail/channel_progress.hpp>
+#include <perdure/replicated/link/detail/framing.hpp>
 #include <perdure/replicated/link/detail/message_parts.hpp>
 #include <perdure/replicated/link/detail/peer_format.hpp>
 
@@ -28,6 +29,8 @@ namespace perdure::detail {
  *  served round-robin, one block each. If the socket accepts only a part of a block, the next
  *  channel follows after the current frame. So on a slow link a message waits for about one frame
  *  of every other channel, plus the bytes that are already in the network.
+ *
+ *  A long message need not be copied while the queue is empty; see write_through().
  *
  *  Invariants:
  *  1. A frame lies within one block.
@@ -76,8 +79,11 @@ public:
         spare_.clear();
         std::array<std::byte, sizeof identity> payload{};
         store_little(payload.data(), identity);
-        parts_reader nothing({});
-        put(0, peer_format::kind::heartbeat, identity == 0 ? bytes() : bytes(payload), nothing, 0);
+        auto const size = identity == 0 ? 0 : payload.size();
+        auto const to = prepare(0, peer_format::frame_header + size);
+        std::copy_n(payload.data(), size, to.data() + peer_format::frame_header);
+        peer_format::put_header(to.data(), peer_format::kind::heartbeat, 0, size);
+        commit(0, to.size());
     }
     /// The greeting, which comes before all frames.
     void put_greeting(peer_format::greeting const& g)
@@ -91,21 +97,36 @@ public:
     void put_message(std::uint8_t channel, bytes message) { put_parts(channel, {&message, 1}); }
     void put_parts(std::uint8_t channel, message_parts message)
     {
-        using peer_format::kind;
-        parts_reader from(message);
-        auto left = total_size(message);
-        if (left <= small ||
-            left + peer_format::frame_header <= (std::min)(free_bytes(channel), frame_bytes_))
-            return put(channel, kind::message, {}, from, left);
-        std::array<std::byte, 4> size;
-        store_little(size.data(), static_cast<std::uint32_t>(left));
-        bytes prefix(size);
-        for (auto k = kind::first; left != 0; k = kind::more, prefix = {}) {
-            auto const available = (std::min)(
-                free_bytes(channel) < small ? block_bytes : free_bytes(channel), frame_bytes_);
-            auto const n = (std::min)(left, available - peer_format::frame_header - prefix.size());
-            put(channel, k, prefix, from, n);
-            left -= n;
+        unframed_message m(message);
+        if (m.left() <= small ||
+            m.left() + peer_format::frame_header <= (std::min)(free_bytes(channel), frame_bytes_))
+            return put_frame(channel, m, m.left());
+        put_rest(channel, m);
+    }
+
+    /** As put_parts(), but first offers the message to the socket, from where it lies. Only the
+     *  bytes that the socket does not take are copied. Precondition: nothing waits.
+     *
+     *  @param write  takes at most frames_in_place::spans_max spans, and returns how many of their
+     *                bytes it has written.
+     */
+    template <class Write>
+    void write_through(std::uint8_t channel, message_parts message, Write const& write)
+    {
+        BOOST_ASSERT(waiting() == 0 && !is_mid_frame_);
+        for (unframed_message m(message); m.left() != 0;) {
+            frames_in_place const frames(m, channel, block_bytes);
+            std::size_t taken = write(frames.spans());
+            for (auto const [size, count] : frames.sizes()) {
+                if (taken < size) {
+                    if (taken != 0)
+                        put_begun(channel, m, count, taken);
+                    return put_rest(channel, m);
+                }
+                m.take(count, [](bytes) {});
+                channels_[channel].written += size;
+                taken -= size;
+            }
         }
     }
 
@@ -230,16 +251,33 @@ private:
         BOOST_ASSERT(channels_[channel].blocks.back().end <= block_bytes);
         channels_[channel].waiting += size;
     }
-    void put(std::uint8_t channel, peer_format::kind k, bytes prefix, parts_reader& from,
-             std::size_t count)
+    /// Queues a frame with the next `count` bytes of the message.
+    void put_frame(std::uint8_t channel, unframed_message& m, std::size_t count)
     {
+        auto const k = m.kind(count);
+        auto const prefix = m.prefix(count);
         auto const size = prefix.size() + count;
         auto const to = prepare(channel, peer_format::frame_header + size);
-        auto* const payload = to.data() + peer_format::frame_header;
-        std::copy(prefix.begin(), prefix.end(), payload);
-        from.read(payload + prefix.size(), count);
+        auto* next = std::ranges::copy(prefix, to.data() + peer_format::frame_header).out;
+        m.take(count, [&next](bytes some) { next = std::ranges::copy(some, next).out; });
         peer_format::put_header(to.data(), k, channel, size);
         commit(channel, to.size());
+    }
+    void put_rest(std::uint8_t channel, unframed_message& m)
+    {
+        while (m.left() != 0) {
+            auto const available = (std::min)(
+                free_bytes(channel) < small ? block_bytes : free_bytes(channel), frame_bytes_);
+            put_frame(channel, m, m.fitting(available));
+        }
+    }
+    /// Queues a frame of which the socket already has `taken` bytes.
+    void put_begun(std::uint8_t channel, unframed_message& m, std::size_t count, std::size_t taken)
+    {
+        put_frame(channel, m, count);
+        bytes frame;
+        gather({&frame, 1});
+        written(taken);
     }
 
     std::size_t waiting_bytes_max_;
