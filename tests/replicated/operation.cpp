@@ -285,6 +285,7 @@ TEST_CASE("operation: a burst on a slow link costs neither the leader nor many c
     slow.network.delay_min = 20ms;
     auto const tune = [](replicated_options& o) {
         o.consensus.election_timeout = 600ms;
+        o.consensus.message_bytes = 250'000; // The second hop overlaps with the first.
         o.patience = 1min;
     };
     site s(3, tune, slow);
@@ -586,6 +587,33 @@ TEST_CASE("older entries: a restart applies them instead of keeping them")
             s.crash(id);
         s.start(1);
         CHECK(s.catches_up(1));
+    }
+}
+
+TEST_CASE("older entries: a restart applies none that a later record of the same write replaces")
+{
+    forgetful_site s(3);
+    s.tune = [earlier = s.tune](replicated_options& to) {
+        earlier(to);
+        if (to.self != 1) // Member 1 stores one message as several records.
+            to.consensus.message_bytes = 100'000;
+    };
+    s.start(2);
+    s.start(3);
+    s.write(1, 1, 10);
+    REQUIRE(s[1].status().leader == 1);
+    s.machines.isolate(s.name(1));
+    for (int i = 0; i != 8; ++i)
+        s.execute(1, 20'000);
+    s.pass(100ms);
+    s.crash(1);
+    s.machines.heal();
+    s.write(2, 6, 900);
+    for (int i = 0; i != 2; ++i) {
+        s.start(1);
+        CHECK(s.catches_up(1));
+        s.pass(1s);
+        CHECK(s[1].state().count == s.total);
     }
 }
 

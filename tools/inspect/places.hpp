@@ -114,8 +114,8 @@ inline std::optional<log_extent> entries_of(places const& at, perdure::wal_forma
     auto const log = read_log(
         source, mode,
         [&](position, std::span<std::byte const> record, std::uint64_t) {
-            if (!foreign)
-                entries.replay(record, foreign);
+            if (!foreign) // An older snapshot will do if the records after it are still here.
+                entries.replay(record, foreign, 0);
         },
         [&](perdure::position_range) { entries.replay_gap(); });
     if (log.error || foreign || entries.disk() == 0)

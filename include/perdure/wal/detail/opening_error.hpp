@@ -29,7 +29,7 @@ inline char const* remedy_for_opening(error_code ec)
     if (ec == errc::wrong_key || ec == errc::codec_missing)
         return "give the options the key or the codec with which it was written";
     if (ec == errc::apply_threw)
-        return "correct apply, or name the record in skip_commands";
+        return "correct apply; outside a group, you can also name the record in skip_commands";
     if (ec == condition::corruption || ec == errc::wrong_log)
         return "perdure-inspect shows what is left";
     if (ec == system::permission_denied || ec == system::read_only_file_system)

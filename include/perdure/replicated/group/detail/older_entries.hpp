@@ -40,7 +40,8 @@ struct entry_stream {
     std::shared_ptr<entry_scan> scan{};
     shared_function<void()> wake{};  ///< The runner calls it after each read, unless it is empty.
     log_index first_at_snapshot = 0; ///< Of a backup: `first` at the member's last snapshot.
-    bool is_stalled = false;         ///< The backup read nothing between the last two snapshots.
+    unsigned snapshots_behind = 0;   ///< The backup has been reading the disk for so many.
+    bool is_stalled = false;         ///< The log's trim no longer waits for the backup.
 
     log_index end() const noexcept { return first + entries.size(); }
 };
@@ -58,7 +59,8 @@ struct entry_stream {
  * Its stream continues with the entries in memory. The replica would send only one message for each
  * round trip, so under load it would drop them before the member has them.
  *
- * The disk keeps the entries that a backup lacks, unless it reads none from one snapshot to the next.
+ * The disk keeps the entries that a backup lacks, unless it reads none from one snapshot to the next,
+ * or has not caught up after several.
  *
  * Invariant: each reader has at most one read in flight.
  */
@@ -100,9 +102,13 @@ public:
     }
     void on_snapshot()
     {
+        constexpr unsigned snapshots_behind_max = 8;
         for (auto const& weak : backups_)
-            if (auto const s = weak.lock())
-                s->is_stalled = std::exchange(s->first_at_snapshot, s->first) == s->first;
+            if (auto const s = weak.lock()) {
+                s->snapshots_behind = is_only_on_disk(s->end()) ? s->snapshots_behind + 1 : 0;
+                s->is_stalled = std::exchange(s->first_at_snapshot, s->first) == s->first ||
+                                s->snapshots_behind > snapshots_behind_max;
+            }
     }
 
     /// Begins a stream for a backup. The replica keeps the entries that it lacks, as for a member.
