@@ -186,8 +186,8 @@ using ls = leadership;
 template struct fields<ls, &ls::phase_, &ls::ballot_, &ls::transferred_by_, &ls::followers_,
                        &ls::highest_commit_, &ls::best_log_, &ls::best_first_, &ls::best_entries_,
                        &ls::inherited_, &ls::to_append_, &ls::end_of_log_, &ls::transfer_target_,
-                       &ls::transfer_index_, &ls::has_transferred_, &ls::owes_commit_,
-                       &ls::holds_entries_, &ls::leased_since_>;
+                       &ls::transfer_index_, &ls::due_for_all_, &ls::has_transferred_,
+                       &ls::owes_commit_, &ls::holds_entries_, &ls::leased_since_>;
 template struct fields<following, &following::message_bytes_, &following::owes_promise_,
                        &following::owes_accepted_, &following::has_prepare_,
                        &following::candidate_log_, &following::snapshot_in_flight_,

@@ -279,6 +279,14 @@ TEST_CASE("group core: entries stay in memory while a snapshot or a backup may n
             g.run(50ms);
             m.disk_is_full = false;
         }
+        SECTION("it reads, but never catches up")
+        {
+            for (int i = 0; i != 8; ++i) {
+                CHECK(m.trimmed == trimmed);
+                ++stream->first;
+                saved = save();
+            }
+        }
         SECTION("it catches up after several snapshots")
         {
             for (int i = 0; i != 3; ++i) {
@@ -512,6 +520,19 @@ TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
             CHECK(unsent(spare) == 0);
         }
     }
+    SECTION("it lags, and gets entries as soon as its window has room")
+    {
+        spare.disk_stalls = true;
+        keep_busy(300ms);
+        REQUIRE(unsent(spare) > 20);
+        auto const behind = log.length();
+        spare.disk_stalls = false;
+        auto const& all = leader.core.consensus().lead().followers();
+        auto const& f = *std::ranges::find(all, spare.options.self, &follower_progress::id);
+        for (auto const before = f.through; f.through == before;)
+            submit();
+        CHECK(f.next > behind);
+    }
     SECTION("the next entry waits too")
     {
         submit();
@@ -552,10 +573,14 @@ TEST_CASE("group options: by default, the commands in flight fit a released memb
 {
     constexpr std::size_t mib = 1 << 20;
     replicated_options o{.directory = "member", .self = 1, .members = {{1, "a:1"}, {2, "b:1"}}};
-    CHECK(detail::checked(o).consensus.bytes_under_way == 4 * mib);
-    o.consensus.command_bytes_max = o.network.message_bytes_max = 10'000;
+    CHECK(detail::checked(o).consensus.bytes_under_way == 4'000'000);
+    o.network.message_bytes_max = 8 * mib;
     CHECK(detail::checked(o).consensus.bytes_under_way == mib);
-    CHECK(detail::checked(o).network.message_bytes_max == 40 * mib);
+    CHECK(detail::checked(o).consensus.message_bytes == mib / 4);
+    o.consensus.command_bytes_max = 10'000;
+    CHECK(detail::checked(o).network.message_bytes_max == 10 * mib);
+    o.consensus.bytes_under_way = 4 * mib;
+    CHECK(detail::checked(o).consensus.bytes_under_way == 4 * mib);
     o.spare_delay = -1ms;
     CHECK_THROWS_AS(detail::checked(o), std::invalid_argument);
 }

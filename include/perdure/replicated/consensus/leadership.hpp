@@ -282,6 +282,8 @@ public:
         append_queued(log);
         if (transfer_target_ != 0)
             may_defer = {};
+        if (!may_defer.spare_entries)
+            due_for_all_ = log.length();
         holds_entries_ = owes_commit_ = false;
         for (auto& f : followers_) {
             if (std::exchange(f.waits, false))
@@ -486,10 +488,11 @@ private:
         return f.told < (std::max)(f.awaited, inherited_);
     }
 
+    // A follower that lags gets entries whenever its window has room.
     bool may_hold_entries(follower_progress const& f, replicated_log const& log) const
     {
-        return f.is_spare && f.synced && f.next <= log.length() && !needs_commit(f) &&
-               !log.changes_members();
+        return f.is_spare && f.synced && f.next > due_for_all_ && f.next <= log.length() &&
+               !needs_commit(f) && !log.changes_members();
     }
 
     void note_forwarded(std::uint64_t disk, log_index at)
@@ -540,6 +543,7 @@ private:
     std::optional<log_point> end_of_log_; // the applied point once the whole log is applied
     member_id transfer_target_ = 0;
     log_index transfer_index_ = 0; // the last index when the transfer began
+    log_index due_for_all_ = 0;    // the last index when no entries were held back
     bool has_transferred_ = false;
     bool owes_commit_ = false, holds_entries_ = false; // after the last bring_log()
     time_point leased_since_ = (time_point::max)();

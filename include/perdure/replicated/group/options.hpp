@@ -134,13 +134,15 @@ inline void adjust_limits(replicated_options& o)
     c.command_bytes_max = (std::min<std::size_t>)({c.command_bytes_max, c.bytes_waiting_max,
                                                    wal_format::record_bytes_limit / 2});
     auto const proposers = 2 * (std::max<std::size_t>)(o.members.size(), 5); // With room to spare.
+    // Members of earlier releases would refuse the messages that today's defaults make.
+    if (replica_options const defaults; message < proposers * defaults.bytes_under_way) {
+        if (c.bytes_under_way == defaults.bytes_under_way)
+            c.bytes_under_way = std::size_t{1} << 20;
+        if (c.message_bytes == defaults.message_bytes)
+            c.message_bytes = std::size_t{256} << 10;
+    }
     auto const of_each = (std::min)((std::max)(c.bytes_under_way, c.command_bytes_max),
                                     peer_format::message_bytes_limit / proposers);
-    // Released members have a default of 1 MiB, and accept no longer messages than that needs.
-    if (c.bytes_under_way == replica_options().bytes_under_way)
-        c.bytes_under_way = (std::min)(
-            c.bytes_under_way,
-            (std::max)({std::size_t{1} << 20, message / proposers, c.command_bytes_max}));
     // A member that lags gets `message_bytes` of entries and one more, or parts of a snapshot.
     auto const catching_up = std::min<std::size_t>(
         (std::max)(c.message_bytes + c.command_bytes_max, snapshot_part_bytes) + 4096,
