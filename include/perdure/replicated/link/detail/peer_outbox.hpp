@@ -258,8 +258,11 @@ private:
         auto const prefix = m.prefix(count);
         auto const size = prefix.size() + count;
         auto const to = prepare(channel, peer_format::frame_header + size);
-        auto* next = std::ranges::copy(prefix, to.data() + peer_format::frame_header).out;
-        m.take(count, [&next](bytes some) { next = std::ranges::copy(some, next).out; });
+        auto* next = to.data() + peer_format::frame_header;
+        // In GCC 12, std::ranges::copy would not use memmove.
+        auto const copy = [&next](bytes some) { next = std::copy(some.begin(), some.end(), next); };
+        copy(prefix);
+        m.take(count, copy);
         peer_format::put_header(to.data(), k, channel, size);
         commit(channel, to.size());
     }
