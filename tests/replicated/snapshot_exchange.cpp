@@ -171,6 +171,42 @@ TEST_CASE("snapshot exchange: a snapshot goes up to the last entry, whatever tha
               false, [] {}, last)) == 1);
 }
 
+TEST_CASE("snapshot exchange: members that ask concurrently need not ask again",
+          "[replicated][sim]")
+{
+    two_machines m;
+    std::map<member_id, std::weak_ptr<basic_peer_link<simulation::world>>> links;
+    for (member_id id = 3; id <= 8; ++id)
+        m.machines.add(std::to_string(id), [&, id](simulation::world const& w) {
+            auto link = std::make_shared<basic_peer_link<simulation::world>>(
+                w, peer_link_options{.self = id, .peers = {{1, m.address()}}});
+            link->open();
+            links[id] = link;
+            return link;
+        });
+    m.machines.run_for(3s);
+    bool const has_snapshot = GENERATE(true, false);
+    CAPTURE(has_snapshot);
+    if (has_snapshot)
+        m.fill(1, 8);
+
+    std::size_t served = 0;
+    std::function<void(member_id)> receive = [&](member_id id) {
+        links[id].lock()->async_receive([&, id](error_code ec, peer_message const& came) {
+            if (!ec && came.bytes.front() == std::byte(group::kind::snapshot_part))
+                ++served;
+            else if (!ec)
+                receive(id);
+        });
+    };
+    for (auto const& [id, link] : links) {
+        receive(id);
+        link.lock()->try_send(1, group::encode(group::snapshot_ask{1, 0}), group::bulk_channel);
+    }
+    m.machines.run_for(2s);
+    CHECK(served == links.size());
+}
+
 TEST_CASE("replicated: a member that is started again shows what its snapshot in slices held",
           "[replicated][sim]")
 {

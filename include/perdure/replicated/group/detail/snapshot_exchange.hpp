@@ -21,6 +21,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -34,6 +35,7 @@ namespace perdure::detail {
  * Invariants:
  * 1. Parts are kept only during a fetch, and begin with the first byte.
  * 2. At most one snapshot is being opened for others.
+ * 3. No member's request displaces another's, because a member repeats it only after a long timeout.
  */
 template <class World>
 class snapshot_exchange : public std::enable_shared_from_this<snapshot_exchange<World>> {
@@ -131,12 +133,16 @@ public:
     {
         if (whole)
             whole_ = index;
-        if (auto const [to, a] = std::exchange(waiting_, {}); to != 0)
+        for (auto const& [to, a] : std::exchange(awaits_snapshot_, {}))
             serve(to, a, false);
     }
 
 private:
     using opened = typename store_type::opened;
+    struct request {
+        group_message::snapshot_ask ask{};
+        bool may_wait = false;
+    };
 
     /// @param may_wait  If no snapshot is suitable, the request waits for a new one.
     void serve(member_id to, group_message::snapshot_ask const& a, bool may_wait)
@@ -223,8 +229,10 @@ private:
 
     void open(member_id to, group_message::snapshot_ask const& a, bool may_wait)
     {
-        if (std::exchange(opening_, true))
-            return; // The receiver repeats its request.
+        if (std::exchange(opening_, true)) {
+            awaits_opening_[to] = {a, may_wait};
+            return;
+        }
         store_->open_newest(on_loop([to, a, may_wait](snapshot_exchange& self, error_code ec,
                                                       std::shared_ptr<opened> const& found) {
             BOOST_ASSERT(self.opening_);
@@ -235,12 +243,14 @@ private:
             } else if (may_wait) {
                 self.wait_for_snapshot(to, a);
             }
+            for (auto const& [next, r] : std::exchange(self.awaits_opening_, {}))
+                self.serve(next, r.ask, r.may_wait);
         }));
     }
 
     void wait_for_snapshot(member_id to, group_message::snapshot_ask const& a)
     {
-        waiting_ = {to, a};
+        awaits_snapshot_[to] = a;
         calls_.wanted(a);
     }
 
@@ -264,8 +274,9 @@ private:
     std::shared_ptr<opened> served_; ///< It stays open while members fetch it.
     bool opening_ = false;
     log_index whole_ = 0; ///< The last stored snapshot without effects of later entries.
-    std::pair<member_id, group_message::snapshot_ask>
-        waiting_{}; ///< The last request that had to wait; 0: none.
+    std::map<member_id, request> awaits_opening_; ///< They came while `opening_` was set.
+    std::map<member_id, group_message::snapshot_ask>
+        awaits_snapshot_; ///< No stored one is suitable.
     time_point release_at_{};
 };
 
