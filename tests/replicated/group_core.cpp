@@ -714,6 +714,32 @@ TEST_CASE("group core: a failed member ends all requests, and then is silent", "
     CHECK(m.has_closed);
 }
 
+TEST_CASE("group core: a member that has reconnected counts only once it has answered again",
+          "[replicated][core]")
+{
+    group g(GENERATE(false, true));
+    auto& core = g.leader().core;
+    auto& restarted = g.follower();
+    auto const id = restarted.options.self;
+    auto const next = id % 3 + 1;
+    auto const status_of = [&](member_id who) { return core.status(g.now).members.at(who - 1); };
+    REQUIRE(status_of(next).can_stop);
+
+    restarted.is_cut_off = true; // Its disk may be empty now.
+    core.on_disconnected(id, g.now);
+    core.on_connected(id, g.now);
+    g.run(election_timeout / 10);
+    CHECK(!status_of(id).reachable);
+    CHECK(!status_of(id).caught_up);
+    CHECK(!status_of(next).can_stop);
+    CHECK(status_of(id).can_stop);
+
+    restarted.is_cut_off = false;
+    g.run(election_timeout / 2);
+    CHECK(status_of(id).reachable);
+    CHECK(status_of(next).can_stop);
+}
+
 TEST_CASE("group core: a leader hands over before it closes", "[replicated][core]")
 {
     group g;

@@ -38,7 +38,8 @@ struct member_status {
     std::string address{}; ///< Its address.
     /// Its role, which says whether it has a vote.
     member_role role = member_role::voter;
-    /// It answered within an election timeout. Always true for the reporting member.
+    /// It answered within an election timeout, and its connection has not ended since. Always true
+    /// for the reporting member.
     bool reachable = false;
     /// The last entry in its log when it last answered.
     log_index length = 0;

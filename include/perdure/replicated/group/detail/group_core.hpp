@@ -235,6 +235,7 @@ public:
     {
         settings_.on_disconnected(peer);
         identities_.disconnected(peer);
+        voters_.on_disconnected(peer, now);
         refresh(now);
         quiescence_.on_disconnected(peer, now);
     }
@@ -401,6 +402,7 @@ public:
         for (auto& m : s.members) {
             if (auto const d = results_.differing().find(m.id); d != results_.differing().end())
                 m.differs = d->second;
+            m.reachable = m.reachable && !voters_.is_outdated(m.id);
             m.older = m.id != options_.self && settings_.is_older(m.id);
             m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
             m.can_stop = s.leader != 0 && voters_.are_quorum(replica_.members(), m.id, now);

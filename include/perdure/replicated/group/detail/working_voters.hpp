@@ -11,6 +11,7 @@
 #include <perdure/time.hpp>
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -41,6 +42,20 @@ public:
 
     void set_full(bool is_full) noexcept { is_full_ = is_full; }
 
+    void on_disconnected(member_id peer, time_point now)
+    {
+        if (replica_.others().find(peer))
+            disconnected_at_[peer] = now;
+    }
+    /// Whether this member's connection has ended since its last response. Its process may be
+    /// another one by now, with an empty disk.
+    bool is_outdated(member_id id) const
+    {
+        auto const* const r = replica_.others().find(id);
+        auto const at = disconnected_at_.find(id);
+        return r && at != disconnected_at_.end() && r->asked <= at->second;
+    }
+
     /// Why the group cannot rely on this member; null if it can.
     /// @param since  only responses to heartbeats from this time on count.
     char const* fault_of(member_id id, time_point now, time_point since = (time_point::min)()) const
@@ -55,7 +70,8 @@ public:
             return is_current ? nullptr : "is catching up";
         }
         auto const* const r = replica_.others().find(id);
-        if (!r || !r->reachable || r->asked < (std::max)(since, now - options_.election_timeout))
+        if (!r || !r->reachable || is_outdated(id) ||
+            r->asked < (std::max)(since, now - options_.election_timeout))
             return "does not answer";
         if (!members.find(id, r->disk) || r->chosen < needed)
             return "is catching up";
@@ -108,6 +124,7 @@ private:
     bool is_full_ = false;
     log_index older_ = 0, newer_ = 0; ///< The last two samples of the commit index.
     time_point next_sample_ = (time_point::min)();
+    std::map<member_id, time_point> disconnected_at_;
 };
 
 } // namespace perdure::detail
