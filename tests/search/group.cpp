@@ -169,6 +169,7 @@ private:
             auto own = o;
             own.members = client_list_ = addresses();
             own.identity = joins_;
+            client_has_identity_ = joins_ != 0;
             if (options_.connections)
                 own.connections = std::make_shared<perdure::shared_connections>();
             auto made = std::make_shared<ledger_client>(host.world(), own);
@@ -225,12 +226,12 @@ private:
         if (identity_ == 0 || !std::ranges::all_of(neighbours_, has_joined))
             return false;
         send(report::used, "address_of_unnamed_group");
-        if (std::exchange(joins_, identity_) != 0)
-            return true;
-        for (auto& m : members_)
-            if (m.object && m.status().identity == 0)
-                m.host.restart();
-        if (client_host_ && client_host_->is_up() && !*client_was_answered_)
+        if (std::exchange(joins_, identity_) == 0)
+            for (auto& m : members_)
+                if (m.object && m.status().identity == 0)
+                    m.host.restart();
+        if (client_host_ && client_host_->is_up() && !client_has_identity_ &&
+            !*client_was_answered_)
             client_host_->restart();
         return true;
     }
@@ -341,7 +342,16 @@ private:
                     old_.insert(m.id);
                 note(old_.contains(m.id) ? "  to the old one" : "  to the new one");
                 m.host.restart();
+                prepare_return();
             });
+    }
+    /// The removal of the last old member ends an upgrade, so that one returns with the new program.
+    void prepare_return() override
+    {
+        if (auto* const m = returning(); m && old_members() == 1 && old_.erase(m->id) != 0) {
+            note("  ", m->host.name, " gets the new program");
+            m->host.restart();
+        }
     }
     std::ptrdiff_t old_members()
     {
@@ -401,7 +411,8 @@ private:
     {
         call(m.host, "close", [&m](done_function const& done) { close(m, [done] { done({}); }); });
         m.host.kill();
-        pass(2 * options_.consensus.election_timeout);
+        auto const timeout = options_.consensus.election_timeout;
+        pass(restarts_quickly_ ? timeout / 2 : 2 * timeout);
         while_down();
         m.host.start();
         auto const& other = group().front() == &m ? *group().back() : *group().front();
@@ -651,6 +662,7 @@ private:
     std::map<perdure::member_id, perdure::replicated_options> sibling_options_;
     std::map<perdure::member_id, std::uint64_t> siblings_; ///< How many each machine has made.
     bool const checks_version_;
+    bool const restarts_quickly_ = run_.has("quick_restarts", 3); ///< In a rolling upgrade.
     std::set<perdure::member_id> joined_neighbours_; ///< They have the second group on their disks.
     random_stream random_{0};                        ///< Of the maintenance.
     std::set<perdure::member_id> old_;               ///< The members that have the old program.
@@ -658,6 +670,7 @@ private:
     machine* client_host_ = nullptr;
     ledger_client* client_ = nullptr; ///< While its process runs.
     std::shared_ptr<bool> client_was_answered_ = std::make_shared<bool>();
+    bool client_has_identity_ = false; ///< In the options of its process.
     std::vector<perdure::member_address> client_list_;
     bool is_loaded_ = false;
     std::shared_ptr<perdure::memory_objects> stored_; ///< The continuous backup, if there is one.

@@ -37,6 +37,8 @@ protected:
     virtual void check() = 0;
     /// All members have been in touch for a while, with their votes.
     virtual void settled() {}
+    /// The operator has begun to take back the removal of a member, which may have happened.
+    virtual void prepare_return() {}
     /// The statuses of all groups that are lost with an open member's disk.
     virtual std::vector<perdure::replicated_status> groups_on(member const& m)
     {
@@ -246,6 +248,8 @@ protected:
     }
     std::string const& last_trouble() const { return last_trouble_; }
     bool is_changing() const { return change_.has_value(); }
+    /// The member whose removal is being taken back, or null.
+    member* returning() const { return change_ && change_->name == "keep" ? change_->of : nullptr; }
 
 private:
     struct change {
@@ -325,6 +329,8 @@ private:
             auto& m = *change_->of;
             change_ = change{m.role ? "keep" : "remove", &m, m.role};
             reached("changes taken back");
+            if (returning())
+                prepare_return();
             repeat_change(random);
             cluster_.wait(is_over, cluster::span(random, 60s));
         }
