@@ -487,7 +487,7 @@ TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
         }
     };
     spare.sync_time = 1ms;
-    keep_busy(20ms);
+    keep_busy(GENERATE(20ms, 32ms)); // In one of them, no heartbeat is near.
     begin_holding();
 
     SECTION("it needs fewer syncs, and gets all entries in the end")
@@ -497,7 +497,6 @@ TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
         CHECK(fast.appended - fast_before == 300);
         CHECK(spare.appended - spare_before < 120);
         begin_holding();
-        CHECK(leader.core.deadline() < g.now + limit);
         g.run(limit + round);
         CHECK(spare.core.consensus().point().index == log.length());
     }
@@ -512,8 +511,10 @@ TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
     SECTION("it stands in for a member that stalls, and then is no longer spare")
     {
         (GENERATE(true, false) ? leader : fast).disk_stalls = true;
-        submit();
-        g.run(limit + round);
+        auto const due = g.now + limit;
+        for (submit(); unsent(spare) != 0; g.run(1ms))
+            REQUIRE((g.now < due && leader.core.deadline() < due));
+        g.run(round);
         CHECK(log.chosen() == log.length());
         for (int i = 0; i != 20; ++i) {
             submit();
