@@ -37,11 +37,12 @@ struct last_write {
         std::ranges::copy(payload, &bytes[end + wal_format::frame_bytes]);
         end += header.frame_size();
     }
-    bool looks_torn()
+    detail::tail_damage damage()
     {
         error_code ec;
-        return detail::is_torn_write(*this, 0, ec);
+        return detail::examine_group(*this, 0, ec);
     }
+    bool looks_torn() { return damage() == detail::tail_damage::none; }
 
     std::uint64_t size(error_code&) const { return bytes.size(); }
     void read_at(std::uint64_t offset, std::span<std::byte> to, error_code&) const
@@ -100,6 +101,43 @@ TEST_CASE("damaged tail: zeros in a record do not hide the seal that follows its
     CHECK_FALSE(write.looks_torn());
 }
 
+TEST_CASE("damaged tail: damage counts as one write only if no other can follow")
+{
+    std::size_t const at = GENERATE(50U, 140U, 190U); // The record, and both parts of the seal.
+    last_write write(100);
+    write.bytes[at] ^= std::byte{1};
+    CHECK(write.damage() == detail::tail_damage::one_write);
+    write.bytes[write.end] = std::byte{0x55};
+    CHECK(write.damage() == detail::tail_damage::unknown);
+}
+
+TEST_CASE("damaged tail: a member waits for the voters of every list that it hears of")
+{
+    using namespace std::chrono_literals;
+    using verdict = detail::tail_recovery::verdict;
+    auto const list = [](member_id voters) {
+        configuration c{.group = 7, .index = voters};
+        for (member_id id = 1; id <= voters; ++id)
+            c.members.push_back({.id = id, .disk = id, .role = member_role::voter});
+        return c;
+    };
+    time_point const start{1h};
+    detail::tail_recovery tail({.newest = list(2)}, 1, 100ms, start);
+    auto const hear = [&](member_id id, member_id voters, time_point now) {
+        message const m{.kind = message_kind::answer, .from = id, .disk = id, .group = 7};
+        tail.hear(detail::with_configuration(m, list(voters)), now);
+    };
+    tail.hear({.kind = message_kind::ask, .from = 2, .disk = 2, .group = 7}, start);
+    CHECK(tail.silent_members() == "2");
+    hear(2, 3, start);
+    CHECK(tail.silent_members() == "3");
+    hear(3, 4, start);
+    CHECK(tail.decide(start + 1h) == verdict::wait);
+    hear(4, 4, start + 1h);
+    CHECK(tail.decide(start + 1h) == verdict::wait);
+    CHECK(tail.decide(start + 2h) == verdict::keep_vote);
+}
+
 TEST_CASE("damaged tail: a member keeps its vote only after the slowest election has failed")
 {
     using namespace std::chrono_literals;
@@ -108,12 +146,12 @@ TEST_CASE("damaged tail: a member keeps its vote only after the slowest election
     for (member_id id = 1; id <= 3; ++id)
         members.members.push_back({.id = id, .disk = id, .role = member_role::voter});
     time_point const start{1h};
-    detail::tail_recovery tail(members, 3, 100ms, start);
+    detail::tail_recovery tail({.newest = members}, 3, 100ms, start);
     auto const timeout = GENERATE(100ms, 1600ms);
     tail.raise_timeout(timeout);
     tail.raise_timeout(100ms); // The overload has passed, but its election has not.
     for (member_id id = 1; id <= 2; ++id)
-        tail.hear({.kind = message_kind::ask, .from = id, .disk = id, .group = 7}, start);
+        tail.hear({.kind = message_kind::answer, .from = id, .disk = id, .group = 7}, start);
 
     auto const longest_wait = (2 + detail::election_backoff_max) * timeout;
     CHECK(tail.decide(start + 2 * longest_wait) == verdict::wait);

@@ -39,21 +39,28 @@ auto losses()
                                       loss::log_directory});
 }
 
-/// Makes a member's only segment unreadable, from the group with this number on.
-void garble(site& s, member_id id, int group)
+/// Makes a member's only segment unreadable, from this offset on.
+void garble_from(site& s, member_id id, std::size_t at)
 {
     auto& disk = s.machines.disk(site::name(id));
     auto const [path, end] = s.log_end(id);
     auto bytes = disk.contents(path);
+    for (; at != end; ++at)
+        bytes[at] = std::byte{0x55};
+    disk.put(path, bytes);
+}
+
+/// The same from the group with this number on.
+void garble(site& s, member_id id, int group)
+{
+    auto const bytes = s.machines.disk(site::name(id)).contents(s.log_end(id).first);
     std::size_t at = wal_format::page_bytes;
     while (group != 0) {
         auto const frame = wal_format::decode_frame(&bytes[at]).value();
         at += frame.frame_size();
         group -= frame.type == wal_format::frame_type::seal ? 1 : 0;
     }
-    for (; at != end; ++at)
-        bytes[at] = std::byte{0x55};
-    disk.put(path, bytes);
+    garble_from(s, id, at);
 }
 
 /// Flips a bit in each copy of a text in a member's newest segment.
@@ -162,6 +169,63 @@ TEST_CASE("lost records: a member that lists only itself returns to the group th
     s.pass(8s);
     CHECK(s.result(s.query(1)) == 1000);
     CHECK(s.seen(2, 1).role == member_role::voter);
+}
+
+TEST_CASE("lost records: a member whose damaged tail had changes of members trusts no old list")
+{
+    auto const founders = GENERATE(1U, 2U, 3U);
+    CAPTURE(founders);
+    site s(founders);
+    s.pass(1s);
+    auto const before_growth = s.log_end(1).second;
+    for (auto id = founders + 1; id <= 5; ++id) {
+        s.grow(id);
+        s.pass(1s);
+    }
+    // Only members 1, 4 and 5 get the command. The others remain, and could elect a leader with 1.
+    s.crash(2);
+    s.crash(3);
+    s.result(s.execute(1, 1000));
+    for (member_id const id : {1U, 4U, 5U})
+        s.crash(id);
+    garble_from(s, 1, before_growth);
+    s.start(2);
+    s.start(3);
+    for (int starts = 0; starts != 2; ++starts) {
+        s.start(1);
+        s.pass(15s);
+        for (member_id const id : {1U, 2U}) {
+            auto const read = s.wait(s.query(id));
+            CAPTURE(id, read.value);
+            REQUIRE(*read.ec == errc::unavailable);
+        }
+        CHECK_THAT(s[1].status().why_no_leader,
+                   Catch::Contains(founders == 1 ? "elect a leader" : "waits for member 4, 5;"));
+    }
+    s.start(4);
+    s.pass(8s);
+    CHECK(s.result(s.query(1)) == 1000);
+    CHECK(s.seen(2, 1).role == member_role::voter);
+}
+
+TEST_CASE("lost records: a sole voter that may have lost several writes waits for an operator")
+{
+    site s(1);
+    s.result(s.execute(1, 500));
+    auto const end = s.log_end(1).second;
+    s.result(s.execute(1, 1000));
+    s.crash(1);
+    garble_from(s, 1, end + wal_format::frame_bytes / 2); // A seal ends with zeros.
+    for (int starts = 0; starts != 2; ++starts) {
+        s.start(1);
+        s.pass(3s);
+        REQUIRE(*s.wait(s.query(1)).ec == errc::unavailable);
+        CHECK_THAT(s[1].status().why_no_leader, Catch::Contains("delete the file damaged-tail"));
+    }
+    error_code ec;
+    simulation::disk_files(s.machines.disk("1")).remove("state/damaged-tail", ec);
+    s.start(1);
+    CHECK(s.result(s.query(1)) == 500);
 }
 
 TEST_CASE("lost records: no founder takes a member that has lost its log for a new one")

@@ -20,6 +20,7 @@
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/detail/planned_records.hpp>
 #include <perdure/replicated/consensus/detail/spare_delay.hpp>
+#include <perdure/replicated/consensus/detail/tail_recovery.hpp>
 #include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/election.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
@@ -802,7 +803,11 @@ private:
                                             .contacted_by_group = contacted_by_group(now)};
         if (response.known_leader)
             response.since_quorum_contact = now - election_.last_seen();
-        outbox_.send(m.from, response.into(outbox_.make(message_kind::answer, log_)));
+        auto answer = response.into(outbox_.make(message_kind::answer, log_));
+        if (request.has_damaged_tail)
+            answer = detail::with_configuration(
+                std::move(answer), detail::last_configuration(log_, applied_, log_.length()));
+        outbox_.send(m.from, std::move(answer));
     }
 
     void on_heartbeat_response(message const& m, time_point now)

@@ -29,9 +29,12 @@
  */
 namespace perdure::detail {
 
-/// Whether an unfinished write explains the first bad frame of the group that begins at `group`.
+/// How many writes that may have been acknowledged are lost at the end of a log.
+enum class tail_damage : std::uint8_t { none, one_write, unknown };
+
+/// Examines the bad group that begins at `group`. An unfinished write is no damage.
 template <class File>
-bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
+tail_damage examine_group(File& file, std::uint64_t group, error_code& ec)
 {
     using namespace wal_format;
     constexpr std::uint64_t sector = 512, seal_reserved = 8;
@@ -72,8 +75,18 @@ bool is_torn_write(File& file, std::uint64_t group, error_code& ec)
     }
     for (auto at = frame / sector * sector; at < end - zeros && end <= size && !ec; at += sector)
         if (is_blank((std::max)(at, group), at + sector))
-            return true;
-    return end > size || (!ends_write && is_blank(end, size));
+            return tail_damage::none;
+    if (end > size || (!ends_write && is_blank(end, size)))
+        return tail_damage::none;
+    // A bad header hides where its write ends. But no other write fits into the size of a seal.
+    while (!ec && frame + frame_bytes <= size) {
+        auto const header = decode_frame(read(frame, frame + frame_bytes).data());
+        if (!header || header->type == frame_type::seal)
+            break;
+        frame += header->frame_size();
+    }
+    return is_blank(frame + frame_bytes + seal_bytes, size) ? tail_damage::one_write
+                                                            : tail_damage::unknown;
 }
 
 /// The directories of a log; see wal_options.
@@ -87,37 +100,50 @@ inline bool ends_with_gap(recovery_report const& found)
     return !found.lost.empty() && found.lost.back().last == found.recovered.last;
 }
 
+/// Finds the losses at the end of a log that the replay cannot see.
+template <class Files>
+tail_damage examine_tail(Files& files, log_paths const& log, recovery_report const& found,
+                         error_code& ec)
+{
+    auto const examine = [&](wal_damage reason, std::string const& name, std::uint64_t offset) {
+        if (reason == wal_damage::blank || reason == wal_damage::ends_inside)
+            return tail_damage::none;
+        auto file = files.open(log.directory + '/' + name, open_mode::read, ec);
+        if (ec == boost::system::errc::no_such_file_or_directory && !log.second_directory.empty())
+            file = files.open(log.second_directory + '/' + name, open_mode::read, ec);
+        return ec ? tail_damage::none : examine_group(file, offset, ec);
+    };
+    if (found.outcome == recovery_outcome::torn_tail)
+        return examine(found.reason, found.segment, found.offset);
+    if (found.end_reason == wal_damage::none || ends_with_gap(found))
+        return tail_damage::none;
+    return found.end_segment.empty()
+               ? tail_damage::unknown
+               : examine(found.end_reason, found.end_segment, found.end_offset);
+}
+
 /// Whether the log may have lost acknowledged records at its end, which the replay cannot see.
 template <class Files>
 bool has_damaged_tail(Files& files, log_paths const& log, recovery_report const& found,
                       error_code& ec)
 {
-    auto const is_damaged = [&](wal_damage reason, std::string const& name, std::uint64_t offset) {
-        if (reason == wal_damage::blank || reason == wal_damage::ends_inside)
-            return false;
-        auto file = files.open(log.directory + '/' + name, open_mode::read, ec);
-        if (ec == boost::system::errc::no_such_file_or_directory && !log.second_directory.empty())
-            file = files.open(log.second_directory + '/' + name, open_mode::read, ec);
-        return !ec && !is_torn_write(file, offset, ec);
-    };
-    if (found.outcome == recovery_outcome::torn_tail)
-        return is_damaged(found.reason, found.segment, found.offset);
-    if (found.end_reason == wal_damage::none || ends_with_gap(found))
-        return false;
-    return found.end_segment.empty() ||
-           is_damaged(found.end_reason, found.end_segment, found.end_offset);
+    return examine_tail(files, log, found, ec) != tail_damage::none;
 }
 
 /// The name of the file that records a damaged tail.
 inline constexpr char damaged_tail_name[] = "damaged-tail";
 
 /// The contents of that file.
-inline std::vector<std::byte> damaged_tail_note(std::uint64_t disk, std::uint32_t boot)
+inline std::vector<std::byte> damaged_tail_note(std::uint64_t disk, std::uint32_t boot,
+                                                tail_damage damage = tail_damage::unknown)
 {
-    return encode_fields(disk, boot);
+    auto note = encode_fields(disk, boot);
+    if (damage == tail_damage::one_write)
+        note.push_back(std::byte{1});
+    return note;
 }
 
-/** Whether this opening, or an earlier one, has found a damaged tail, and the member has written
+/** The damage that this opening has found, or an earlier one if the member has written
  *  nothing since. Run it before the log cuts the tail off, because it records the finding in the
  *  file `damaged-tail`.
  *
@@ -126,20 +152,25 @@ inline std::vector<std::byte> damaged_tail_note(std::uint64_t disk, std::uint32_
  *  @param is_known    A shared log has found one, or the whole log is gone.
  */
 template <class Files>
-bool note_damaged_tail(Files& files, std::string const& directory, log_paths const& log,
-                       recovery_report const& found, std::uint64_t disk, std::uint32_t boot,
-                       bool is_known, error_code& ec)
+tail_damage note_damaged_tail(Files& files, std::string const& directory, log_paths const& log,
+                              recovery_report const& found, std::uint64_t disk, std::uint32_t boot,
+                              bool is_known, error_code& ec)
 {
     std::string const name = damaged_tail_name;
-    auto const note = damaged_tail_note(disk, boot);
-    if (read_small_file(files, directory + '/' + name, ec) == note)
-        return true;
+    auto const note = read_small_file(files, directory + '/' + name, ec);
     if (ec == boost::system::errc::no_such_file_or_directory)
         ec = {};
-    if (ec || !(is_known || has_damaged_tail(files, log, found, ec)) || ec)
-        return false;
-    write_small_file(files, directory, name, note, ec);
-    return true;
+    if (ec)
+        return tail_damage::none;
+    if (note == damaged_tail_note(disk, boot))
+        return tail_damage::unknown;
+    auto const damage = is_known ? tail_damage::unknown : examine_tail(files, log, found, ec);
+    if (damage != tail_damage::unknown &&
+        note == damaged_tail_note(disk, boot, tail_damage::one_write))
+        return tail_damage::one_write;
+    if (!ec && damage != tail_damage::none)
+        write_small_file(files, directory, name, damaged_tail_note(disk, boot, damage), ec);
+    return damage;
 }
 
 /** The file `damaged-at` of a shared log: the position at which it last dropped a damaged tail.

@@ -41,14 +41,17 @@ public:
     }
 
     /// The log has dropped a damaged tail. Call it before open().
-    void lost_tail(configuration newest, time_point now)
+    void lost_tail(configuration newest, bool is_one_write, time_point now)
     {
+        auto const& log = replica_.log();
         // It cannot keep its vote without its disk's id, or without members to ask.
-        if (newest.index == 0 || replica_.log().disk() == 0 || has_lost_end())
-            replica_.replay_gap();
-        else
-            tail_.emplace(std::move(newest), options_.self, options_.consensus.election_timeout,
-                          now);
+        if (newest.index == 0 || log.disk() == 0 || has_lost_end())
+            return replica_.replay_gap();
+        tail_recovery::finding own{.newest = std::move(newest),
+                                   .committed =
+                                       last_configuration(log, replica_.point(), log.chosen()),
+                                   .is_one_write = is_one_write};
+        tail_.emplace(std::move(own), options_.self, options_.consensus.election_timeout, now);
     }
     /// Null unless it waits because of a damaged tail.
     tail_recovery const* tail() const noexcept { return tail_ ? &*tail_ : nullptr; }
@@ -102,12 +105,13 @@ public:
         if (!tail_ || now < next_heartbeat_)
             return std::nullopt;
         next_heartbeat_ = now + options_.consensus.election_timeout / 4;
-        return detail::heartbeat_request{.sent_at = now, .has_damaged_tail = true}.into(
+        auto m = detail::heartbeat_request{.sent_at = now, .has_damaged_tail = true}.into(
             {.kind = message_kind::ask,
              .from = options_.self,
              .disk = replica_.log().disk(),
              .group = tail_->members().group,
              .attempt = replica_.log().promised()});
+        return with_configuration(std::move(m), tail_->members());
     }
 
     bool begun() const noexcept { return begun_; }
@@ -118,15 +122,8 @@ public:
     {
         if (begun_)
             return "";
-        if (tail_ && tail_->silent_voters().empty())
-            return "the end of this disk's log is damaged, so it waits for the others to elect a "
-                   "leader";
         if (tail_)
-            return "the end of this disk's log is damaged, so it waits for member " +
-                   tail_->silent_voters() +
-                   "; if that one is gone for good, delete the file damaged-tail in this member's "
-                   "directory and restart, "
-                   "which may lose commands";
+            return "the end of this disk's log is damaged, so it waits for " + awaited_by_tail();
         return has_lost_end()
                    ? "this disk may have lost the end of its log, and no other member has called; "
                      "if there is none, see `perdure-inspect alone`, or empty the directory to "
@@ -136,6 +133,21 @@ public:
 
 private:
     bool has_lost_end() const { return replica_access::has_lost_end(replica_); }
+
+    std::string awaited_by_tail() const
+    {
+        std::string const give_up = ", delete the file damaged-tail in this member's directory and "
+                                    "restart, which may lose commands";
+        if (tail_->needs_leader())
+            return tail_->knows_other_voter()
+                       ? "the others to elect a leader; if they are too few, run `perdure-inspect "
+                         "alone` on one of them"
+                       : "members that the lost records may have added; if there are none" +
+                             give_up;
+        auto const silent = tail_->silent_members();
+        return silent.empty() ? "the others to elect a leader"
+                              : "member " + silent + "; if that one is gone for good" + give_up;
+    }
 
     /// Whether it may found a group of this size, at an address that an earlier group may know.
     bool may_found_group_of(std::size_t founders) const

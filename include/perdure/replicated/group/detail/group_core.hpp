@@ -89,9 +89,9 @@ public:
     /// See replica_writer::note_record.
     void on_record(position at, std::size_t size) { writer_.note_record(at, size); }
     /// The log has dropped a damaged tail. `newest` is the last configuration on this disk.
-    void on_damaged_tail(configuration newest, time_point now)
+    void on_damaged_tail(configuration newest, bool is_one_write, time_point now)
     {
-        beginning_.lost_tail(std::move(newest), now);
+        beginning_.lost_tail(std::move(newest), is_one_write, now);
     }
     /// Founds a group from a backup: see restored_log. @returns the point of its first snapshot.
     log_point const& found_restored(log_index first)

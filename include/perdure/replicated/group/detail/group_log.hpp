@@ -102,16 +102,18 @@ public:
                                          {state_directory(directory).log(), second}, found, disk,
                                          boot, is_known, ec);
             },
-            [this, &report, done](error_code ec, bool is_damaged) {
+            [this, &report, done](error_code ec, tail_damage damage) {
                 if (ec)
                     return done(ec);
+                bool const is_damaged = damage != tail_damage::none;
                 if (parts_.replay.restored() && (is_damaged || ends_with_gap(report.log)))
                     return done(restored_log::refusal_of_lost_end(report.detail));
-                replay_again(is_damaged, [this, &report, done, is_damaged](error_code failed) {
+                replay_again(is_damaged, [this, &report, done, damage](error_code failed) {
                     if (failed)
                         return done(failed);
-                    if (is_damaged)
-                        core_.on_damaged_tail(parts_.replay.newest_members(), parts_.now());
+                    if (damage != tail_damage::none)
+                        core_.on_damaged_tail(parts_.replay.newest_members(),
+                                              damage == tail_damage::one_write, parts_.now());
                     parts_.log->begin_writing(report.log, done);
                 });
             });
