@@ -208,6 +208,27 @@ TEST_CASE("lost records: a member whose damaged tail had changes of members trus
     CHECK(s.seen(2, 1).role == member_role::voter);
 }
 
+TEST_CASE("lost records: a member finds a leader that only its lost records name")
+{
+    site s(2, [](replicated_options& o) {
+        o.group = "letters";
+        o.connections = std::make_shared<shared_connections>();
+    });
+    s.pass(1s);
+    auto const before_growth = s.log_end(2).second;
+    for (member_id id = 3; id <= 5; ++id) {
+        s.grow(id);
+        s.pass(1s);
+    }
+    s.result(s.hand_over(1, 5));
+    s.result(s.execute(1, 1000));
+    s.crash(2);
+    garble_from(s, 2, before_growth);
+    s.start(2);
+    s.pass(8s);
+    CHECK(s.result(s.query(2)) == 1000);
+}
+
 TEST_CASE("lost records: a sole voter that may have lost several writes waits for an operator")
 {
     site s(1);

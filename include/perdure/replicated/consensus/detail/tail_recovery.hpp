@@ -165,6 +165,11 @@ public:
     }
     /// The last configuration in this member's log.
     configuration const& members() const noexcept { return own_.newest; }
+    /// The last one in the log of any member that it has heard.
+    configuration const& newest() const
+    {
+        return *std::ranges::max(lists(), {}, &configuration::index);
+    }
     /// The highest ballot that another member has promised.
     ballot highest() const noexcept { return highest_; }
 
@@ -184,10 +189,6 @@ private:
             if (r.newest.index > (members().find(id) ? 0 : members().index))
                 all.push_back(&r.newest);
         return all;
-    }
-    configuration const& newest() const
-    {
-        return *std::ranges::max(lists(), {}, &configuration::index);
     }
     // The number of the other voters that take part, with the disks that the list names.
     std::size_t intact_voters(configuration const& list) const
