@@ -819,8 +819,10 @@ TEST_CASE("shared log: snapshots limit the entries in memory", "[replicated][sim
     });
     std::size_t peak = 0;
     for (int i = 0; i != 200; ++i, c.machines.run_for(20ms)) {
-        if (i == 100)
+        if (i == 100) {
             c.machines.restart("1");
+            c.machines.run_for(5s); // Otherwise it would get a backlog in one message.
+        }
         REQUIRE(c.add(2, 1, std::string(200, 'x')) != 0);
         peak = (std::max)(peak, budget->used());
     }

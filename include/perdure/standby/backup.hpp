@@ -79,7 +79,7 @@ public:
      *  - While the storage is unreachable, the leader keeps replica_options::bytes_waiting_max of
      *    commands for it. If it needs more, the backup resumes with a snapshot. A leader with its
      *    own log also keeps all unread commands on its disk, unless the disk is full or the backup
-     *    reads none from one snapshot to the next.
+     *    reads none from one snapshot to the next, and for at most eight snapshots.
      *
      *  @param group    a `replicated`, `coordination` or `replicated_workflows`
      *  @param connect  returns a back end for the same storage on all members. It is called whenever

@@ -105,6 +105,8 @@ public:
             [this, &report, done](error_code ec, tail_damage damage) {
                 if (ec)
                     return done(ec);
+                if (damage == tail_damage::one_write && has_only_started())
+                    damage = tail_damage::none;
                 bool const is_damaged = damage != tail_damage::none;
                 if (parts_.replay.restored() && (is_damaged || ends_with_gap(report.log)))
                     return done(restored_log::refusal_of_lost_end(report.detail));
@@ -255,6 +257,13 @@ private:
                  [&report, done](error_code ec, bool is_set) {
                      done(is_set ? founding_mark::refusal(report.detail) : ec);
                  });
+    }
+
+    /// Whether the disk has neither a record nor a snapshot. A member's first write only counts its
+    /// start, and the member is silent until then. So the loss of that write does no harm.
+    bool has_only_started() const
+    {
+        return parts_.log->next_position() == 1 && parts_.replay.loaded() == 0;
     }
 
     /// See group_replay::repeats.
