@@ -529,7 +529,7 @@ private:
     position last_ = 0;  ///< The last record on the own disk.
     position committed_ = 0;
 
-    std::deque<standbys> proposed_; ///< What each record waits for, until it is on the own disk.
+    std::deque<standbys> proposed_; ///< The standbys that each record needs, until it is logged.
     std::deque<primary_effects::commit> uncommitted_;
     record_cache cache_;
     copy_count count_;
