@@ -817,18 +817,18 @@ TEST_CASE("shared log: snapshots limit the entries in memory", "[replicated][sim
         o.consensus.bytes_kept = 0;
         o.memory = o.self == 1 ? budget : nullptr;
     });
+    // A group's first entries list the classes of the whole program. Idle groups keep them.
+    auto const idle = budget->used();
     std::size_t peak = 0;
     for (int i = 0; i != 200; ++i, c.machines.run_for(20ms)) {
-        if (i == 100) {
+        if (i == 100)
             c.machines.restart("1");
-            c.machines.run_for(5s); // Otherwise it would get a backlog in one message.
-        }
         REQUIRE(c.add(2, 1, std::string(200, 'x')) != 0);
         peak = (std::max)(peak, budget->used());
     }
     auto const limit = c.options(1, 1).storage.snapshot_every_bytes;
-    CHECK(peak > limit / 2);
-    CHECK(peak <= limit * 3 / 2);
+    CHECK(peak > idle + limit / 2);
+    CHECK(peak <= idle + limit * 3 / 2);
 }
 
 TEST_CASE("shared log: a member does not vouch for a command that the log has lost",
