@@ -83,6 +83,7 @@ MEASURES = [
     Measure("processor us a command", lambda run: run.processor_us),
     Measure("commands a second", lambda run: run.rate, higher_is_better=True),
     Measure("median latency, us", lambda run: run.latency_us),
+    Measure("p99 latency, us", lambda run: run.tail_latency_us),
 ]
 
 

@@ -6,13 +6,13 @@
 
 // What the members in C++ share. members.py describes their arguments, orders and answers.
 
-#include "../support/measure.hpp"
-
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <iostream>
+#include <iterator>
 #include <string>
 #include <vector>
 
@@ -62,19 +62,27 @@ public:
     void ended(clock::time_point given_at, clock::time_point now)
     {
         now_ = now;
-        if (ended_++ % 17 == 0) // A prime, so that the samples cover all places of a batch.
+        // Many commands are sampled. A prime lets the samples cover all places of a batch.
+        if (ended_++ % 17 == 0 || in_flight_ <= 64)
             latencies_.push_back(std::chrono::duration<double>(now - given_at).count());
     }
     bool none_in_flight() const { return ended_ == given_; }
 
-    void answer() const
+    void answer()
     {
         std::cout << ended_ << ' ' << std::chrono::duration<double>(now_ - begin_).count() << ' '
-                  << median(latencies_) << '\n'
+                  << percentile(50) << ' ' << percentile(99) << '\n'
                   << std::flush;
     }
 
 private:
+    double percentile(std::ptrdiff_t percent)
+    {
+        auto const at = latencies_.begin() + std::ssize(latencies_) * percent / 100;
+        std::ranges::nth_element(latencies_, at);
+        return *at;
+    }
+
     std::size_t in_flight_ = 0, most_ = 0, given_ = 0, ended_ = 0;
     clock::time_point begin_, now_, end_;
     std::vector<double> latencies_;

@@ -7,7 +7,7 @@ It answers each line of its input with one line, and exits if a command fails:
 
     status                       groups that have a leader, groups that this member leads, commands that it has applied
     lead                         the same, and the member asks to lead all groups
-    run IN_FLIGHT SECONDS MOST   commands that ended, the seconds that they took, their median latency in seconds
+    run IN_FLIGHT SECONDS MOST   commands that ended, the seconds that they took, their median latency and its 99th percentile in seconds
 
 A run spreads its commands evenly over the groups, and gives a new one when one ends, until SECONDS have passed or MOST are given.
 """
@@ -46,6 +46,7 @@ class Run(NamedTuple):
     processor_us: float  # For each command, of all members together.
     rate: float
     latency_us: float
+    tail_latency_us: float
 
 
 def wait_until(condition: Callable[[], bool], seconds: float, pause: float) -> bool:
@@ -85,13 +86,13 @@ class Members:
     def run(self, in_flight: int, seconds: float) -> Run:
         """Commands enter at the leader. The processor time includes what the slower follower does after the last answer."""
         before = self.processor_seconds()
-        count, took, latency = map(float, self.ask(f"run {in_flight} {seconds} {1 << 40}"))
+        count, took, latency, tail = map(float, self.ask(f"run {in_flight} {seconds} {1 << 40}"))
         first = self.status()
         if first.led != self.groups:
             raise Disturbed(f"the leader of {self.name} changed")
         if not wait_until(lambda: all(self.status(member).applied == first.applied for member in (1, 2)), 5, 0.02):
             raise Disturbed(f"a follower of {self.name} did not apply every command")
-        return Run(1e6 * (self.processor_seconds() - before) / count, count / took, 1e6 * latency)
+        return Run(1e6 * (self.processor_seconds() - before) / count, count / took, 1e6 * latency, 1e6 * tail)
 
     def fail_over(self) -> float:
         """Kills the leader of all groups. Returns the seconds until each group has committed a command of another member."""

@@ -101,7 +101,7 @@ func run[Pending any](library Library[Pending], inFlight int, length time.Durati
 					break
 				}
 				Check(library.Wait(pending[done%window]))
-				if now = time.Since(begin); done%17 == 0 {
+				if now = time.Since(begin); done%17 == 0 || inFlight <= 64 {
 					samples[group] = append(samples[group], now-since[done%window])
 				}
 			}
@@ -112,5 +112,5 @@ func run[Pending any](library Library[Pending], inFlight int, length time.Durati
 	took := time.Since(begin)
 	latencies := slices.Concat(samples...)
 	slices.Sort(latencies)
-	fmt.Println(ended.Load(), took.Seconds(), latencies[len(latencies)/2].Seconds())
+	fmt.Println(ended.Load(), took.Seconds(), latencies[len(latencies)/2].Seconds(), latencies[len(latencies)*99/100].Seconds())
 }

@@ -30,7 +30,6 @@ namespace perdure::detail {
 class entry_store {
 public:
     std::size_t size() const noexcept { return size_; }
-    bool empty() const noexcept { return slots_.empty(); }
     /// The bytes of all commands and configurations, without their headers.
     std::size_t bytes() const noexcept { return bytes_; }
     /// The memory that limits count.
