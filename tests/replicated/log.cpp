@@ -244,7 +244,9 @@ TEST_CASE("replicated log: while it is written again in parts, the disk has all 
             case 0: // Another leader replaces what is not chosen.
                 log.choose(some(log.chosen(), log.length()));
                 ++round;
-                log.adopt({round, 1}, log.chosen() + 1, entries({round}));
+                log.adopt({round, 1}, log.chosen() + 1,
+                          entries(std::vector(static_cast<std::size_t>(some(1, 8)), round)));
+                log.choose(some(log.chosen(), log.length()));
                 break;
             case 1: {
                 log.choose(log.length());
@@ -291,6 +293,43 @@ TEST_CASE("replicated log: while it is written again in parts, the disk has all 
     if (seeds.size() >= 30) { // The search has been where it should go.
         CHECK(static_cast<std::size_t>(parts) > 3 * seeds.size());
         CHECK(static_cast<std::size_t>(trims) > 3 * seeds.size());
+    }
+}
+
+TEST_CASE(
+    "replicated log: a write that has lost its later records leaves no entry that it replaced",
+    "[replicated][core]")
+{
+    auto const first = GENERATE(range<log_index>(2, 7)); // The first entry that is replaced.
+    bool const has_hole = GENERATE(false, true); // The write then begins with equal entries.
+    bool const commits = GENERATE(false, true), is_gap_known = GENERATE(false, true);
+    CAPTURE(first, has_hole, commits, is_gap_known);
+    records disk;
+    auto log = replayed(disk);
+    log.adopt({1, 1}, 1, entries({1, 1, 1, 1, 1, 1}));
+    log.choose(1);
+    log.take_records(1, disk);
+    if (has_hole) {
+        disk.erase(disk.begin() + 1); // That of entry 2.
+        log = replayed(disk);
+        log.take_records(1, disk);
+        REQUIRE(text(log) == "1 ? 1 1 1 1 ");
+    }
+    std::vector<std::uint64_t> rounds(6, 2);
+    std::fill_n(rounds.begin(), first - 1, 1);
+    log.adopt({2, 1}, 1, entries(rounds));
+    log.choose(commits ? 6 : 1);
+    auto const earlier = disk.size();
+    log.take_records(1, disk);
+    CHECK(text(replayed(disk)) == text(log));
+
+    for (disk.pop_back(); disk.size() != earlier; disk.pop_back()) {
+        auto left = disk;
+        left.resize(left.size() + (is_gap_known ? 1 : 0));
+        auto const back = replayed(left);
+        CAPTURE(text(back));
+        for (log_index i = 1; i <= back.length(); ++i)
+            CHECK((back[i].kind == entry_kind::lost || back.proposed(i) == log.proposed(i)));
     }
 }
 

@@ -301,6 +301,10 @@ public:
             return;
         if (r.anew)
             replay_beginning(r, state);
+        // Such a record begins a write. The later records of that write have all remaining entries,
+        // and the earlier ones at those indexes must not count as committed or accepted meanwhile.
+        if (r.chosen != chosen_ || r.accepted != accepted_)
+            mark_lost_after((std::max)(chosen_, r.first + r.entries.size() - 1));
         has_gap_ = false;
         disk_ = r.disk;
         boot_ = r.boot;
@@ -335,8 +339,7 @@ public:
     void replay_gap()
     {
         has_gap_ = true;
-        for (auto i = chosen_ + 1; i <= length(); ++i)
-            mark_lost(i);
+        mark_lost_after(chosen_);
     }
 
     /** Ends recovery after the last record, and counts a start of the process.
@@ -538,10 +541,12 @@ private:
         last_lost_ = length();
     }
 
-    void mark_lost(log_index i)
+    void mark_lost_after(log_index last)
     {
-        entries_.mark_lost(offset_of(i));
-        last_lost_ = (std::max)(last_lost_, i);
+        for (auto i = (std::max)(last, base_) + 1; i <= length(); ++i) {
+            entries_.mark_lost(offset_of(i));
+            last_lost_ = i;
+        }
     }
 
     // Drops the entries up to `last`, which a snapshot or the disk has.
