@@ -46,19 +46,15 @@ struct replica_options {
 
     /// The most commands that this member has in flight: sent and not applied yet. At least 1.
     std::size_t commands_under_way = 4096;
-    /** The most bytes of commands in flight; a single command may be larger.
-     *
-     *  In a `replicated` state whose `network.message_bytes_max` is below 40 MB, or below 8 MB for
-     *  each member, the default is 1 MiB, and that of message_bytes is 256 KiB.
-     */
-    std::size_t bytes_under_way = 4'000'000;
+    /// The most bytes of commands in flight; a single command may be larger.
+    std::size_t bytes_under_way = std::size_t{1} << 20;
     /// The most bytes of commands that are not applied yet. More commands are refused with
     /// errc::overloaded. Only their encoded size counts; a memory_budget also counts their callers.
     std::size_t bytes_waiting_max = std::size_t{64} << 20;
     /// Longer commands are refused with errc::too_large.
     std::size_t command_bytes_max = std::size_t{4} << 20;
     /// A message or record takes no more entries once it has this many bytes; at least 1.
-    std::size_t message_bytes = 500'000;
+    std::size_t message_bytes = std::size_t{256} << 10;
     unsigned messages_under_way = 32; ///< The most messages in flight to each follower; at least 1.
     /** Applied commands are kept in memory for members that lag, up to this many bytes. While a
      *  member catches up, up to bytes_waiting_max are kept for it. After the first 1024, each

@@ -48,8 +48,10 @@ struct replicated_options {
     /// The timeout: a command or a query tries at least this long to reach a majority.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 
-    /// Options of the consensus protocol; `self`, `members` and `joins` are filled in.
-    replica_options consensus{};
+    /// Options of the consensus protocol; `self`, `members` and `joins` are filled in. The two
+    /// limits below exceed those of a bare replica. They return to those if
+    /// `network.message_bytes_max` is below 40 MB, or below 8 MB for each member.
+    replica_options consensus{.bytes_under_way = 4'000'000, .message_bytes = 500'000};
     /** Options of the connections; `self`, `listen`, `cluster`, `peers` and `welcomes_strangers`
      *  are filled in.
      *
@@ -135,11 +137,12 @@ inline void adjust_limits(replicated_options& o)
                                                    wal_format::record_bytes_limit / 2});
     auto const proposers = 2 * (std::max<std::size_t>)(o.members.size(), 5); // With room to spare.
     // Members of earlier releases would refuse the messages that today's defaults make.
-    if (replica_options const defaults; message < proposers * defaults.bytes_under_way) {
+    if (auto const defaults = replicated_options().consensus;
+        message < proposers * defaults.bytes_under_way) {
         if (c.bytes_under_way == defaults.bytes_under_way)
-            c.bytes_under_way = std::size_t{1} << 20;
+            c.bytes_under_way = replica_options().bytes_under_way;
         if (c.message_bytes == defaults.message_bytes)
-            c.message_bytes = std::size_t{256} << 10;
+            c.message_bytes = replica_options().message_bytes;
     }
     auto const of_each = (std::min)((std::max)(c.bytes_under_way, c.command_bytes_max),
                                     peer_format::message_bytes_limit / proposers);

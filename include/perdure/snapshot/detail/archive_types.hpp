@@ -257,7 +257,7 @@ private:
     std::uint32_t const* find_on(void const* key, std::type_info const& type);
     std::uint32_t const* place(slot const& s);
 
-    // Each command has an archive of its own, and most have one or two classes. Those allocate nothing.
+    // Most commands have one or two classes. Those allocate nothing.
     std::array<slot, 4> few_{};
     std::vector<slot> many_;
     std::span<slot> slots_ = few_;
