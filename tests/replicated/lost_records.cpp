@@ -64,6 +64,20 @@ void garble(site& s, member_id id, int group)
     garble_from(s, id, at);
 }
 
+/// Flips a bit in each record after this offset. The seals stay, and show which records are lost.
+void damage_records_from(site& s, member_id id, std::size_t from)
+{
+    auto& disk = s.machines.disk(site::name(id));
+    auto const [path, end] = s.log_end(id);
+    auto const bytes = disk.contents(path);
+    for (std::size_t at = wal_format::page_bytes; at < end;) {
+        auto const frame = wal_format::decode_frame(&bytes[at]).value();
+        if (at >= from && frame.type != wal_format::frame_type::seal)
+            disk.flip(path, at + wal_format::frame_bytes);
+        at += frame.frame_size();
+    }
+}
+
 /// Flips a bit in each copy of a text in a member's newest segment.
 void damage(site& s, member_id id, std::string_view text)
 {
@@ -140,6 +154,40 @@ TEST_CASE("lost records: a lone member founds no second group, however often it 
     s.wipe(1);
     s.start(1);
     CHECK(s.result(s.execute(1, 1)) == 1);
+}
+
+TEST_CASE("lost records: a sole voter keeps its log if only an observer calls")
+{
+    bool const knows_observer = GENERATE(true, false);
+    CAPTURE(knows_observer);
+    site s(1);
+    auto const add_observer = [&s] {
+        s.listed.push_back(s.address(2));
+        s.install(2);
+        s.result(site::call(
+            [&](auto done) { s[1].async_add_member(s.address(2), member_role::observer, done); }));
+        s.pass(1s);
+    };
+    if (knows_observer) {
+        add_observer();
+        s.machines.isolate("2");
+    }
+    s.result(s.execute(1, 500)); // Only a later record says that it is committed.
+    auto const length = s.seen(1, 1).length;
+    auto const end = s.log_end(1).second;
+    if (!knows_observer)
+        add_observer();
+    s.result(s.execute(1, 1000));
+    s.pass(2s); // A later seal proves the loss.
+    s.crash(1);
+    damage_records_from(s, 1, end);
+    s.machines.heal();
+    for (int starts = 0; starts != 2; ++starts) {
+        s.start(1);
+        s.pass(3s);
+        CHECK(s.seen(1, 1).length == length);
+        CHECK_THAT(s[1].status().why_no_leader, Catch::Contains("no other voter has called"));
+    }
 }
 
 TEST_CASE("lost records: a member that lists only itself returns to the group that has grown")

@@ -49,6 +49,11 @@ inline message with_configuration(message m, configuration const& newest)
     return m;
 }
 
+inline bool is_sole_voter(configuration const& list, member_id id)
+{
+    return list.voters() == std::vector{id};
+}
+
 /* Decides how a member continues that has dropped a damaged tail of its log.
  *
  * The member may have acknowledged a promise or entries that it no longer has. So it takes no part
@@ -77,6 +82,12 @@ public:
         configuration newest{};    ///< The last one in its log.
         configuration committed{}; ///< The last one that it knows to be committed.
         bool is_one_write = false; ///< The tail cannot have had more than one write.
+
+        /// Either list may be the one in force.
+        bool was_sole_voter(member_id self) const
+        {
+            return is_sole_voter(newest, self) || is_sole_voter(committed, self);
+        }
     };
 
     tail_recovery(finding own, member_id self, std::chrono::nanoseconds timeout, time_point now)
@@ -141,17 +152,18 @@ public:
     /// Whether it must not keep its vote, because it would lead alone in a group that may have grown.
     bool needs_leader() const
     {
-        return was_sole_voter() && (!own_.is_one_write || knows_other_voter());
+        return own_.was_sole_voter(self_) && (!own_.is_one_write || knows_other_voter());
     }
     bool knows_other_voter() const
     {
-        return !std::ranges::all_of(lists(), [this](auto* list) { return is_sole_voter(*list); });
+        return !std::ranges::all_of(lists(),
+                                    [this](auto* list) { return is_sole_voter(*list, self_); });
     }
     /// The ids of the members that it must hear and has not heard, as text.
     std::string silent_members() const
     {
         // Only the learner of a sole voter can report that it has got its vote.
-        auto const learner = was_sole_voter() ? member_role::joining : member_role::voter;
+        auto const learner = own_.was_sole_voter(self_) ? member_role::joining : member_role::voter;
         std::set<member_id> silent;
         for (auto const* const list : lists())
             for (auto const& m : list->members)
@@ -197,14 +209,6 @@ private:
             auto const r = reports_.find(id);
             return r != reports_.end() && r->second.takes_part && list.find(id, r->second.disk);
         });
-    }
-    bool is_sole_voter(configuration const& list) const
-    {
-        return list.voters() == std::vector{self_};
-    }
-    bool was_sole_voter() const
-    {
-        return is_sole_voter(own_.newest) || is_sole_voter(own_.committed);
     }
 
     finding own_;

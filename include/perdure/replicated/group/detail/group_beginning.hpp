@@ -29,8 +29,8 @@ namespace perdure::detail {
  *
  * - If only its tail is damaged, it first hears the others, as tail_recovery says.
  * - Otherwise it starts as a new disk, which has no vote and founds no group.
- * - A new disk drops the entries that it does not know to be committed. So a member that knows no
- *   other member writes nothing until one calls, because its log may be the only copy.
+ * - A new disk drops the entries that it does not know to be committed. The log of a sole voter may
+ *   be their only copy, so it writes nothing until another voter has begun a later ballot.
  *
  * Invariant: only a replica that has not started and has no history joins.
  */
@@ -47,10 +47,8 @@ public:
         // It cannot keep its vote without its disk's id, or without members to ask.
         if (newest.index == 0 || log.disk() == 0 || has_lost_end())
             return replica_.replay_gap();
-        tail_recovery::finding own{.newest = std::move(newest),
-                                   .committed =
-                                       last_configuration(log, replica_.point(), log.chosen()),
-                                   .is_one_write = is_one_write};
+        auto own = lists_with(std::move(newest));
+        own.is_one_write = is_one_write;
         tail_.emplace(std::move(own), options_.self, options_.consensus.election_timeout, now);
     }
     /// Null unless it waits because of a damaged tail.
@@ -63,8 +61,7 @@ public:
             begins_at_ = (time_point::max)();
             return recover_tail(now);
         }
-        auto const& known = newest.index != 0 ? newest.members : options_.consensus.members;
-        if (has_lost_end() && known.size() == 1) {
+        if (has_lost_end() && was_sole_voter(newest)) {
             begins_at_ = (time_point::max)();
             own_group_ = newest.group;
             return;
@@ -95,7 +92,8 @@ public:
             recover_tail(now);
         } else if (m.group != 0 && !has_lost_end()) {
             join(m, now);
-        } else if (m.group != 0 && (own_group_ == 0 || m.group == own_group_)) {
+        } else if (m.group != 0 && (own_group_ == 0 || m.group == own_group_) &&
+                   m.attempt > replica_.log().promised() && m.attempt.member != options_.self) {
             begin(now);
         }
     }
@@ -115,7 +113,7 @@ public:
     }
 
     bool begun() const noexcept { return begun_; }
-    /// Until then it listens; the maximum: until a member calls.
+    /// Until then it listens; the maximum: until another voter calls.
     time_point begins_at() const noexcept { return begins_at_; }
     /// Empty once it has begun.
     std::string why_it_waits() const
@@ -125,7 +123,7 @@ public:
         if (tail_)
             return "the end of this disk's log is damaged, so it waits for " + awaited_by_tail();
         return has_lost_end()
-                   ? "this disk may have lost the end of its log, and no other member has called; "
+                   ? "this disk may have lost the end of its log, and no other voter has called; "
                      "if there is none, see `perdure-inspect alone`, or empty the directory to "
                      "found a new group"
                    : "it listens whether there is a group that has this member";
@@ -133,6 +131,18 @@ public:
 
 private:
     bool has_lost_end() const { return replica_access::has_lost_end(replica_); }
+
+    tail_recovery::finding lists_with(configuration newest) const
+    {
+        auto const& log = replica_.log();
+        return {.newest = std::move(newest),
+                .committed = last_configuration(log, replica_.point(), log.chosen())};
+    }
+    bool was_sole_voter(configuration const& newest) const
+    {
+        return newest.index != 0 ? lists_with(newest).was_sole_voter(options_.self)
+                                 : options_.consensus.members.size() == 1;
+    }
 
     std::string awaited_by_tail() const
     {
