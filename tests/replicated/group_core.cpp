@@ -353,6 +353,177 @@ TEST_CASE("group core: a read of the log is repeated after a shortage, but not a
     CHECK(reported == std::vector<log_index>{2, 0, 2}); // One event for the whole shortage.
 }
 
+namespace {
+
+/// A message that names this member, its disk and its promise, and this commit index.
+message message_of(member const& m, message_kind kind, log_index chosen)
+{
+    auto const& log = m.core.consensus().log();
+    return {.kind = kind,
+            .from = m.options.self,
+            .disk = log.disk(),
+            .group = m.core.identity(),
+            .attempt = log.promised(),
+            .length = chosen,
+            .chosen = chosen};
+}
+
+void receive(member& to, message const& m, time_point now)
+{
+    std::vector<std::byte> bytes;
+    encode_message(m, bytes);
+    to.core.receive(m.from, detail::group_message::kind::consensus, bytes, now);
+}
+
+/// Makes `response` answer the last heartbeat of `to`.
+void respond(member& to, message const& response, time_point now)
+{
+    detail::heartbeat_response const body{.round = to.core.consensus().others().round(),
+                                          .heartbeat_sent_at = now};
+    receive(to, body.into(response), now);
+}
+
+/// `to` gets a promise of its ballot, which `from` has made at this commit index.
+void promise(member const& from, member& to, log_index chosen, time_point now)
+{
+    auto m = message_of(from, message_kind::promise, chosen);
+    m.attempt = to.core.consensus().log().promised();
+    receive(to, detail::promise_response{.only_requests_sync = true}.into(m), now);
+}
+
+follower_progress progress_of(member const& m, member const& seen_by)
+{
+    auto const* const f =
+        seen_by.core.consensus().lead().find(m.options.self, m.core.consensus().log().disk());
+    REQUIRE(f);
+    return *f;
+}
+
+} // namespace
+
+TEST_CASE("group core: a member gets a sync under load, although its promises wait for its disk",
+          "[replicated][core]")
+{
+    group g(false, 0);
+    auto &leader = g.leader(), &slow = g.follower();
+    leader.core.older().enable();
+    slow.is_cut_off = true;
+    for (int i = 0; i != 100; ++i, g.run(5ms))
+        REQUIRE(!g.propose(leader));
+    REQUIRE(!progress_of(slow, leader).synced);
+    slow.is_cut_off = false;
+    slow.sync_time = GENERATE(2, 3) * election_timeout;
+    for (int i = 0; i != 400 && !progress_of(slow, leader).synced; ++i, g.run(5ms))
+        REQUIRE(!g.propose(leader));
+    CHECK(progress_of(slow, leader).synced);
+    g.run(5s);
+    CHECK(progress_of(slow, leader).through == leader.core.consensus().log().length());
+}
+
+TEST_CASE("group core: only a leader that has dropped the entries raises a promise's commit index",
+          "[replicated][core]")
+{
+    group g(false, 0);
+    auto &leader = g.leader(), &other = g.follower();
+    auto const& log = leader.core.consensus().log();
+    auto const work = [&] {
+        for (int i = 0; i != 5; ++i, g.run(30ms))
+            REQUIRE(!g.propose(leader));
+    };
+    auto const taken = [&](log_index promised) {
+        promise(other, leader, promised, g.now);
+        return progress_of(other, leader).chosen;
+    };
+    work();
+    if (GENERATE(false, true)) { // Only a snapshot replaces them, as with a shared log.
+        leader.core.begin_saving();
+        leader.core.on_saved({});
+        work();
+        REQUIRE(log.base() > 1);
+        CHECK(taken(1) == 1);
+        return;
+    }
+    for (member_id id = 1; id <= 3; ++id)
+        g.at(id).core.older().enable();
+    work();
+    REQUIRE(log.base() > 3);
+    REQUIRE(log.base() < log.chosen());
+    auto response = message_of(other, message_kind::answer, log.chosen());
+    respond(leader, response, g.now);
+    CHECK(taken(1) == log.chosen());
+    SECTION("it has them")
+    {
+        CHECK(taken(log.base()) == log.base());
+    }
+    SECTION("the heartbeat response is older than the promise")
+    {
+        respond(leader, message_of(other, message_kind::answer, 2), g.now);
+        CHECK(taken(3) == 3);
+    }
+    SECTION("the member has learned entries of a later leader")
+    {
+        respond(leader, message_of(other, message_kind::answer, log.length() + 5), g.now);
+        CHECK(taken(1) == log.chosen());
+    }
+    SECTION("the heartbeat response comes from another disk")
+    {
+        ++response.disk;
+        respond(leader, response, g.now);
+        CHECK(taken(1) == 1);
+    }
+    SECTION("the member has committed other entries since, which a sync would hide")
+    {
+        auto heartbeat = message_of(other, message_kind::ask, log.chosen());
+        detail::set_commit_ballot(heartbeat, log.promised().next(other.options.self));
+        receive(leader, heartbeat, g.now);
+        CHECK(taken(1) == 1);
+    }
+    SECTION("it is a candidate")
+    {
+        auto& third = g.at(other.options.self % 3 + 1);
+        leader.is_cut_off = other.disk_stalls = third.disk_stalls = true;
+        g.run(1s);
+        REQUIRE(other.core.consensus().lead().preparing());
+        REQUIRE(other.core.consensus().log().base() > 1);
+        promise(third, other, 1, g.now);
+        CHECK(progress_of(third, other).chosen == 1);
+    }
+}
+
+TEST_CASE("group core: a member that has less than its heartbeat response said refuses the sync",
+          "[replicated][core]")
+{
+    group g(false, 0);
+    auto &first = g.leader(), &behind = g.follower(), &third = g.at(behind.options.self % 3 + 1);
+    auto const& log = behind.core.consensus().log();
+    auto const length = log.length();
+    behind.is_cut_off = true;
+    auto& leader = GENERATE(false, true) ? third : first; // It has missed the ballot, or not.
+    if (&leader != &first)
+        first.core.change({.what = change_request::kind::hand_over, .who = third.options.self},
+                          g.now);
+    leader.core.older().enable();
+    for (int i = 0; i != 10; ++i, g.run(50ms))
+        REQUIRE(!g.propose(leader));
+    auto const& all = leader.core.consensus().log();
+    REQUIRE(all.base() > length);
+
+    // A restart may take a member back to the commit index on its disk.
+    respond(leader, message_of(behind, message_kind::answer, all.chosen()), g.now);
+    promise(behind, leader, length, g.now);
+    g.step_and_deliver(leader);
+    REQUIRE(progress_of(behind, leader).synced);
+    behind.is_cut_off = false;
+    g.run(3ms);
+    CHECK(log.length() == length);
+    CHECK(log.chosen() == length);
+    CHECK((log.accepted() == all.accepted()) == (&leader == &first));
+    CHECK(progress_of(behind, leader).through <= length);
+
+    g.run(2s);
+    CHECK(progress_of(behind, leader).through == all.length());
+}
+
 TEST_CASE("entry scan: it finds the committed entries in order, in as many passes as it takes",
           "[replicated][core]")
 {

@@ -683,10 +683,11 @@ private:
         if (role_.preparing() && m.chosen > log_.chosen())
             follower_.ask(m.from, applied_.index, log_, outbox_);
         // The promise has waited for a disk. Its sender has learned more entries meanwhile, and
-        // this leader has dropped them, so under load no sync would ever fit.
+        // this leader has dropped them, so under load no sync would ever fit. The index only says
+        // where the sync begins: a member that has less refuses it, and only acceptances count.
         if (auto const* const r = heartbeats_.find(m.from);
-            r && r->disk == m.disk && role_.leading() && retention_.drops_stored() &&
-            m.chosen < log_.base())
+            r && r->disk == m.disk && r->diverged == 0 && role_.leading() &&
+            retention_.drops_stored() && m.chosen < log_.base())
             m.chosen = (std::max)(m.chosen, (std::min)(r->chosen, log_.chosen()));
         role_.promised(std::move(m));
     }
