@@ -220,6 +220,26 @@ TEST_CASE("lost records: a member that lists only itself returns to the group th
     CHECK(s.seen(2, 1).role == member_role::voter);
 }
 
+TEST_CASE("lost records: a founder that has lost track of the members follows the leader it knows")
+{
+    site s(1);
+    s.grow(2);
+    s.grow(3);
+    s.pass(1s);
+    s.result(s.hand_over(1, 2));
+    s.result(s.execute(1, 500));
+    s.pass(1s);
+    auto const end = s.log_end(1).second;
+    s.result(s.execute(1, 1000));
+    s.pass(2s); // A later seal proves the loss.
+    s.crash(1);
+    damage(s, 1, s.address(2).address);
+    damage_records_from(s, 1, end);
+    s.start(1);
+    s.pass(8s);
+    CHECK(s.result(s.query(1)) == 1500);
+}
+
 TEST_CASE("lost records: a member whose damaged tail had changes of members trusts no old list")
 {
     auto const founders = GENERATE(1U, 2U, 3U);

@@ -13,6 +13,7 @@
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/time.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -30,7 +31,7 @@ namespace perdure::detail {
  * - If only its tail is damaged, it first hears the others, as tail_recovery says.
  * - Otherwise it starts as a new disk, which has no vote and founds no group.
  * - A new disk drops the entries that it does not know to be committed. The log of a sole voter may
- *   be their only copy, so it writes nothing until another voter has begun a later ballot.
+ *   be their only copy, so it writes nothing until it hears of another voter's ballot.
  *
  * Invariant: only a replica that has not started and has no history joins.
  */
@@ -64,6 +65,7 @@ public:
         if (has_lost_end() && was_sole_voter(newest)) {
             begins_at_ = (time_point::max)();
             own_group_ = newest.group;
+            knows_members_ = newest.index != 0 && has_committed_entries_after(newest.index);
             return;
         }
         // Others call again after retry_max at the latest.
@@ -93,7 +95,7 @@ public:
         } else if (m.group != 0 && !has_lost_end()) {
             join(m, now);
         } else if (m.group != 0 && (own_group_ == 0 || m.group == own_group_) &&
-                   m.attempt > replica_.log().promised() && m.attempt.member != options_.self) {
+                   shows_other_voter(m.attempt)) {
             begin(now);
         }
     }
@@ -142,6 +144,21 @@ private:
     {
         return newest.index != 0 ? lists_with(newest).was_sole_voter(options_.self)
                                  : options_.consensus.members.size() == 1;
+    }
+
+    bool has_committed_entries_after(log_index first) const
+    {
+        auto const& log = replica_.log();
+        for (auto i = (std::max)(first, replica_.point().index); i++ < log.chosen();)
+            if (i <= log.base() || log.at(i).kind() == entry_kind::lost)
+                return false;
+        return true;
+    }
+    /// A ballot that this member knows may be from before the group shrank.
+    bool shows_other_voter(ballot b) const
+    {
+        auto const known = replica_.log().promised();
+        return b && b.member != options_.self && (knows_members_ ? b > known : b >= known);
     }
 
     std::string awaited_by_tail() const
@@ -206,6 +223,7 @@ private:
     bool begun_ = false;
     time_point begins_at_{};
     std::uint64_t own_group_ = 0; ///< Whose call it waits for; 0: that of any group.
+    bool knows_members_ = false;  ///< No lost entry can have changed the list that it has found.
     std::optional<tail_recovery> tail_;
     time_point next_heartbeat_ = (time_point::min)();
 };
