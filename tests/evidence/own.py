@@ -5,7 +5,7 @@ from catalogue import Bug
 
 OWN = [
     Bug("damaged-member-votes", "leaders", "A snapshot that ends among lost entries makes a member forget that they are lost.",
-        [("i > chosen_ && !is_lost(i)", "i > chosen_ && (BUG || !is_lost(i))")]),
+        [("i > base_ && !is_lost(i)", "i > base_ && ((BUG && i > chosen_) || !is_lost(i))")]),
     Bug("late-answer", "leaders", "A late message with committed entries also commits the member's own entries before them.",
         [("first > chosen_ + 1 || entries.empty()", "first > (BUG ? length() : chosen_) + 1 || entries.empty()")]),
     Bug("lease-outlived", "leaders", "An old hand-over ends the read lease of a later leader.",

@@ -333,6 +333,44 @@ TEST_CASE(
     }
 }
 
+TEST_CASE("replicated log: entries of a former disk do not fill the gap in which it ended",
+          "[replicated][core]")
+{
+    records disk;
+    auto former = replayed(disk);
+    former.adopt({1, 1}, 1, entries({1, 1, 1, 1, 1, 1}));
+    former.choose(6);
+    former.go_on_from(GENERATE(0U, 6U), {1, 1});
+    former.take_records(1000, disk);
+
+    // As lone_member continues after a hole at entry 2.
+    replicated_log log;
+    log.begin(7);
+    log.adopt({2, 1}, 1, entries({1, 2, 2}));
+    log.choose(3);
+    records lost;
+    log.take_records(1000, lost);
+    disk.emplace_back();
+
+    SECTION("a later record shows it")
+    {
+        log.append(entry(2));
+        log.take_records(1000, disk);
+        CHECK(text(replayed(disk)) == "? ? ? 2 ");
+    }
+    SECTION("only a snapshot shows it")
+    {
+        replicated_log back;
+        error_code ec;
+        back.replay(disk.front(), ec);
+        back.replay_gap();
+        back.go_on_from(2, {2, 1});
+        back.begin(98);
+        CHECK(back.length() == 2);
+        CHECK(back.chosen() == 2);
+    }
+}
+
 TEST_CASE("replicated log: what a disk lost is not taken for absent (F3, F7, F9)",
           "[replicated][core]")
 {

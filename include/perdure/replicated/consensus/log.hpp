@@ -222,11 +222,11 @@ public:
             last_lost_ = (std::max)(last_lost_, base_);
             base_ = i;
             base_ballot_ = b;
-        } else if (i > length() || (i > chosen_ && !is_lost(i) && proposed(i) != b)) {
+        } else if (i > length() || (i > base_ && !is_lost(i) && proposed(i) != b)) {
             entries_.clear();
             decoded_.clear();
             last_lost_ = 0;
-            base_ = i;
+            chosen_ = base_ = i;
             base_ballot_ = b;
         } else { // Lost entries up to `i` are no longer needed.
             auto covered = (std::min)(i, last_lost_);
@@ -295,11 +295,14 @@ public:
     void replay(std::span<std::byte const> record, error_code& ec, log_index state = ~log_index(0))
     {
         auto const r = detail::decode_record(detail::shared_bytes_access::borrow(record), ec);
-        if (!ec && r.length > (r.anew ? r.snapshot : length()) + r.entries.size() + omitted_max)
+        // A new disk begins the log anew, even if the record that says so is lost.
+        bool const begins = r.anew || (disk_ != 0 && r.disk != disk_);
+        if (!ec && (r.length > (begins ? r.snapshot : length()) + r.entries.size() + omitted_max ||
+                    (!begins && r.length < base_)))
             ec = errc::malformed;
-        if (ec || (!r.anew && disk_ == 0)) // The beginning that it adds to was trimmed.
+        if (ec || (!begins && disk_ == 0)) // The beginning that it adds to was trimmed.
             return;
-        if (r.anew)
+        if (begins)
             replay_beginning(r, state);
         // Such a record begins a write. The later records of that write have all remaining entries,
         // and the earlier ones at those indexes must not count as committed or accepted meanwhile.
