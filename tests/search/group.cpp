@@ -387,6 +387,7 @@ private:
         }
         if (stored_)
             procedure("lose_all", &group_service::lose_all, 8);
+        procedure("fail_over", &group_service::fail_over, 0.7);
         procedure("replace_under_load", &group_service::replace_under_load);
         procedure("renew_disks", &group_service::renew_disks, grows_ ? 3 : 0.25);
         procedure("move_all", &group_service::move_all);
@@ -476,6 +477,34 @@ private:
         for (auto* const m : all)
             m->host.start();
         restart_client();
+    }
+
+    /// The leader is cut off while its callers continue, and the others take over. The operator
+    /// brings it back with lower limits, and later restarts it once more.
+    void fail_over()
+    {
+        if (spare_disks() == 0)
+            return;
+        auto& lost = leader_or_any(random_);
+        auto& other = group().front() == &lost ? *group().back() : *group().front();
+        cluster_.simulator().isolate(lost.host.name);
+        use(lost, random_, [this](target const& to, random_stream& own) {
+            for (int i = 0; i != 16; ++i)
+                workload_.execute(to, own);
+        });
+        pass(options_.consensus.election_timeout / 2);
+        lost.host.kill();
+        cluster_.simulator().heal();
+        for (auto n = one_of(random_, {2, 4}); n != 0; --n)
+            must_work(other.host, "a command without the leader", [&](auto const& done) {
+                workload_.execute_small({other.host, ledger_of(other)}, random_, done);
+            });
+        lost.options.consensus.message_bytes = 100;
+        lost.options.consensus.bytes_kept = one_of(random_, {0U, 2'000U});
+        lost.options.storage.snapshot_every_bytes = 0; // The restart replays all of this.
+        lost.host.start();
+        recover();
+        lost.host.restart();
     }
 
     /// A member gets a new disk, which may be slower than the others. Commands never pause.
