@@ -18,6 +18,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -112,6 +113,17 @@ public:
              .group = tail_->members().group,
              .attempt = replica_.log().promised()});
         return with_configuration(std::move(m), tail_->members());
+    }
+    /// The members that others report, and that the lost records may have added. They must get the
+    /// heartbeats too. Precondition: tail() is not null.
+    std::vector<configured_member> unlisted_members() const
+    {
+        BOOST_ASSERT(tail_);
+        auto all = tail_->newest().members;
+        std::erase_if(all, [this](configured_member const& m) {
+            return tail_->members().find(m.id) != nullptr;
+        });
+        return all;
     }
 
     bool begun() const noexcept { return begun_; }

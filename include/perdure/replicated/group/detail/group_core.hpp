@@ -348,6 +348,8 @@ public:
                 step_replica(now, disk_is_full);
             } else {
                 next_.broadcast = beginning_.heartbeat(now);
+                if (next_.broadcast)
+                    next_.dial = beginning_.unlisted_members();
                 next_.deadline = (std::min)(beginning_.begins_at(), now + election_timeout());
             }
         }

@@ -6,6 +6,7 @@
 
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/detail/planned_records.hpp>
 #include <perdure/replicated/consensus/message.hpp>
 #include <perdure/replicated/consensus/replica_effects.hpp>
@@ -53,8 +54,9 @@ struct group_effects {
 
     std::vector<control_message> control;
     std::span<outgoing_message const> consensus;
-    std::optional<message> broadcast; ///< For every connected peer, even one that is no member.
-    std::optional<idle_point> idle;   ///< See peer_engine::set_idle.
+    std::vector<configured_member> dial; ///< Connect to these too, until `members_changed`.
+    std::optional<message> broadcast;    ///< For every connected peer, even one that is no member.
+    std::optional<idle_point> idle;      ///< See peer_engine::set_idle.
 
     // -- the disk
 
@@ -95,6 +97,7 @@ struct group_effects {
     {
         control.clear();
         consensus = {};
+        dial.clear();
         broadcast.reset();
         idle.reset();
         records.clear();

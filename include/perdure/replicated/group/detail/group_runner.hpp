@@ -216,19 +216,11 @@ private:
         for (auto const& m : todo.control)
             peers_.send(m.to, 0, m.bytes);
         sender_.send(todo.consensus);
+        for (auto const& m : todo.dial)
+            connect_member(peers_, m, parts_.options);
         if (todo.broadcast)
-            broadcast(*todo.broadcast);
-    }
-
-    /// A member with a damaged tail must also hear the members that the lost records have added.
-    void broadcast(message const& m)
-    {
-        if (auto const* const tail = core_.beginning().tail())
-            for (auto const& added : tail->newest().members)
-                if (!tail->members().find(added.id))
-                    connect_member(peers_, added, parts_.options);
-        for (auto const& peer : peers_.status())
-            sender_.send(std::array{outgoing_message{peer.peer, m}});
+            for (auto const& peer : peers_.status())
+                sender_.send(std::array{outgoing_message{peer.peer, *todo.broadcast}});
     }
 
     void write(group_effects const& todo)
