@@ -22,6 +22,7 @@
 #include <memory>
 #include <optional>
 #include <sstream>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -615,6 +616,89 @@ TEST_CASE("older entries: a restart applies none that a later record of the same
         s.pass(1s);
         CHECK(s[1].state().count == s.total);
     }
+}
+
+namespace {
+
+/// Its `apply` throws at a command that begins with '!'. Unless it is strong, it has counted that one.
+template <bool Strong>
+struct picky_letters {
+    static constexpr bool apply_is_strong = Strong;
+    static inline bool is_corrected = false;
+    long count = 0;
+    void apply(std::string const& text)
+    {
+        bool const throws = text.starts_with('!') && !is_corrected;
+        count += throws && Strong ? 0 : 1;
+        if (throws)
+            throw std::runtime_error("picky");
+    }
+    void serialize(auto& archive, unsigned) { archive& count; }
+};
+
+/// Writes 40 commands, and returns all that a program notices of a restart in which two of them throw.
+template <bool Strong>
+std::string restart_that_throws(std::size_t bytes_kept)
+{
+    using state = picky_letters<Strong>;
+    using member = basic_replicated<state, std::string, simulation::world>;
+    std::ostringstream seen;
+    member* m = nullptr;
+    simulation::cluster machines(1);
+    state::is_corrected = true;
+    machines.add("1", [&](simulation::world const& w) {
+        replicated_options o{.directory = "state",
+                             .self = 1,
+                             .members = {{1, machines.address("1").to_string() + ":7000"}}};
+        o.consensus.bytes_kept = bytes_kept;
+        o.storage.snapshot_every_bytes = state::is_corrected || Strong ? 0 : 1;
+        o.storage.on_event = [&](durable_event const& e) {
+            seen << (e.kind == durable_event_kind::command_threw ? "threw"
+                     : e.kind == durable_event_kind::stopped     ? "stopped"
+                                                                 : "other")
+                 << (e.cause == errc::apply_threw && e.exception ? " " : " without a cause ")
+                 << e.detail << ", ";
+        };
+        auto made = std::make_shared<member>(w, std::move(o));
+        m = made.get();
+        m->async_open([&](error_code ec, replicated_report const& report) {
+            seen << (ec || !report.detail.empty() ? "refused, " : "open, ");
+        });
+        return made;
+    });
+    auto const execute = [&](char letter) {
+        std::optional<error_code> ec;
+        m->async_execute(std::string(1000, letter), [&](error_code result) { ec = result; });
+        REQUIRE(machines.run_until([&] { return ec.has_value(); }, 30s));
+        return *ec;
+    };
+    auto const restart = [&](bool is_corrected) {
+        machines.crash("1");
+        state::is_corrected = is_corrected;
+        machines.restart("1");
+        machines.run_for(5s);
+    };
+    machines.run_for(5s);
+    for (int i = 0; i != 40; ++i)
+        REQUIRE(!execute(i == 5 || i == 15 ? '!' : 'x'));
+    seen.str("");
+    restart(false);
+    seen << m->state().count << " applied, ";
+    seen << (execute('x') == errc::apply_threw ? "takes no command, " : "takes a command, ");
+    restart(true);
+    seen << m->state().count << " applied";
+    return seen.str();
+}
+
+} // namespace
+
+TEST_CASE("older entries: an apply that throws at one of them does the same as at any other")
+{
+    std::size_t const bytes_kept = GENERATE(1U << 24, 10'000U);
+    CHECK(restart_that_throws<true>(bytes_kept) ==
+          "threw picky, threw picky, open, 38 applied, takes a command, open, 41 applied");
+    CHECK(restart_that_throws<false>(bytes_kept) ==
+          "stopped picky, open, 6 applied, takes no command, open, 40 applied");
 }
 
 TEST_CASE("older entries: a lone voter keeps them on its disk, in case its snapshot rots")

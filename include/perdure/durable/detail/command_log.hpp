@@ -72,6 +72,9 @@ public:
 
     // -- for the opening of a group
 
+    /// Before start(): as decided(), for a command that would otherwise be applied just after the
+    /// opening. An `apply` that throws is reported only then. Returns why the opening fails.
+    virtual error_code apply_early(decided_command const&) = 0;
     /// Before start(): the entry at this position is no command.
     virtual void pass_over(position) = 0;
     /// After a restore: moves the state and its fencing tokens ahead to a position, and saves it.

@@ -25,6 +25,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <exception>
 #include <memory>
 #include <span>
 #include <string>
@@ -93,9 +94,32 @@ public:
         return ec;
     }
 
+    /// See log_owner::apply_early.
+    error_code apply_early(decided_command const& c)
+    {
+        auto const& state = parts_.state;
+        if (!parts_.log || state.broken())
+            return {};
+        error_code refused;
+        replay(c, refused);
+        if (refused && !state.broken())
+            return refused;
+        if (state.thrown())
+            thrown_.emplace_back(c.at, state.thrown());
+        if (refused) { // The opening continues, and the state stops after it.
+            report_.detail.clear();
+            report_.refused = 0;
+        }
+        return {};
+    }
+    /// The exceptions that apply_early() has met, with the positions of their commands.
+    auto take_thrown() noexcept { return std::exchange(thrown_, {}); }
+
     /// See log_owner::pass_over.
     void pass_over(position at)
     {
+        if (parts_.state.broken())
+            return;
         bool const was_whole = parts_.state.whole();
         parts_.state.skip(at);
         if (!was_whole && parts_.log)
@@ -303,6 +327,7 @@ private:
     position until_ = 0;
     std::uint64_t replayed_bytes_ = 0;
     std::uint64_t replayed_count_ = 0;
+    std::vector<std::pair<position, std::exception_ptr>> thrown_;
 };
 
 } // namespace perdure::detail

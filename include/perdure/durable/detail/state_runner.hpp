@@ -32,6 +32,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <exception>
 #include <memory>
 #include <optional>
 #include <span>
@@ -286,6 +287,8 @@ private:
         auto const& report = opening_.report();
         core_.on_opened(applied(), whole());
         openers_.complete_all({}, report);
+        for (auto const& [at, thrown] : opening_.take_thrown())
+            threw(at, thrown);
         // The next opening would meet a skipped command again, and a fallback would meet the gap.
         if (core_.may_save() && (saver_.schedule().log_is_long() || report.commands_skipped != 0 ||
                                  !report.log.lost.empty()))
@@ -383,6 +386,11 @@ private:
         if (core_.may_save())
             saver_.take(may_be_ahead);
     }
+    error_code apply_early(decided_command const& c) override
+    {
+        auto const self = this->shared_from_this();
+        return opening_.apply_early(c);
+    }
     void pass_over(position at) override { opening_.pass_over(at); }
     void leap(position at, std::vector<std::byte> resume, callback done) override
     {
@@ -477,7 +485,7 @@ private:
         if (!is_command || core_.halted() || !state.thrown())
             return;
         post(completed);
-        threw(ec);
+        threw(state.reached(), state.thrown());
     }
 
     /// Applies a command from its bytes, as all other copies do.
@@ -507,12 +515,12 @@ private:
             log()->arrived(state.reached(), state.digest());
     }
 
-    void threw(error_code const& ec)
+    void threw(position at, std::exception_ptr const& thrown)
     {
-        auto const& state = parts_.state;
-        tell({state.broken() ? durable_event_kind::stopped : durable_event_kind::command_threw,
-              applied(), ec, text_of(state.thrown()), state.thrown()});
-        if (!state.broken())
+        bool const stops = parts_.state.broken() && at == applied();
+        tell({stops ? durable_event_kind::stopped : durable_event_kind::command_threw, at,
+              code_of(thrown, errc::apply_threw), text_of(thrown), thrown});
+        if (!stops)
             return;
         core_.fail(errc::apply_threw);
         saver_.cancel(); // A snapshot of the half-changed state must never be published.

@@ -41,7 +41,8 @@ namespace perdure::detail {
  *
  * Invariants:
  * 1. The replica gets no record after one has failed.
- * 2. The replica lacks only entries that the state has, once the last pass has ended.
+ * 2. The replica lacks only entries that the state has, once the last pass has ended. If `apply`
+ *    has broken the state, the member stops in its first step instead.
  */
 class group_replay {
 public:
@@ -209,8 +210,8 @@ private:
         bool const takes_effect = e.kind() != entry_kind::configuration && point_.take(e.from());
         point_.index = at;
         point_.proposed = e.proposed();
-        if (decided_command const c{.at = at, .record = e.bytes()}; is_applying_ && takes_effect)
-            failed_ = owner.decided({&c, 1});
+        if (is_applying_ && takes_effect)
+            failed_ = owner.apply_early({.at = at, .record = e.bytes()});
         else if (is_applying_)
             owner.pass_over(at);
         return !failed_;
