@@ -2,8 +2,10 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include <perdure/replicated/group/detail/member_links.hpp>
 #include <perdure/replicated/group/detail/queued_entries.hpp>
 
+#include <array>
 #include <cstdint>
 
 using namespace perdure;
@@ -18,6 +20,20 @@ message carrying(message_kind kind, std::uint64_t first, ballot attempt = {1, 1}
         m.entries.push_back({.from = {.disk = 5, .number = number, .boot = 1}});
     return m;
 }
+
+/// One connection that writes each message at once.
+struct prompt_peers {
+    detail::channel_progress progress(member_id, std::uint8_t channel) const
+    {
+        return {.queued = messages.at(channel), .written = messages.at(channel)};
+    }
+    error_code send_parts(member_id, std::uint8_t channel, detail::message_parts)
+    {
+        ++messages.at(channel);
+        return {};
+    }
+    std::array<std::uint64_t, 2> messages{};
+};
 
 } // namespace
 
@@ -45,4 +61,14 @@ TEST_CASE("queued entries: only a catch-up response gives way to another kind",
     CHECK(queued.repeats(carrying(message_kind::learned, 10), 0));
     CHECK_FALSE(queued.repeats(carrying(message_kind::sync, 10), 0));
     CHECK_FALSE(queued.repeats(carrying(message_kind::submit, 10), 0));
+}
+
+TEST_CASE("queued entries: a heartbeat with a list of members holds back no entries",
+          "[replicated][core]")
+{
+    prompt_peers peers{{1000, 0}};
+    detail::member_sender sender(peers);
+    for (auto const kind : {message_kind::answer, message_kind::accept, message_kind::learned})
+        sender.send(std::array{outgoing_message{2, carrying(kind, 10)}});
+    CHECK(peers.messages.at(detail::group_message::log_channel) == 2);
 }

@@ -31,7 +31,9 @@ public:
     {
         for (auto const& [to, m] : all) {
             auto const channel = group_message::channel_of(m.kind);
-            auto* const queued = entry_count(m) == 0 ? nullptr : &queued_[to];
+            // Heartbeats may have an entry too, but the positions of two channels do not compare.
+            bool const has_log = channel == group_message::log_channel && entry_count(m) != 0;
+            auto* const queued = has_log ? &queued_[to] : nullptr;
             if (queued && queued->repeats(m, peers_.progress(to, channel).written))
                 continue;
             if (!peers_.send_parts(to, channel, encode(m)) && queued)
