@@ -4,14 +4,12 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_REPLAY_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_REPLAY_HPP
 
-#include <perdure/bytes/codec.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/log_retention.hpp>
 #include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
-#include <perdure/replicated/consensus/log_record.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/restored_log.hpp>
 #include <perdure/replicated/group/options.hpp>
@@ -96,7 +94,7 @@ public:
             report_->detail = "log: record " + std::to_string(at) +
                               " is none of a replicated state, or of a newer program";
         else
-            drop_surplus(last_entry_of(record), owner);
+            drop_surplus(owner);
     }
 
     /// @param next  the position after the log's last record.
@@ -174,22 +172,11 @@ private:
                log_retention::starts_without_entries(replica_.log(), replica_.point());
     }
 
-    static log_index last_entry_of(std::span<std::byte const> record)
-    {
-        byte_reader in(record);
-        std::size_t count = 0;
-        error_code ignored; // The replica has accepted it.
-        auto const first = decode_head<log_record>(in, count, ignored).first;
-        return first + count - 1;
-    }
-
-    // All records of a write have its commit index. So the entries after those of this record may
-    // count as committed, although the next record replaces them.
-    void drop_surplus(log_index replayed, log_owner& owner)
+    // Between the records of one write the log has holes, so no replaced entry is applied.
+    void drop_surplus(log_owner& owner)
     {
         auto const& all = replica_.log();
-        auto const last = (std::min)(replayed, all.chosen());
-        while (all.memory() > memory_max_ && all.whole() && all.base() < last &&
+        while (all.memory() > memory_max_ && all.whole() && all.base() < all.chosen() &&
                (all.base() < point_.index || (all.base() == point_.index && advance(owner)))) {
             replica_access::drop_replayed(replica_);
             has_dropped_ = true;
