@@ -276,6 +276,9 @@ private:
             if (random.chance(0.3) && spare_disks() != 0) {
                 send(report::used, "wipe");
                 wipe(m);
+                // Nobody calls at the new address, so the manual demands `joins` or a current list.
+                if (joins_ == 0 && m.options.members.size() == 1)
+                    m.options.members = addresses();
             }
             move_member(m, random);
         });
