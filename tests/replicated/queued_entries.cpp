@@ -32,7 +32,7 @@ struct prompt_peers {
         ++messages.at(channel);
         return {};
     }
-    std::array<std::uint64_t, 2> messages{};
+    std::array<std::uint64_t, peer_format::channels> messages{};
 };
 
 } // namespace
@@ -66,7 +66,7 @@ TEST_CASE("queued entries: only a catch-up response gives way to another kind",
 TEST_CASE("queued entries: a heartbeat with a list of members holds back no entries",
           "[replicated][core]")
 {
-    prompt_peers peers{{1000, 0}};
+    prompt_peers peers{{1000}}; // The heartbeats have used their channel for long.
     detail::member_sender sender(peers);
     for (auto const kind : {message_kind::answer, message_kind::accept, message_kind::learned})
         sender.send(std::array{outgoing_message{2, carrying(kind, 10)}});
