@@ -32,7 +32,7 @@ struct prompt_peers {
         ++messages.at(channel);
         return {};
     }
-    std::array<std::uint64_t, peer_format::channels> messages{};
+    std::array<std::uint64_t, detail::peer_format::channels> messages{};
 };
 
 } // namespace
