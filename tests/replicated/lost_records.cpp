@@ -220,6 +220,23 @@ TEST_CASE("lost records: a member that lists only itself returns to the group th
     CHECK(s.seen(2, 1).role == member_role::voter);
 }
 
+TEST_CASE("lost records: an empty founder waits until the others have given up its connections")
+{
+    auto const down_for = GENERATE(range(1, 8)) * 1s;
+    CAPTURE(down_for.count());
+    site s(1, [](replicated_options& o) {
+        o.network.silence_max = 8s;
+        o.patience = 10s;
+    });
+    s.grow(2);
+    s.grow(3);
+    s.result(s.execute(1, 500));
+    s.wipe(1);
+    s.pass(down_for);
+    s.start(1);
+    CHECK(s.result(s.query(1)) == 500);
+}
+
 TEST_CASE("lost records: a founder that has lost track of the members follows the leader it knows")
 {
     site s(1);

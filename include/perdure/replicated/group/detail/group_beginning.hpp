@@ -14,6 +14,7 @@
 #include <perdure/time.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -69,8 +70,7 @@ public:
             knows_members_ = newest.index != 0 && has_committed_entries_after(newest.index);
             return;
         }
-        // Others call again after retry_max at the latest.
-        auto const to_be_called = options_.network.retry_max + options_.consensus.election_timeout;
+        auto const to_be_called = longest_until_called();
         if (may_found_group_of(1)) {
             begins_at_ = now + to_be_called;
             return;
@@ -186,6 +186,19 @@ private:
         auto const silent = tail_->silent_members();
         return silent.empty() ? "the others to elect a leader"
                               : "member " + silent + "; if that one is gone for good" + give_up;
+    }
+
+    /// The others dial again after retry_max. After a power cut they first keep their connections,
+    /// until a retransmission or their timeout ends those: the earlier one comes within half of
+    /// silence_max. That wait is limited, so that the first commands of a new group do not time out.
+    std::chrono::nanoseconds longest_until_called() const
+    {
+        using std::chrono::nanoseconds;
+        auto const& network = options_.network;
+        auto const until_noticed =
+            std::min<nanoseconds>(network.silence_max, options_.patience) / 2;
+        return std::max<nanoseconds>(network.retry_max, until_noticed) +
+               options_.consensus.election_timeout;
     }
 
     /// Whether it may found a group of this size, at an address that an earlier group may know.
