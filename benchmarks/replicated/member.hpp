@@ -62,7 +62,7 @@ public:
     void ended(clock::time_point given_at, clock::time_point now)
     {
         now_ = now;
-        // Many commands are sampled. A prime lets the samples cover all places of a batch.
+        // A high load needs only samples. A prime lets them cover all places of a batch.
         if (ended_++ % 17 == 0 || in_flight_ <= 64)
             latencies_.push_back(std::chrono::duration<double>(now - given_at).count());
     }
