@@ -5,22 +5,16 @@
 
   packaging/check.py            prints each breach as file: what; exits 1 if there is one
   packaging/check.py --fix      first rewrites what follows from the table of parts and from the includes
-  packaging/check.py --release  also what only a release settles: no placeholder, and the version database in step with
-                                the port; with --fix it writes the database
 """
 
-import hashlib
 import json
 import pathlib
 import re
 import sys
 
 root = pathlib.Path(__file__).resolve().parents[1]
-conan = root / "packaging/conan/recipes/perdure"
-vcpkg = root / "packaging/vcpkg"
-port = vcpkg / "ports/perdure"
-placeholder_host = "example.org"
-placeholder_owner = "example/perdure"
+test_package = root / "packaging/conan/test_package"
+port = root / "packaging/vcpkg/ports/perdure"
 breaches = []
 
 
@@ -132,8 +126,8 @@ def fixed_conanfile(text):
     return re.sub(r"    def requirements\(self\):\n(?:        .*\n)+", lambda m: requirements, text)
 
 
-def check_conan(fix, release):
-    recipe = conan / "all/conanfile.py"
+def check_conan(fix):
+    recipe = root / "conanfile.py"
     text = recipe.read_text()
     wanted = fixed_conanfile(text)
     if text != wanted and fix:
@@ -142,7 +136,7 @@ def check_conan(fix, release):
     if text != wanted:
         breach(recipe, "components, options or requirements differ from cmake/parts.cmake; run packaging/check.py --fix")
     # C3: attributes.
-    for attribute in ("name", "description", "license", "url", "homepage", "topics", "package_type"):
+    for attribute in ("name", "description", "license", "topics", "package_type"):
         if not re.search(rf"^    {attribute} = ", text, re.M):
             breach(recipe, f"lacks the attribute {attribute}")
     for attribute in ("version", "author"):
@@ -170,43 +164,21 @@ def check_conan(fix, release):
             breach(recipe, f"the option {option} is named neither with_x nor enable_x")  # C8
     if "self.options[" in text or re.search(r'dependencies\["\w+"\]\.options\.\w+ = ', text):
         breach(recipe, "changes an option of a dependency")  # C8
-    if "ConanInvalidConfiguration" not in text or "check_min_cppstd(self, 20)" not in text:
+    if "ConanInvalidConfiguration" not in text or "self._check_standard()" not in text:
         breach(recipe, "validate() must refuse what does not compile")  # C13
     if "cmake.test" in text or "ctest" in text:
         breach(recipe, "runs tests")  # C10
     # C4, C12: layout.
-    for file in ("config.yml", "all/conandata.yml", "all/test_package/conanfile.py", "all/test_package/CMakeLists.txt",
-                 "all/test_package/test_package.cpp"):
-        if not (conan / file).exists():
-            breach(conan / file, "is missing")
-    size = sum(f.stat().st_size for f in conan.rglob("*") if f.is_file())
+    files = [recipe, *(test_package / name for name in ("conanfile.py", "CMakeLists.txt", "test_package.cpp"))]
+    size = sum(file.stat().st_size for file in files)
     if size > 256 * 1024:
         breach(recipe, f"the folder holds {size} bytes; 256 KiB are allowed")
-    for file in conan.rglob("*"):
-        if file.is_file() and b"\r" in file.read_bytes():
+    for file in files:
+        if b"\r" in file.read_bytes():
             breach(file, "has CR line ends")
-        if file.name != file.name.lower() and file.name != "CMakeLists.txt":
-            breach(file, "is not named in lower case")
-    test = (conan / "all/test_package/conanfile.py").read_text()
+    test = (test_package / "conanfile.py").read_text()
     if "can_run(self)" not in test or "tested_reference_str" not in test:
-        breach(conan / "all/test_package/conanfile.py", "asks can_run() before it runs the tested reference")  # C9
-    # C11 and the version.
-    versions = re.findall(r'^  "([^"]+)":', (conan / "config.yml").read_text(), re.M)
-    data = (conan / "all/conandata.yml").read_text()
-    if versions != [version]:
-        breach(conan / "config.yml", f"lists {versions}; a first submission has the newest version only, {version}")
-    for listed in versions:
-        if f'"{listed}":' not in data:
-            breach(conan / "all/conandata.yml", f"has no source of {listed}")
-    hashes = re.findall(r'sha256: "([^"]*)"', data)
-    if len(hashes) != len(versions) or any(not re.fullmatch(r"[0-9a-f]{64}", h) for h in hashes):
-        breach(conan / "all/conandata.yml", "each source has a sha256 of 64 lower-case digits")
-    if "patches" in data:
-        breach(conan / "all/conandata.yml", "patches are a last resort")
-    if release and any(set(h) == {"0"} for h in hashes):
-        breach(conan / "all/conandata.yml", "the hash of the release archive is still a placeholder")
-    if release and placeholder_host in text + data:
-        breach(recipe, f"homepage and archive are still at {placeholder_host}")
+        breach(test_package / "conanfile.py", "asks can_run() before it runs the tested reference")  # C9
 
 
 # ------------------------------------------------------------------------------------------------------------- vcpkg
@@ -241,7 +213,7 @@ def wanted_manifest(old):
     headers = headers_of_features()
     base = boost_libraries(headers[None]) | {"xxhash"}
     manifest = {
-        "name": "perdure", "version": version, "description": old["description"], "homepage": old["homepage"],
+        "name": "perdure", "version": version, "description": old["description"],
         "license": "BSL-1.0", "supports": "!windows | mingw",
         "dependencies": in_order(base | {"vcpkg-cmake", "vcpkg-cmake-config"}),
     }
@@ -268,20 +240,7 @@ def in_order(names, more=()):
     return sorted(entries, key=lambda d: d if isinstance(d, str) else d["name"])
 
 
-def git_tree(folder):
-    """The id that git gives a folder, computed from the files as they are."""
-    entries = b""
-    for item in sorted(folder.iterdir(), key=lambda p: p.name + ("/" if p.is_dir() else "")):
-        if item.is_dir():
-            mode, identity = b"40000", bytes.fromhex(git_tree(item))
-        else:
-            data = item.read_bytes()
-            mode, identity = b"100644", hashlib.sha1(b"blob %d\0" % len(data) + data).digest()
-        entries += mode + b" " + item.name.encode() + b"\0" + identity
-    return hashlib.sha1(b"tree %d\0" % len(entries) + entries).hexdigest()
-
-
-def check_vcpkg(fix, release):
+def check_vcpkg(fix):
     manifest_file = port / "vcpkg.json"
     text = manifest_file.read_text()
     wanted = json.dumps(wanted_manifest(json.loads(text)), indent=2) + "\n"  # V10: as format-manifest prints it
@@ -306,7 +265,7 @@ def check_vcpkg(fix, release):
 
     portfile = port / "portfile.cmake"
     code = portfile.read_text()
-    for call in ("set(VCPKG_BUILD_TYPE release)", "vcpkg_from_github(", "vcpkg_cmake_configure(", "vcpkg_cmake_install()",
+    for call in ("set(VCPKG_BUILD_TYPE release)", "vcpkg_cmake_configure(", "vcpkg_cmake_install()",
                  "vcpkg_cmake_config_fixup(", "vcpkg_install_copyright(FILE_LIST"):
         if call not in code:
             breach(portfile, f"lacks {call}")  # V8, V12
@@ -322,11 +281,6 @@ def check_vcpkg(fix, release):
                          ("# Common Ambient", "holds boilerplate"), ("vcpkg_from_git(", "clones")):
         if needle in code:
             breach(portfile, rule)  # V6, V16, V13, V11
-    sha = re.search(r"SHA512 (\S+)", code)
-    if not sha or not re.fullmatch(r"[0-9a-f]{128}|0", sha[1]):
-        breach(portfile, "SHA512 is 128 lower-case digits, or 0 before the release")  # V11
-    if 'REF "v${VERSION}"' not in code:
-        breach(portfile, 'REF is not "v${VERSION}"')
     # V3, V16: the install step looks for nothing and fetches nothing.
     for file in ("CMakeLists.txt", "cmake/parts.cmake", "cmake/install.cmake"):
         source = re.sub(r"#[^\n]*", "", (root / file).read_text())
@@ -349,32 +303,14 @@ def check_vcpkg(fix, release):
         if b"\r" in data or b"\t" in data or not data.endswith(b"\n"):
             breach(file, "has CR line ends, tabs, or no end of line at the end")
 
-    # V10: the version database holds each version once, the newest with the tree of the port as it is.
-    database = vcpkg / "versions/p-/perdure.json"
-    baseline = vcpkg / "versions/baseline.json"
-    tree = git_tree(port)
-    entries = json.loads(database.read_text())["versions"]
-    if fix and release:
-        entries = [{"git-tree": tree, "version": version, "port-version": 0}] + [e for e in entries if e["version"] != version]
-        database.write_text(json.dumps({"versions": entries}, indent=2) + "\n")
-        baseline.write_text(json.dumps({"default": {"perdure": {"baseline": version, "port-version": 0}}}, indent=2) + "\n")
-    if len({(e["version"], e["port-version"]) for e in entries}) != len(entries):
-        breach(database, "lists a version twice")
-    if release and (not entries or entries[0]["version"] != version or entries[0]["git-tree"] != tree):
-        breach(database, f"the newest entry is not {version} with the tree {tree}; run packaging/check.py --release --fix")
-    if json.loads(baseline.read_text())["default"]["perdure"] != {"baseline": version, "port-version": 0}:
-        breach(baseline, f"the baseline is not {version}")
-    if release and (sha[1] == "0" or placeholder_owner in code or placeholder_host in text):
-        breach(portfile, "the repository, the homepage or the hash of the release archive is still a placeholder")
-
 
 def main(arguments):
-    unknown = set(arguments) - {"--fix", "--release"}
+    unknown = set(arguments) - {"--fix"}
     if unknown:
         print(__doc__, file=sys.stderr)
         return 2
-    check_conan("--fix" in arguments, "--release" in arguments)
-    check_vcpkg("--fix" in arguments, "--release" in arguments)
+    check_conan("--fix" in arguments)
+    check_vcpkg("--fix" in arguments)
     print("\n".join(breaches) or "the recipe and the port agree with cmake/parts.cmake and with their registries' rules")
     return bool(breaches)
 

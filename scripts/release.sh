@@ -2,13 +2,14 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
 set -uo pipefail
+if [[ ${1:-} == --registries ]]; then exec python3 "$(dirname "$0")/../packaging/registries.py" "${@:2}"; fi
 cd "$(dirname "$0")/.."
 
 # What a release needs: when it is tried, what it shows, and the command. `quick` takes minutes, `full` hours in all.
 claims() {
     cat <<'CLAIMS'
 documents | licences, guards, includes, links and quoted code | python3 tests/tidy/tidy.py
-documents | the Conan recipe and the vcpkg port are ready for their registries | packaging/check.py --release
+documents | the Conan recipe and the vcpkg port are ready for their registries | packaging/check.py
 documents | the site has no broken link, the reference no warning, and no public name lacks a comment | scripts/site.sh
 documents | every published scenario for logs has a test here, or a reason | python3 tests/wal/coverage.py
 documents | every published case for availability has a test here | python3 tests/availability/coverage.py
@@ -36,6 +37,8 @@ scripts/release.sh: tries everything that a release of the checked out commit cl
   scripts/release.sh              everything: hours
   scripts/release.sh --quick      what takes minutes: versions, documents, packages, reference; no compiler matrix
   scripts/release.sh --documents  what takes seconds: versions, documents, reference; compiles nothing
+  scripts/release.sh --registries OWNER/NAME ARCHIVE DIRECTORY
+                                  only writes the Conan recipe and the vcpkg port that download this archive from GitHub
 
 Exit status: 0 ready, 1 something is not.
 
@@ -93,5 +96,5 @@ while IFS='|' read -r -u 3 when what command; do
     check "${what% }" bash -c "$command" </dev/null
 done 3< <(claims)
 printf '%s\n' '' "Release $version at $(git log -1 --format='%h, %s')" "${rows[@]}"
-if (( failed )); then echo "$version is not ready"; else echo "$version is ready: tag v$version, then fill the archive's hash into recipe and port"; fi
+if (( failed )); then echo "$version is not ready"; else echo "$version is ready: tag v$version, download its archive, and run scripts/release.sh --registries"; fi
 exit $failed

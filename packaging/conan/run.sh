@@ -1,19 +1,18 @@
 #!/usr/bin/env bash
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# Runs `conan create` on the recipe as it stands, with Conan 2 from its Python package.
+# Runs `conan create .` on this clone, with Conan 2 from its Python package.
 #   packaging/conan/run.sh                        with the compilers that are installed
 #   packaging/conan/run.sh g++-12 clang++-16      with these
 # With PERDURE_TEST_COMPILED=1, the test package also builds and links perdure::compiled.
 #
-# The release archive is made from the commit that is checked out, so the recipe's own source(), package() and
-# test_package run. Boost and the others come from the system, in both ways that Conan knows: as platform requirements,
+# Boost and the others come from the system, in both ways that Conan knows: as platform requirements,
 # and as packages that wrap the system's (packaging/conan/wrappers), where the recipe's components meet those of the
-# other packages as they do in Conan's registry. Last, the folder is used as a local recipes index, as README says.
+# other packages as they do in Conan's registry. Last, the public form is installed from an archive of the clone.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source scripts/system.sh
-checkout=$PWD place=$PWD/build/conan
+place=$PWD/build/conan
 refresh_package_lists
 need_build_tools
 need python3 python3
@@ -23,19 +22,20 @@ install_needed
 mkdir -p "$place"
 if [[ ! -x $place/venv/bin/conan ]]; then
     python3 -m venv "$place/venv"
-    "$place/venv/bin/pip" install -q 'conan>=2.2,<3'
+    "$place/venv/bin/pip" install -q 'conan>=2.4,<3'
 fi
 PATH=$place/venv/bin:$PATH
 export CONAN_HOME=$place/home CMAKE_CXX_COMPILER_LAUNCHER=ccache
-rm -rf "$place/home" "$place/index"
+rm -rf "$place/home" "$place/public"
 conan --version
 conan remote disable '*' >/dev/null 2>&1
 
 version=$(sed -n 's/^  VERSION //p' CMakeLists.txt)
-cp -r packaging/conan "$place/index"
-git archive --prefix="perdure-$version/" -o "$place/v$version.tar.gz" HEAD
-sed -i "s|url: .*|url: \"file://$place/v$version.tar.gz\"|; s|sha256: .*|sha256: \"$(sha256sum "$place/v$version.tar.gz" | cut -d' ' -f1)\"|" \
-    "$place/index/recipes/perdure/all/conandata.yml"
+archive=$place/v$version.tar.gz
+tar -czf "$archive" --transform "s|^|perdure-$version/|" CMakeLists.txt LICENSE cmake include
+scripts/release.sh --registries owner/perdure "$archive" "$place/public"
+recipe=$place/public/conan/recipes/perdure/all
+sed -i "s|url: .*|url: \"file://$archive\"|" "$recipe/conandata.yml"
 
 boost=$(awk '/#define BOOST_LIB_VERSION/ {gsub(/"/, "", $3); gsub(/_/, ".", $3); print $3}' /usr/include/boost/version.hpp)
 [[ $boost == *.*.* ]] || boost=$boost.0
@@ -73,7 +73,7 @@ for library in boost xxhash pugixml lz4 zstd openssl libpq; do
     step "wrapping the system's $library" conan export packaging/conan/wrappers --name "$library" --version system
 done
 
-options=$(sed -n 's/^        "\(with_[a-z0-9]*\)": \[True, False\],/\1/p' packaging/conan/recipes/perdure/all/conanfile.py)
+options=$(sed -n 's/^        "\(with_[a-z0-9]*\)": \[True, False\],/\1/p' conanfile.py)
 all=() none=()
 for option in $options; do all+=(-o "&:$option=True"); none+=(-o "&:$option=False"); done
 compilers=("$@")
@@ -82,21 +82,20 @@ if (( ! ${#compilers[@]} )); then
         if command -v "$c" >/dev/null; then compilers+=("$c"); fi
     done
 fi
-recipe=$place/index/recipes/perdure/all
 for compiler in "${compilers[@]}"; do
     kind=${compiler%%-*} major=${compiler##*-}
     [[ $kind == g++ ]] && kind=gcc || kind=clang
-    profile platform "$kind" "$major" 20 "$compiler"
-    cp "$place/platform" "$place/wrapped"
+    profile platform "$kind" "$major" gnu17 "$compiler" # As `conan profile detect` writes it.
+    profile wrapped "$kind" "$major" 20 "$compiler"
     as_platform >>"$place/platform"
     as_wrapped >>"$place/wrapped"
-    step "$compiler, platform requirements" conan create "$recipe" --version "$version" -pr:a "$place/platform" -nr
+    step "$compiler, platform requirements" conan create . -pr:a "$place/platform" -nr
     grep -E '^(user:1|loaded)' "$place/log"
     step "$compiler, wrapped packages, every option" \
-        conan create "$recipe" --version "$version" -pr:a "$place/wrapped" -nr --build=missing "${all[@]}"
+        conan create . -pr:a "$place/wrapped" -nr --build=missing "${all[@]}"
     grep -E '^(user:1|loaded)' "$place/log"
     step "$compiler, wrapped packages, no option" \
-        conan create "$recipe" --version "$version" -pr:a "$place/wrapped" -nr --build=missing "${none[@]}"
+        conan create . -pr:a "$place/wrapped" -nr --build=missing "${none[@]}"
     grep -E '^user:1' "$place/log"
 done
 
@@ -106,9 +105,11 @@ refused "GCC 11" "needs gcc 12" conan create "$recipe" --version "$version" -pr:
 profile old gcc 12 17 g++; as_wrapped >>"$place/old"
 refused "C++17" "C++" conan create "$recipe" --version "$version" -pr:a "$place/old" -nr --build=missing
 
-# As a user does who has only the checkout: the folder as a remote.
+diff -r include "$(ls -dt "$CONAN_HOME"/p/b/perdu*/p | sed -n 1p)/include"
+
+# The public form, with its folder as a remote.
 conan remove 'perdure/*' -c >/dev/null
-conan remote add perdure "$place/index" --type=local-recipes-index >/dev/null 2>&1
+conan remote add perdure "$place/public/conan" --type=local-recipes-index >/dev/null 2>&1
 step "as a local recipes index" conan install --requires "perdure/$version" -pr:a "$place/wrapped" --build=missing -r perdure \
     --output-folder "$place/consumer"
 if find "$CONAN_HOME"/p/b/perdu*/p "$CONAN_HOME"/p/perdu*/p -iname '*config.cmake' -o -name '*targets.cmake' -o -name '*.pc' 2>/dev/null | grep -q .; then

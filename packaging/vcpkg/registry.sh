@@ -1,19 +1,15 @@
 #!/usr/bin/env bash
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# Makes a git registry of the port: vcpkg wants ports/ and versions/ at the top of a repository, which ours keeps under
-# packaging/vcpkg. Run it after the release archive exists and packaging/check.py --release passes.
-#   packaging/vcpkg/registry.sh DIRECTORY         a new repository, or one made by this script before
+# Makes a git registry of the port that `scripts/release.sh --registries` has written: commits it, and records its version.
+#   packaging/vcpkg/registry.sh DIRECTORY/vcpkg
 # Users name its address and the printed commit in their vcpkg-configuration.json.
 set -euo pipefail
-here=$(cd "$(dirname "$0")" && pwd)
 registry=${1:?"usage: packaging/vcpkg/registry.sh DIRECTORY"}
-mkdir -p "$registry"
+[[ -d $registry/ports/perdure ]] || { echo "$registry has no port; write it with scripts/release.sh --registries" >&2; exit 2; }
 cd "$registry"
 [[ -d .git ]] || git init -q -b main
-mkdir -p ports versions
-rm -rf ports/perdure
-cp -r "$here/ports/perdure" ports/
+mkdir -p versions
 git add ports
 if ! git diff --cached --quiet; then git commit -q -m "perdure $(sed -n 's/.*"version": "\(.*\)",/\1/p' ports/perdure/vcpkg.json)"; fi
 

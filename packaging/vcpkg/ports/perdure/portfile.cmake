@@ -1,12 +1,12 @@
 set(VCPKG_BUILD_TYPE release) # header-only
 
-vcpkg_from_github(
-    OUT_SOURCE_PATH SOURCE_PATH
-    REPO example/perdure
-    REF "v${VERSION}"
-    SHA512 0
-    HEAD_REF main
-)
+# clone: for a public registry, packaging/registries.py replaces this block with a download.
+get_filename_component(port "${CMAKE_CURRENT_LIST_DIR}" REALPATH)
+get_filename_component(SOURCE_PATH "${port}/../../../.." ABSOLUTE)
+if(NOT EXISTS "${SOURCE_PATH}/include/perdure/config.hpp")
+    message(FATAL_ERROR "This port builds the clone that it lies in. Pass --overlay-ports=CLONE/packaging/vcpkg/ports, not a copy.")
+endif()
+# end of clone
 
 vcpkg_cmake_configure(
     SOURCE_PATH "${SOURCE_PATH}"

@@ -5,20 +5,17 @@ import os
 
 from conan import ConanFile
 from conan.errors import ConanInvalidConfiguration
-from conan.tools.build import check_min_cppstd
-from conan.tools.files import copy, get
+from conan.tools import build, files
 from conan.tools.layout import basic_layout
 from conan.tools.scm import Version
 
-required_conan_version = ">=2.1"
+required_conan_version = ">=2.4"
 
 
 class PerdureConan(ConanFile):
     name = "perdure"
     description = "Fault tolerance for C++20 services: detect, recover, avoid, agree, calculate"
     license = "BSL-1.0"
-    url = "https://github.com/conan-io/conan-center-index"
-    homepage = "https://example.org/perdure"
     topics = ("fault-tolerance", "failure-detector", "write-ahead-log", "consistent-hashing", "asio", "header-only")
     package_type = "header-library"
     settings = "os", "arch", "compiler", "build_type"
@@ -43,6 +40,20 @@ class PerdureConan(ConanFile):
     no_copy_source = True
     # The first defines perdure::compiled, which the consumer builds with its own flags. The package stays header-only.
     _build_modules = ("perdure-compiled.cmake", "perdure-gcc12.cmake")
+    # clone: for a public registry, packaging/registries.py replaces this block with a download.
+    _sources = "."
+    exports_sources = "LICENSE", "cmake/*", "include/*"
+    test_package_folder = "packaging/conan/test_package"
+
+    def set_version(self):
+        project = files.load(self, os.path.join(self.recipe_folder, "CMakeLists.txt"))
+        self.version = self.version or project.split("\n  VERSION ")[1].split()[0]
+
+    def _check_standard(self):
+        """Conan's default profile says C++17. That suffices to package headers, and a consumer's target may ask for more."""
+        if self.settings.get_safe("compiler.cppstd") and not build.valid_min_cppstd(self, 20):
+            self.output.warning("perdure needs C++20; set compiler.cppstd=20, or cxx_std_20 on your targets")
+    # end of clone
 
     @property
     def _components(self):
@@ -93,7 +104,7 @@ class PerdureConan(ConanFile):
         return {require.ref.name: package for require, package in self.dependencies.host.items()}
 
     def layout(self):
-        basic_layout(self, src_folder="src")
+        basic_layout(self, src_folder=self._sources)
 
     def requirements(self):
         self.requires("boost/1.91.0")
@@ -113,7 +124,7 @@ class PerdureConan(ConanFile):
         self.info.clear()
 
     def validate(self):
-        check_min_cppstd(self, 20)
+        self._check_standard()
         minimum = {"gcc": "12", "clang": "16"}.get(str(self.settings.compiler))
         if minimum and Version(self.settings.compiler.version) < minimum:
             raise ConanInvalidConfiguration(
@@ -126,17 +137,14 @@ class PerdureConan(ConanFile):
                 raise ConanInvalidConfiguration(
                     f"{self.ref} with_serialization=True needs boost with header_only=False and without_serialization=False")
 
-    def source(self):
-        get(self, **self.conan_data["sources"][self.version], strip_root=True)
-
     def build(self):
         pass
 
     def package(self):
-        copy(self, "LICENSE", src=self.source_folder, dst=os.path.join(self.package_folder, "licenses"))
-        copy(self, "*.hpp", src=os.path.join(self.source_folder, "include"), dst=os.path.join(self.package_folder, "include"))
+        files.copy(self, "LICENSE", src=self.source_folder, dst=os.path.join(self.package_folder, "licenses"))
+        files.copy(self, "*.hpp", src=os.path.join(self.source_folder, "include"), dst=os.path.join(self.package_folder, "include"))
         for module in self._build_modules:
-            copy(self, module, src=os.path.join(self.source_folder, "cmake"), dst=os.path.join(self.package_folder, "lib", "cmake"))
+            files.copy(self, module, src=os.path.join(self.source_folder, "cmake"), dst=os.path.join(self.package_folder, "lib", "cmake"))
 
     def package_info(self):
         self.cpp_info.bindirs = []

@@ -1,3 +1,0 @@
-versions:
-  "0.3.0":
-    folder: all
