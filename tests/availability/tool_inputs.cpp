@@ -5,8 +5,8 @@
 
 #include "availability/support.hpp"
 #include "tools/availability/input_text.hpp"
-#include "tools/availability/month_report.hpp"
 #include "tools/availability/output_file.hpp"
+#include "tools/availability/period_report.hpp"
 
 #include <filesystem>
 #include <fstream>
@@ -53,11 +53,11 @@ std::string not_decoded(std::string_view bytes)
     return message_of<tool::text_error>([&] { (void)tool::decode(bytes); });
 }
 
-tool::month_report november(std::string const& list, double percent = 99.9,
-                            tool::time_point now = sys_days(year(2026) / 12 / 18))
+tool::period_report november(std::string const& list, double percent = 99.9,
+                             tool::time_point now = sys_days(year(2026) / 12 / 18))
 {
-    return tool::report_month(tool::read_incidents(tool::decode(list).text), percent,
-                              year(2026) / 11, now);
+    return tool::report_period(tool::read_incidents(tool::decode(list).text), percent,
+                               {year(2026) / 11}, now);
 }
 std::string no_list(std::string const& list)
 {
@@ -180,7 +180,7 @@ TEST_CASE("incidents: a month's downtime, by hand", "[availability]")
     CHECK(lasting.lasting);
     CHECK_FALSE(lasting.over());
     std::ostringstream out;
-    tool::print_month(lasting, out);
+    tool::print_period(lasting, out);
     CHECK(
         out.str().starts_with("yes, so far: 99.9 % is met in November 2026, with 25.0 min down of "
                               "43.2 min allowed\n"));
@@ -205,6 +205,8 @@ TEST_CASE("incidents: lists as spreadsheets export them", "[availability]")
              "Beginn;Dauer (min)\n03.11.2026 14:05;90,0\n",
              "start,duration_h\n2026-11-03 14:05,1.5\n",
              "start,downtime\n2026-11-03 14:05,1 h 30 min\n",
+             "Date-Time,Duration\n2026-11-03 14:05,\"1 hrs, 30 mins\"\n",
+             "start;duration\n2026-11-03 14:05;1 hour, 29 minutes and 60 seconds\n",
              "start,downtime\n2026-11-03 14:05,5 400 s\n",
              "Start,End,Duration in minutes\n2026-11-03 14:05,,90\n",
              "start,minutes of downtime\n2026-11-03 14:05,90\n",
@@ -305,9 +307,9 @@ TEST_CASE("incidents: what is unclear is refused with its line", "[availability]
         CHECK_THROWS_AS(tool::read_objective(bad), std::invalid_argument);
     }
     CHECK(tool::read_objective("99,95 %") == 99.95);
-    CHECK(tool::read_month("2026-11") == year(2026) / 11);
+    CHECK(tool::read_period("2026-11", 1).first == year(2026) / 11);
     for (auto const* bad : {"", "11", "2026-13", "2026-0", "11-2026", "2026-11-03"}) {
-        CHECK_THROWS_AS(tool::read_month(bad), std::invalid_argument);
+        CHECK_THROWS_AS(tool::read_period(bad, 1), std::invalid_argument);
     }
 }
 
@@ -345,6 +347,8 @@ TEST_CASE("incidents: a row that contradicts itself is refused", "[availability]
              {"start,minutes\n2026-11-03 14:05,1,500\n", "may be '1,500'"},
              {"start,duration (h),what\n2026-11-03 14:05,1,5,disk\n", "may be '1,5'"},
              {"start,minutes,what\n2026-11-03 14:05,1,500\n", "may be '1,500'"},
+             {"start,duration,what\n2026-11-03 14:05,1 hrs, 5 mins,disk\n",
+              "may be '1 hrs,5 mins'"},
              {"start,what,minutes\n2026-11-03 14:05,disk,sda,90\n", "more cells than"},
              {"start,end,minutes\n2026-11-03 14:05,14:23,1458\n",
               "18 min, which contradicts '1458'"},
@@ -372,6 +376,87 @@ TEST_CASE("incidents: a row that contradicts itself is refused", "[availability]
     CHECK(message_of<tool::text_error>([] {
               tool::read_incidents("start,end\n13/11/2026 14:05,\n", tool::date_order::month_first);
           }) == "line 2: '13/11/2026 14:05' cannot have the month first, as --dates says");
+}
+
+TEST_CASE("incidents: a status column says which rows are downtime", "[availability]")
+{
+    auto const log = [](std::string const& title, char const* first, char const* second) {
+        return "start,minutes," + title + "\n2026-11-03 14:05,7," + first +
+               "\n2026-11-04 14:05,90," + second + "\n";
+    };
+    CHECK(november(log("Event", "Down", "Up")).down == 7min);
+    CHECK(november(log("Event", "Down", "Paused")).down == 7min);
+    CHECK(november(log("Zustand", "UP", "DOWN")).down == 90min);
+    CHECK(november(log("status", "major_outage", "operational")).down == 7min);
+    CHECK(november(log("Event", "Started", "Up")).down == 0min);
+    CHECK(november(log("status", "Resolved", "Started")).down == 97min);
+    CHECK(november(log("review", "ok", "critical")).down == 97min);
+    CHECK(november(log("current status", "Up", "Down")).down == 97min);
+    CHECK(no_list(log("Event", "Up", "Slow")).starts_with("line 3: 'Slow' in the column 'Event'"));
+    CHECK(no_list(log("state", "OK", "open")).starts_with("line 2: 'OK' in the column 'state'"));
+    CHECK(no_list(log("status", "0", "1")).starts_with("line 2: '0' in the column 'status'"));
+    // Rows that do not count still show the order of day and month.
+    CHECK(november("start,minutes,event\n11/3/2026 14:05,7,Down\n11/30/2026 9:00,,Up\n").down ==
+          7min);
+}
+
+TEST_CASE("incidents: filters and maintenance", "[availability]")
+{
+    using action = tool::row_filter::action;
+    std::string const list = "service,event,start,minutes\n"
+                             "shop,Down,2026-11-03 14:00,10\n"
+                             "shop,Down,2026-11-03 14:50,30\n"
+                             "shop,Planned work,2026-11-03 14:00,60\n"
+                             "shop,Up,2026-11-03 15:20,999\n"
+                             "blog,Down,2026-11-05 14:00,100\n"
+                             "shop,Planned work,2027-01-03 14:00,60\n";
+    auto const report = [&](std::vector<tool::row_filter> const& filters) {
+        return tool::report_period(
+            tool::read_incidents(list, tool::date_order::unknown, {}, filters), 99.9,
+            {year(2026) / 11}, sys_days(year(2026) / 12 / 18));
+    };
+    auto const only = [](char const* text) { return tool::read_filter(action::only, text); };
+    auto const planned = tool::read_filter(action::maintenance, "event=*planned*");
+    CHECK(report({only("Event = DOWN")}).down == 140min);
+    CHECK(report({only("event=down"), only("service=s*p")}).down == 40min);
+    CHECK(report({only("event=down"), only("event=up")}).down == 1139min);
+    CHECK(report({tool::read_filter(action::except, "event=planned*")}).down == 140min);
+    CHECK(report({planned, only("event=down")}).down == 120min);
+    auto const shop = report({planned, only("service=shop")});
+    CHECK(shop.down == 20min);
+    CHECK(shop.incidents == 1);
+    CHECK(shop.maintenance.value_or(0min) == 60min);
+    CHECK(shop.budget == 43min + 12s);
+    for (auto const* bad : {"service", "=shop", "host=shop", "service=sho", "service=sho*op"}) {
+        CAPTURE(bad);
+        CHECK_THROWS_AS(report({planned, only(bad)}), std::invalid_argument);
+    }
+    auto local = tool::read_incidents("start,minutes\n2026-11-03 14:00,10\n");
+    CHECK_THROWS_AS(
+        tool::add_maintenance(local, tool::read_incidents("start,minutes\n2026-11-03 14:00Z,5\n")),
+        std::invalid_argument);
+    CHECK_THROWS_AS(
+        tool::add_maintenance(local, tool::read_incidents("start,end\n2026-11-03 14:00,\n")),
+        tool::text_error);
+}
+
+TEST_CASE("incidents: quarters and years", "[availability]")
+{
+    auto const list =
+        tool::read_incidents("start,minutes\n2023-12-31 23:50,30\n2024-03-31 23:55,9\n");
+    auto const report = [&](char const* text, int months) {
+        return tool::report_period(list, 99, tool::read_period(text, months),
+                                   sys_days(year(2026) / 1 / 1));
+    };
+    CHECK(report("2023-Q4", 3).down == 10min);
+    CHECK(report("2024q1", 3).down == 25min);
+    CHECK(report("2024-Q1", 3).length == 91 * 24h);
+    CHECK(report("2024", 12).down == 29min);
+    CHECK(report("2024", 12).budget == 366 * 864s);
+    for (auto const* bad : {"", "2024", "2024-1", "2024-Q0", "2024-Q5", "2026-Q2"}) {
+        CHECK_THROWS_AS(report(bad, 3), std::invalid_argument);
+    }
+    CHECK_THROWS_AS(report("2024-01", 12), std::invalid_argument);
 }
 
 TEST_CASE("incidents: any truncation or changed byte is read or refused", "[availability]")

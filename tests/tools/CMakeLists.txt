@@ -46,6 +46,11 @@ perdure_tool_run(month_exported "yes: 99\\.9 % is met in November 2026, with 30\
   --objective 99.9 --month 2026-11 ${tool_availability_models}/incidents_exported.csv)
 perdure_tool_run(month_json "\"left_seconds\": 732\n"
   --json --objective 99.9 --month 2026-11 ${tool_availability_models}/incidents.csv)
+perdure_tool_run(quarter "yes: 99\\.9 % is met in 2025-Q4, with 23\\.0 min down"
+  --objective 99.9 --quarter 2025-Q4 --only Monitor=shop --maintenance-file ${tool_availability_models}/maintenance.csv
+  ${tool_availability_models}/monitor_log.csv)
+perdure_tool_run(year "\"year\": \"2025\".*\"down_seconds\": 780,.*\"maintenance_seconds\": 3900,"
+  --json --objective 99.9 --year 2025 --except Monitor=blog --maintenance Reason=Service* ${tool_availability_models}/monitor_log.csv)
 
 # A file that is there outlives a report that cannot be made, and is never both input and output.
 set(tool_availability_kept ${CMAKE_CURRENT_BINARY_DIR}/availability_kept.txt)

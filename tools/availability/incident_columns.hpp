@@ -231,6 +231,8 @@ private:
         }
         // Titles such as "created_on" may be about the ticket, so they come last.
         guess(begin, starts, &column_title::stem);
+        guess(begin, word_list{"date time", "date/time", "datetime", "timestamp"},
+              &column_title::name);
         if (!with_end) {
             return;
         }

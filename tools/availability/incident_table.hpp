@@ -144,13 +144,15 @@ inline void refuse_split_numbers(incident_table const& table)
         bool const continues =
             digits != 0 && after.done() && (unit.empty() || seconds_of_unit(unit) != 0);
         bool const has_surplus = !row.cell(columns.titles.size()).empty();
-        if (is_number(row.cell(columns.duration)) && continues &&
-            (has_surplus || (has_words && digits == 3))) {
+        bool const may_be_split = is_number(row.cell(columns.duration))
+                                      ? has_surplus || (has_words && digits == 3)
+                                      : has_surplus && !unit.empty(); // 1 hrs, 5 mins
+        if (continues && may_be_split) {
             throw text_error(row.line, "the duration may be '" +
                                            std::string(row.cell(columns.duration)) + "," +
                                            std::string(row.cell(next)) +
                                            "', whose comma separates two cells; write it without a "
-                                           "comma, or with its unit");
+                                           "comma, or in quotes with its unit");
         }
     }
 }

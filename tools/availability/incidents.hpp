@@ -6,6 +6,7 @@
 
 #include "incident_columns.hpp"
 #include "incident_table.hpp"
+#include "row_selection.hpp"
 #include "table_text.hpp"
 #include "text_error.hpp"
 #include "written_time.hpp"
@@ -15,6 +16,7 @@
 #include <cmath>
 #include <cstddef>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -27,6 +29,7 @@ struct incident {
     std::size_t line = 0;
     time_point begin;
     std::optional<time_point> end; ///< nothing while it lasts
+    bool planned = false;          ///< a maintenance window, in which downtime does not count
 };
 
 struct incident_list {
@@ -105,20 +108,32 @@ inline std::chrono::milliseconds rounding_of(std::string_view cell, double unit)
     return std::chrono::milliseconds(std::llround(1000 * std::max(step, 60.)));
 }
 
+inline void mark_planned(incident& x)
+{
+    if (!x.end) {
+        throw text_error(x.line, "the maintenance has no end, so it would hide all later downtime; "
+                                 "add its end");
+    }
+    x.planned = true;
+}
+
 /// Makes incidents of a table's rows. A cell that contradicts the result is an error.
 class incident_reader {
 public:
     /// @param trusts  the user has named the columns, so the others cannot contradict them
-    incident_reader(incident_table const& table, date_order order, bool trusts)
-        : table_(table), columns_(table.columns), order_(order), trusts_(trusts)
+    incident_reader(incident_table const& table, row_selection const& selection, date_order order,
+                    bool trusts)
+        : table_(table),
+          columns_(table.columns),
+          selection_(selection),
+          order_(order),
+          trusts_(trusts)
     {
     }
 
     incident_list read()
     {
-        for (auto const& row : table_.rows) {
-            list_.incidents.push_back(read(row));
-        }
+        read_rows();
         std::string ignored;
         for (std::size_t c = 0; c != columns_.titles.size(); ++c) {
             if (columns_.is_used(c) || std::ranges::all_of(table_.rows, [c](auto const& row) {
@@ -126,7 +141,9 @@ public:
                 })) {
                 continue;
             }
-            ignored += (ignored.empty() ? "" : ", ") + title(c);
+            if (!selection_.uses(c)) {
+                ignored += (ignored.empty() ? "" : ", ") + title(c);
+            }
             if (!trusts_) {
                 check_unused(c);
             }
@@ -150,6 +167,35 @@ private:
     [[nodiscard]] std::string place(table_row const& row, std::size_t c) const
     {
         return in_quotes(row.cell(c)) + " in the column " + title(c);
+    }
+
+    void read_rows()
+    {
+        std::size_t filtered = 0, not_down = 0;
+        for (auto const& row : table_.rows) {
+            auto const kind = selection_.kind_of(row);
+            if (kind == row_kind::filtered) {
+                ++filtered;
+            } else if (kind == row_kind::not_down) {
+                ++not_down;
+            } else {
+                rows_.push_back(&row);
+                list_.incidents.push_back(read(row));
+                if (kind == row_kind::maintenance) {
+                    mark_planned(list_.incidents.back());
+                }
+            }
+        }
+        auto const rows = [](std::size_t n) {
+            return std::to_string(n) + (n == 1 ? " row" : " rows");
+        };
+        if (filtered != 0) {
+            list_.unused.push_back(rows(filtered) + " that the filters leave out");
+        }
+        if (not_down != 0) {
+            list_.unused.push_back(rows(not_down) + " whose " +
+                                   in_quotes(selection_.status_title()) + " is no downtime");
+        }
     }
 
     incident read(table_row const& row)
@@ -248,8 +294,8 @@ private:
                         "reported", "created", "due"})) {
             return; // These happen while an incident lasts.
         }
-        for (std::size_t i = 0; i != table_.rows.size(); ++i) {
-            auto const& row = table_.rows[i];
+        for (std::size_t i = 0; i != rows_.size(); ++i) {
+            auto const& row = *rows_[i];
             auto const& x = list_.incidents[i];
             if (columns_.is_length(c) && row.cell(c) != "0") {
                 compare_length(row, c, t.unit, x);
@@ -303,8 +349,8 @@ private:
     void refuse_hidden_end(std::size_t c) const
     {
         table_row const* hidden = nullptr;
-        for (std::size_t i = 0; i != table_.rows.size(); ++i) {
-            auto const& row = table_.rows[i];
+        for (std::size_t i = 0; i != rows_.size(); ++i) {
+            auto const& row = *rows_[i];
             auto const& x = list_.incidents[i];
             auto const said = end_in(row.cell(c), c, x.begin);
             if (said && x.end && *said < *x.end - std::chrono::minutes(1) && !columns_.is_end(c) &&
@@ -326,9 +372,11 @@ private:
 
     incident_table const& table_;
     incident_columns const& columns_;
+    row_selection const& selection_;
     date_order order_;
     bool trusts_;
     incident_list list_;
+    std::vector<table_row const*> rows_; ///< of the list's incidents
     std::optional<bool> zoned_;
     bool has_odd_length_ = false;
 };
@@ -340,10 +388,12 @@ private:
  *  Separators are commas, semicolons, tabs or strokes. The result lists the cells that it does not use.
  *  @param text     as decode() gives it
  *  @param order    of dates like 03/04/2026; unknown: as the other dates of the list tell
- *  @throws text_error with the line, if a row is unclear or contradicts itself
+ *  @throws text_error with the line, if a row is unclear or contradicts itself; std::invalid_argument
+ *          if a filter does not fit the table
  */
 inline incident_list read_incidents(std::string_view text, date_order order = date_order::unknown,
-                                    column_names const& names = {})
+                                    column_names const& names = {},
+                                    std::vector<row_filter> const& filters = {})
 {
     using namespace detail;
     auto const table = find_table(text, names);
@@ -351,7 +401,8 @@ inline incident_list read_incidents(std::string_view text, date_order order = da
     refuse_split_numbers(table);
     auto const* const surplus = check_surplus_cells(table);
     order = order == date_order::unknown ? order_of(table) : order;
-    auto list = incident_reader(table, order, names.has_end()).read();
+    row_selection const selection(table, filters);
+    auto list = incident_reader(table, selection, order, names.has_end()).read();
     if (surplus != nullptr) {
         list.unused.push_back("cells without a title, first in line " +
                               std::to_string(surplus->line));
@@ -363,6 +414,23 @@ inline incident_list read_incidents(std::string_view text, date_order order = da
         }
     }
     return list;
+}
+
+/** Adds the rows of another list as maintenance windows.
+ *  @throws std::invalid_argument if the lists have different clocks; text_error if a window has no end
+ */
+inline void add_maintenance(incident_list& list, incident_list const& windows)
+{
+    if (!list.incidents.empty() && !windows.incidents.empty() && list.zoned != windows.zoned) {
+        throw std::invalid_argument(std::string("its times ") + (windows.zoned ? "have" : "lack") +
+                                    " a distance from UTC, unlike those of the incidents");
+    }
+    for (auto const& window : windows.incidents) {
+        detail::mark_planned(list.incidents.emplace_back(window));
+    }
+    for (auto const& part : windows.unused) {
+        list.unused.push_back("of the maintenance, " + part);
+    }
 }
 
 } // namespace tool

@@ -3,13 +3,13 @@
 
 // How available is it? Reads a text model (docs/availability/tool.md) or an Open-PSA fault tree and
 // prints a table, JSON, or a picture. Was it available? Reads a list of incidents and says whether a
-// month meets its objective.
+// month, quarter or year meets its objective.
 
 #include "answers.hpp"
 #include "input_text.hpp"
 #include "model_text.hpp"
-#include "month_report.hpp"
 #include "output_file.hpp"
+#include "period_report.hpp"
 #include "pictures.hpp"
 #include <perdure/availability/open_psa.hpp>
 
@@ -43,6 +43,14 @@ constexpr char const* usage =
     "  --top <gate>           of an Open-PSA file: the gate to calculate\n"
     "  --mission <hours>      how long the curve runs, and the mission time of Open-PSA\n"
     "  --month <2026-11>      of an objective: another month than this one\n"
+    "  --quarter <2026-Q4>    of an objective: a quarter instead\n"
+    "  --year <2026>          of an objective: a year instead\n"
+    "  --only <title=value>   of incidents: only these rows count; * stands for any text\n"
+    "  --except <title=value> of incidents: these rows do not count\n"
+    "  --maintenance <title=value>\n"
+    "                         these rows are planned, and downtime during them does not count\n"
+    "  --maintenance-file <file>\n"
+    "                         the same for all rows of another list\n"
     "  --dates <dmy or mdy>   of incidents: what comes first in 03/04/2026\n"
     "  --columns <roles>      of incidents: their titles, as start=Opened,end=Fixed. Other roles "
     "are\n"
@@ -64,7 +72,10 @@ struct options {
     std::string encoding;
     std::optional<double> mission;
     std::string objective;
-    std::string month;
+    std::string period;
+    int period_months = 1;
+    std::vector<tool::row_filter> filters;
+    std::vector<std::string> maintenance_files;
     tool::date_order dates = tool::date_order::unknown;
     std::optional<tool::column_names> columns;
     bool json = false;
@@ -81,6 +92,20 @@ options read_options(int argc, char** argv)
             }
             return argv[++i];
         };
+        auto const set_period = [&](int months) {
+            if (!o.period.empty() && o.period_months != months) {
+                throw wrong_usage{"give only one of --month, --quarter and --year"};
+            }
+            o.period = value();
+            o.period_months = months;
+        };
+        auto const add_filter = [&](tool::row_filter::action does) {
+            try {
+                o.filters.push_back(tool::read_filter(does, value()));
+            } catch (std::invalid_argument const& e) {
+                throw wrong_usage{std::string(word) + ": " + e.what()};
+            }
+        };
         if (word == "--json") {
             o.json = true;
         } else if (word == "--svg") {
@@ -96,7 +121,19 @@ options read_options(int argc, char** argv)
         } else if (word == "--objective") {
             o.objective = value();
         } else if (word == "--month") {
-            o.month = value();
+            set_period(1);
+        } else if (word == "--quarter") {
+            set_period(3);
+        } else if (word == "--year") {
+            set_period(12);
+        } else if (word == "--only") {
+            add_filter(tool::row_filter::action::only);
+        } else if (word == "--except") {
+            add_filter(tool::row_filter::action::except);
+        } else if (word == "--maintenance") {
+            add_filter(tool::row_filter::action::maintenance);
+        } else if (word == "--maintenance-file") {
+            o.maintenance_files.push_back(value());
         } else if (word == "--dates") {
             auto const order = value();
             if (order != "dmy" && order != "mdy") {
@@ -139,9 +176,10 @@ options read_options(int argc, char** argv)
     if (o.files.empty()) {
         throw wrong_usage{"which model?"};
     }
-    bool const of_incidents = !o.month.empty() || o.dates != tool::date_order::unknown || o.columns;
+    bool const of_incidents = !o.period.empty() || o.dates != tool::date_order::unknown ||
+                              o.columns || !o.filters.empty() || !o.maintenance_files.empty();
     if (o.objective.empty() && of_incidents) {
-        throw wrong_usage{"--month, --dates and --columns belong to --objective"};
+        throw wrong_usage{"periods, filters, maintenance, --dates and --columns belong to --objective"};
     }
     if (!o.objective.empty() && (!o.picture.empty() || !o.top.empty() || o.mission)) {
         throw wrong_usage{"--svg, --top and --mission are for models, not for an --objective"};
@@ -160,16 +198,26 @@ tool::time_point clock_now(bool utc)
 }
 
 /// Returns the parts of the input that were not read.
-std::vector<std::string> judge_month(options const& o, std::ostream& out)
+std::vector<std::string> judge_period(options const& o, std::ostream& out)
 {
     double const percent = tool::read_objective(o.objective);
-    auto const list = tool::read_incidents(tool::read_input(o.files.front(), o.encoding).text,
-                                           o.dates, o.columns.value_or(tool::column_names()));
+    auto list = tool::read_incidents(tool::read_input(o.files.front(), o.encoding).text, o.dates,
+                                     o.columns.value_or(tool::column_names()), o.filters);
+    for (auto const& file : o.maintenance_files) {
+        try {
+            tool::add_maintenance(
+                list, tool::read_incidents(tool::read_input(file, o.encoding).text, o.dates));
+        } catch (std::exception const& e) {
+            throw std::invalid_argument(file + ": " + e.what());
+        }
+    }
     auto const now = clock_now(list.zoned);
     std::chrono::year_month_day const today(std::chrono::floor<std::chrono::days>(now));
-    auto const month = o.month.empty() ? today.year() / today.month() : tool::read_month(o.month);
-    auto const report = tool::report_month(list, percent, month, now);
-    o.json ? tool::print_month_json(report, out) : tool::print_month(report, out);
+    auto const when = o.period.empty() && o.period_months == 1
+                          ? tool::period{today.year() / today.month()}
+                          : tool::read_period(o.period, o.period_months);
+    auto const report = tool::report_period(list, percent, when, now);
+    o.json ? tool::print_period_json(report, out) : tool::print_period(report, out);
     return list.unused;
 }
 
@@ -238,13 +286,15 @@ int main(int argc, char** argv)
 {
     try {
         auto const o = read_options(argc, argv);
-        for (auto const& file : o.files) {
+        auto inputs = o.files;
+        inputs.insert(inputs.end(), o.maintenance_files.begin(), o.maintenance_files.end());
+        for (auto const& file : inputs) {
             if (!o.output.empty() && tool::same_file(file, o.output)) {
                 throw wrong_usage{"--output '" + o.output + "' is the file that is read"};
             }
         }
         std::ostringstream out;
-        auto const unused = o.objective.empty() ? run(o, out) : judge_month(o, out);
+        auto const unused = o.objective.empty() ? run(o, out) : judge_period(o, out);
         tool::write_output(o.output, out.str());
         for (auto const& part : unused) {
             std::cerr << "not read: " << tool::detail::plain(part) << "\n";

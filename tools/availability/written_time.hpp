@@ -314,7 +314,7 @@ inline std::optional<written_time> read_clock_after(std::string_view text, time_
     return t;
 }
 
-/** A length of time: 90 min, 1 h 30 min, 1:30:00, or 1,5 where `unit` (its seconds) is known.
+/** A length of time: 90 min, 1 h 30 min, "1 hrs, 30 mins", 1:30:00, or 1,5 where `unit` (its seconds) is known.
  *  @throws text_error if it is none, or could be two
  */
 inline std::chrono::milliseconds read_length(std::string_view text, double unit, std::size_t line)
@@ -379,6 +379,10 @@ inline std::chrono::milliseconds read_length(std::string_view text, double unit,
             refuse("has no unit; name it there, or in the column's title as in 'duration (min)'");
         }
         seconds += value * (own == 0 ? unit : own);
+        in.skip(", ");
+        if (in.rest().starts_with("and ")) {
+            in.word();
+        }
     }
     if (!any || !(seconds < 1e10)) {
         refuse("is none; write 90 min, 1 h 30 min or 1:30:00");

@@ -1,0 +1,235 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TOOLS_AVAILABILITY_ROW_SELECTION_HPP
+#define PERDURE_TOOLS_AVAILABILITY_ROW_SELECTION_HPP
+
+#include "incident_columns.hpp"
+#include "incident_table.hpp"
+#include "table_text.hpp"
+#include "text_error.hpp"
+#include "written_time.hpp"
+
+#include <algorithm>
+#include <cstddef>
+#include <stdexcept>
+#include <string>
+#include <string_view>
+#include <vector>
+
+// Decides which rows of a table are downtime: by the user's filters, and by a status column.
+namespace tool {
+
+/// Matches the rows that have a value in one column. Case does not matter.
+struct row_filter {
+    enum class action { only, except, maintenance };
+
+    action does = action::only;
+    std::string title{};
+    std::string value{}; ///< A `*` stands for any text.
+};
+
+/// Reads "Monitor=shop". @throws std::invalid_argument if the text has another form
+inline row_filter read_filter(row_filter::action does, std::string_view text)
+{
+    auto const equals = text.find('=');
+    auto const title = detail::trimmed(text.substr(0, equals));
+    if (equals == std::string_view::npos || title.empty())
+        throw std::invalid_argument("the filter is '" + std::string(text) + "'; write TITLE=VALUE");
+    return {does, std::string(title), std::string(detail::trimmed(text.substr(equals + 1)))};
+}
+
+namespace detail {
+
+inline bool matches_pattern(std::string_view text, std::string_view pattern)
+{
+    auto star = pattern.find('*');
+    if (star == std::string_view::npos)
+        return text == pattern;
+    if (!text.starts_with(pattern.substr(0, star)))
+        return false;
+    for (; star != std::string_view::npos; star = pattern.find('*')) {
+        auto const at = text.find(pattern.substr(0, star));
+        if (at == std::string_view::npos)
+            return false;
+        text.remove_prefix(at + star);
+        pattern.remove_prefix(star + 1);
+    }
+    return text.ends_with(pattern);
+}
+
+inline bool is_one_of(std::string_view cell, word_list words)
+{
+    auto text = lower(cell);
+    std::ranges::replace(text, '_', ' ');
+    return std::ranges::find(words, std::string_view(text)) != words.end();
+}
+inline bool says_up(std::string_view cell)
+{
+    return is_one_of(cell, {"up", "uptime", "ok", "online", "operational", "available", "healthy"});
+}
+inline bool says_down(std::string_view cell)
+{
+    return is_one_of(cell, {"down", "downtime", "offline", "outage", "major outage", "unavailable",
+                            "unhealthy", "critical"});
+}
+/// These events concern the monitor, not the service.
+inline bool says_unwatched(std::string_view cell)
+{
+    return is_one_of(cell, {"started", "paused", "resumed"});
+}
+
+enum class row_kind { down, maintenance, not_down, filtered };
+
+class row_selection {
+public:
+    /// @throws std::invalid_argument if a filter names no column, or --only matches no row
+    row_selection(incident_table const& table, std::vector<row_filter> const& filters)
+        : table_(table)
+    {
+        for (auto const& f : filters)
+            filters_.push_back({f.does, column_named(f.title), lower(f.value)});
+        for (auto const& f : filters_)
+            if (f.does == action::only)
+                require_match(f);
+        find_status();
+    }
+
+    /// @throws text_error if the row's status may or may not mean downtime
+    [[nodiscard]] row_kind kind_of(table_row const& row) const
+    {
+        if (any_filter([&](filter const& f) { return rejects(f, row); }))
+            return row_kind::filtered;
+        if (any_filter([&](filter const& f) { return f.does == action::maintenance && f(row); }))
+            return row_kind::maintenance;
+        auto const is_users_choice = [this](filter const& f) {
+            return f.does == action::only && f.column == status_;
+        };
+        if (status_ == incident_columns::none || any_filter(is_users_choice))
+            return row_kind::down;
+        auto const cell = row.cell(status_);
+        if (is_log_ && (says_up(cell) || says_unwatched(cell)))
+            return row_kind::not_down;
+        if (is_log_ ? says_down(cell) : !says_up(cell))
+            return row_kind::down;
+        throw text_error(row.line, in_quotes(cell) + " in the column " + in_quotes(title(status_)) +
+                                       " may or may not be downtime; name each value that is with "
+                                       "--only '" +
+                                       title(status_) +
+                                       "=VALUE', or leave this one out with --except");
+    }
+
+    [[nodiscard]] bool uses(std::size_t c) const
+    {
+        return c == status_ || any_filter([c](filter const& f) { return f.column == c; });
+    }
+    /// Precondition: a row is row_kind::not_down.
+    [[nodiscard]] std::string const& status_title() const { return title(status_); }
+
+private:
+    using action = row_filter::action;
+
+    struct filter {
+        action does;
+        std::size_t column;
+        std::string pattern;
+
+        bool operator()(table_row const& row) const
+        {
+            return matches_pattern(lower(row.cell(column)), pattern);
+        }
+    };
+
+    template <class Predicate>
+    [[nodiscard]] bool any_filter(Predicate const& holds) const
+    {
+        return std::ranges::any_of(filters_, holds);
+    }
+    template <class Predicate>
+    [[nodiscard]] bool any_cell(std::size_t c, Predicate const& holds) const
+    {
+        return std::ranges::any_of(table_.rows,
+                                   [&](table_row const& row) { return holds(row.cell(c)); });
+    }
+    [[nodiscard]] std::string const& title(std::size_t c) const
+    {
+        return table_.columns.titles[c].written;
+    }
+
+    /// The wanted values of one column are alternatives.
+    [[nodiscard]] bool rejects(filter const& f, table_row const& row) const
+    {
+        auto const wants = [&](filter const& other) {
+            return other.does != action::except && other.column == f.column && other(row);
+        };
+        return f.does == action::only ? !any_filter(wants) : f.does == action::except && f(row);
+    }
+
+    [[nodiscard]] std::size_t column_named(std::string const& name) const
+    {
+        std::string all;
+        for (std::size_t c = 0; c != table_.columns.titles.size(); ++c) {
+            if (lower(title(c)) == lower(name))
+                return c;
+            all += (c == 0 ? "" : ", ") + in_quotes(title(c));
+        }
+        throw std::invalid_argument("the list has no column " + in_quotes(name) + ", only " + all);
+    }
+
+    /// A misspelled value would otherwise meet every objective.
+    void require_match(filter const& f) const
+    {
+        if (!table_.rows.empty() && std::ranges::none_of(table_.rows, f))
+            throw std::invalid_argument("--only finds no row with " + in_quotes(f.pattern) +
+                                        " in the column " + in_quotes(title(f.column)) +
+                                        ", which has values such as " +
+                                        in_quotes(table_.rows.front().cell(f.column)));
+    }
+
+    /// Looks at all rows, so that a filter does not change the meaning of the remaining ones.
+    void find_status()
+    {
+        int best = 0;
+        for (std::size_t c = 0; c != table_.columns.titles.size(); ++c) {
+            auto const& t = table_.columns.titles[c];
+            if (table_.columns.is_used(c) || t.has_word({"current", "now", "previous", "old"}))
+                continue;
+            bool const is_titled = t.has_word({"status", "state", "event", "type"});
+            bool const has_up = any_cell(c, [is_titled](std::string_view cell) {
+                return is_titled ? says_up(cell) : is_one_of(cell, {"up"});
+            });
+            // Without "down" beside it, "OK" may as well mean that an incident is resolved.
+            bool const has_down = any_cell(c, says_down);
+            bool const is_log = (has_up && (has_down || t.name == "event")) ||
+                                (is_titled && has_down && any_cell(c, says_unwatched)) ||
+                                has_only_flags(c);
+            if (int const rank = (has_up ? 2 : 0) + (is_log ? 1 : 0); rank > best) {
+                best = rank;
+                status_ = c;
+                is_log_ = is_log;
+            }
+        }
+    }
+
+    /// Monitors disagree on whether 1 is up or down, so kind_of() asks the user.
+    [[nodiscard]] bool has_only_flags(std::size_t c) const
+    {
+        auto const is_set = [](std::string_view cell) { return is_one_of(cell, {"1", "true"}); };
+        auto const is_clear = [](std::string_view cell) { return is_one_of(cell, {"0", "false"}); };
+        return is_one_of(table_.columns.titles[c].name, {"status", "state", "up", "is up"}) &&
+               any_cell(c, is_set) && any_cell(c, is_clear) &&
+               !any_cell(c,
+                         [&](std::string_view cell) { return !is_set(cell) && !is_clear(cell); });
+    }
+
+    incident_table const& table_;
+    std::vector<filter> filters_;
+    std::size_t status_ = incident_columns::none;
+    bool is_log_ = false; ///< The table lists the times of being up too.
+};
+
+} // namespace detail
+
+} // namespace tool
+
+#endif
