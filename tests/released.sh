@@ -14,7 +14,7 @@ them against include/, and runs them; lets programs of that commit write every f
 way round; has processes of both work together; and runs the released tests of the tools on today's tools.
 
   tests/released.sh                   everything that is not the same in the checkout: before a release; hours without a compiler cache
-  tests/released.sh --quick           every format, the tutorials and the golden files, with Clang 16: 13 processor minutes at most
+  tests/released.sh --quick           every format, the tutorials and the golden files, with Clang 16
   tests/released.sh --filter wal      only what has a name that matches the regular expression; names are printed
 
 Exit status: 0 all of it works, 1 something does not, or a released commit is missing, 2 wrong usage, 3 something cannot be
@@ -40,23 +40,14 @@ need python3 python3
 if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
 install_needed
 
-status=0 found=
+status=0
 while read -r commit version; do
     if ! have_commit "$commit"; then
         echo "$version: fails, because commit $commit is neither in this clone nor at its origin; git fetch --unshallow may help"
         status=1
     else
-        result=0
-        python3 -B tests/released/check.py "$commit" "$version" "${options[@]}" </dev/null || result=$?
-        case $result in
-            0) found=yes ;;
-            5) ;; # This version has nothing of that name.
-            *) found=yes status=1 ;;
-        esac
+        options+=(--release "$commit" "$version")
     fi
 done < <(released_commits)
-if [[ -z $found ]] && (( status == 0 )); then
-    echo "tests/released.sh: no released commit has what was asked for" >&2
-    status=2
-fi
+python3 -B tests/released/check.py "${options[@]}" </dev/null || status=$(( status ? status : $? ))
 exit $status

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Checks one released commit against today's headers; tests/released.sh calls it and says what it is for.
+"""Checks released commits against today's headers; tests/released.sh calls it and says what it is for.
 
 Programs: the commit's examples and public tests, built by its own CMake files. A test is public if neither it nor a header
 beside it includes a detail/ header or names a namespace detail; single cases that do are left out. Those that are the same in the
@@ -16,6 +16,7 @@ Every run builds in empty directories. Only the compiler cache carries work from
 """
 
 import argparse
+import concurrent.futures
 import contextlib
 import dataclasses
 import os
@@ -32,7 +33,9 @@ from collections.abc import Callable, Iterable
 import rolling_upgrade
 
 root = pathlib.Path(__file__).resolve().parents[2]
+data_sources = root / "tests/released/data"
 quick = r"^data/|^example/1_tutorial/|/golden$"
+compiler_bytes = 4 << 30  # of memory, for the data programs of one release
 Results = dict[str, str]  # of a program: what is wrong, or nothing
 
 
@@ -136,9 +139,9 @@ def sources_of(name: str, tree: pathlib.Path) -> set[pathlib.Path]:
 
 
 def is_as_it_was(commit: str, tree: pathlib.Path, files: Iterable[pathlib.Path]) -> bool:
-    """Whether files of the commit are the same in the checkout, whose own tests run them then."""
+    """Whether files of the commit are the same in the checkout, whose own tests run them then. Added files do not count."""
     paths = [file.relative_to(tree) for file in files]
-    return subprocess.run(["git", "diff", "--quiet", commit, "--", *paths], cwd=root).returncode == 0
+    return subprocess.run(["git", "diff", "--quiet", "--no-renames", "--diff-filter=a", commit, "--", *paths], cwd=root).returncode == 0
 
 
 def leave_out_cases(tests: pathlib.Path) -> None:
@@ -179,11 +182,13 @@ def check_programs(check: Check) -> Results:
 
 def check_tools(check: Check) -> Results:
     def name_of(test: str) -> str:
-        return test.replace("example/tools/", "tool/")
+        return re.sub(r"^(example/)?tools/", "tool/", test)
 
     def is_asked(test: str) -> bool:
-        return bool(re.match(r"tool/(inspect|watch|availability)", name_of(test))) and check.asks_for(name_of(test))
+        return bool(re.match(r"tool/(inspect|watch|availability|ctl)", name_of(test))) and check.asks_for(name_of(test))
 
+    if check.expression == quick:
+        return {}
     results = run_tests(check, programs_tree(check.commit, check.work / "tools"), is_asked,
                         "-DPERDURE_BUILD_TOOLS=ON", f"-DHEADER_ONLY={check.is_header_only}")
     return {name_of(test): wrong for test, wrong in results.items()}
@@ -191,7 +196,7 @@ def check_tools(check: Check) -> Results:
 
 def programs_tree(commit: str, tree: pathlib.Path) -> pathlib.Path:
     """The commit's programs, as a project that uses today's perdure."""
-    extract(commit, tree, "tests", "examples", "benchmarks")
+    extract(commit, tree, ":!include", ":!cmake")
     shutil.copy(root / "tests/released/programs/CMakeLists.txt", tree)
     for folder in ("headers", "packages"):  # These test the commit's own headers and package.
         shutil.rmtree(tree / "tests" / folder)
@@ -247,22 +252,40 @@ def numbers_of(version: str) -> list[int]:
     return [int(number) for number in version.split(".")]
 
 
-def check_data(check: Check) -> Results:
-    source = root / "tests/released/data"
-    since = {p.stem: first_release_of(p) for p in sorted(source.glob("*.cpp")) if p.stem != "main"}
-    known = [name for name, version in since.items() if numbers_of(version) <= numbers_of(check.version)]
-    names = [name for name in known if check.asks_for(f"data/{name}")]
-    if not names:
+def data_programs(version: str | None = None) -> list[str]:
+    """The programs that a release can run, or all."""
+    return [p.stem for p in sorted(data_sources.glob("*.cpp"))
+            if p.stem != "main" and (version is None or numbers_of(first_release_of(p)) <= numbers_of(version))]
+
+
+def asked_data(check: Check) -> list[str]:
+    return [name for name in data_programs(check.version) if check.asks_for(f"data/{name}")]
+
+
+def build_released_data(check: Check) -> Results:
+    """One source file compiles fastest from headers alone. It occupies one processor, so several releases build concurrently."""
+    if not asked_data(check):
         return {}
-    released, by_released, by_today = (check.work / name for name in ("released", "data-by-released", "data-by-today"))
+    released, directory = check.work / "released", check.work / "data-by-released"
     extract(check.commit, released, "CMakeLists.txt", "cmake", "include")
-    # One source file compiles fastest from headers alone. Today's engines are compiled anyway, for the released programs.
-    configure(check, source, by_released, f"-DPERDURE={released}", f"-DPROGRAMS={';'.join(known)}", "-DHEADER_ONLY=ON")
-    configure(check, source, by_today, f"-DPERDURE={root}", f"-DPROGRAMS={';'.join(since)}")
-    for directory in (by_released, by_today):
-        if broken := build(directory, {"data"}):
-            return {f"data/{name}": f"does not compile in {directory}\n{broken['data']}" for name in names}
-    old, new = by_released / "data", by_today / "data"
+    configure(check, data_sources, directory,
+              f"-DPERDURE={released}", f"-DPROGRAMS={';'.join(data_programs(check.version))}", "-DHEADER_ONLY=ON")
+    return build(directory, {"data"})
+
+
+def build_todays_data(check: Check) -> Results:
+    """Today's engines are compiled anyway, for the released programs."""
+    directory = check.work / "data-by-today"
+    configure(check, data_sources, directory, f"-DPERDURE={root}", f"-DPROGRAMS={';'.join(data_programs())}")
+    return build(directory, {"data"})
+
+
+def check_data(check: Check, broken: Results) -> Results:
+    """`broken` is the result of build_released_data()."""
+    names = asked_data(check)
+    if names and (broken := broken or build_todays_data(check)):
+        return {f"data/{name}": f"does not compile in {check.work}\n{broken['data']}" for name in names}
+    old, new = check.work / "data-by-released/data", check.work / "data-by-today/data"
     return {f"data/{name}": rolling_upgrade.upgrade(old, new, check.work / "data" / name, own_host()) if name == "rolling_upgrade"
             else exchange(name, old, new, check.work / "data" / name) or exchange(name, new, old, check.work / "data-back" / name)
             for name in names}
@@ -305,35 +328,43 @@ def run_together(commands: list[list[str | pathlib.Path]]) -> str:
     return ""
 
 
-def show(check: Check, results: Results) -> None:
+def show(check: Check, results: Results) -> Results:
     for name, wrong in results.items():
         print(f"{check.version}  {name:<42} {wrong.strip() or 'passes'}", flush=True)
         if wrong:
             print(f"    again: tests/released.sh {'--quick ' * check.quick}--filter '^{name}$'", flush=True)
+    return results
+
+
+def concurrent_builds() -> int:
+    memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+    return max(1, min(len(os.sched_getaffinity(0)), memory // compiler_bytes))
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("commit")
-    parser.add_argument("version")
+    parser.add_argument("--release", nargs=2, action="append", default=[], metavar=("COMMIT", "VERSION"))
     parser.add_argument("--quick", action="store_true")
     parser.add_argument("--filter", default="")
     asked = parser.parse_args()
 
     expression = asked.filter or (quick if asked.quick else "")
-    check = Check(asked.commit, asked.version, expression, named=bool(asked.filter), quick=asked.quick)
-    shutil.rmtree(check.work, ignore_errors=True)
-    results: Results = {}
-    for part in (check_data, check_programs, check_tools):
-        found = part(check)
-        show(check, found)
-        results |= found
-    if not results:
-        print(f"nothing of {asked.version} matches '{expression}'")
-        sys.exit(5)
-    failed = sum(map(bool, results.values()))
-    print(f"{asked.version}: {len(results) - failed} of {len(results)} work with today's headers")
-    sys.exit(failed > 0)
+    checks = [Check(commit, version, expression, named=bool(asked.filter), quick=asked.quick) for commit, version in asked.release]
+    for check in checks:
+        shutil.rmtree(check.work, ignore_errors=True)
+    with concurrent.futures.ThreadPoolExecutor(concurrent_builds()) as pool:
+        built = {check: pool.submit(build_released_data, check) for check in reversed(checks)}  # The newest takes longest.
+    outcomes: list[str] = []
+    for check in checks:
+        results = show(check, check_data(check, built[check].result()))
+        results |= show(check, check_programs(check))
+        results |= show(check, check_tools(check))
+        print(f"{check.version}: {list(results.values()).count('')} of {len(results)} work with today's headers", flush=True)
+        outcomes += results.values()
+    if not outcomes:
+        print(f"no released commit has anything that matches '{expression}'", file=sys.stderr)
+        sys.exit(2)
+    sys.exit(any(outcomes))
 
 
 if __name__ == "__main__":
