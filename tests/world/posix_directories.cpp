@@ -19,6 +19,16 @@
 using namespace posix_test;
 namespace posix = boost::system::errc;
 
+namespace {
+
+std::uint64_t names_in(std::filesystem::path const& path)
+{
+    auto const names = path.relative_path();
+    return static_cast<std::uint64_t>(std::distance(names.begin(), names.end()));
+}
+
+} // namespace
+
 TEST_CASE("posix_files: rename replaces, or refuses to, as it is told", "[world][core]")
 {
     // The second time as on a file system without RENAME_NOREPLACE, the last times on one without hard links too.
@@ -143,7 +153,7 @@ TEST_CASE("posix_files: remove removes a file and nothing else", "[world][core]"
     CHECK(exists(dir / "directory"));
 }
 
-TEST_CASE("posix_files: create_directories makes what is missing and syncs each new name",
+TEST_CASE("posix_files: create_directories makes what is missing and syncs every name",
           "[world][core]")
 {
     temporary_directory const dir;
@@ -153,10 +163,12 @@ TEST_CASE("posix_files: create_directories makes what is missing and syncs each 
     files.create_directories(dir / "a/b/c", ec);
     CHECK(!ec);
     CHECK(std::filesystem::is_directory(dir / "a/b/c"));
-    CHECK(counts->of(system_call::fsync) == 3);
+    auto const names = names_in(dir / "a/b/c");
+    CHECK(counts->of(system_call::fsync) == names);
+    // A process that made any of them may have been killed before its sync.
     files.create_directories(dir / "a/b/c", ec);
     CHECK(!ec);
-    CHECK(counts->of(system_call::fsync) == 4);
+    CHECK(counts->of(system_call::fsync) == 2 * names);
     files.create_directories(dir / "a//b/./d///", ec);
     CHECK(!ec);
     CHECK(std::filesystem::is_directory(dir / "a/b/d"));
@@ -190,7 +202,7 @@ TEST_CASE("posix_files: a directory whose name could not be synced is not left b
     auto const faults = std::make_shared<call_faults>();
     faulty_files files{faulty_calls({faults})};
     error_code ec;
-    faults->fail(system_call::fsync, EIO, 2);
+    faults->fail(system_call::fsync, EIO, names_in(dir / "a/b"));
     files.create_directories(dir / "a/b/c", ec);
     CHECK(ec == posix::io_error);
     CHECK(exists(dir / "a"));

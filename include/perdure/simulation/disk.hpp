@@ -317,14 +317,15 @@ public:
         changed(when);
     }
     /// Whether the name is there after a power cut for certain, once the syncs that were begun have
-    /// ended.
-    bool is_name_synced(std::string_view path) const
+    /// ended. Syncs that end after `by` do not count.
+    bool is_name_synced(std::string_view path, duration by = (duration::max)()) const
     {
         error_code ec;
         auto const name = locate(path, ec).name;
         auto const changed = names_.changed(name);
         return !changed || std::any_of(syncs_.begin(), syncs_.end(), [&](auto const& s) {
-            return s.directory && s.file == name.directory && s.when.begin >= *changed;
+            return s.directory && s.file == name.directory && s.when.begin >= *changed &&
+                   s.when.end <= by;
         });
     }
 

@@ -66,7 +66,7 @@ public:
             if (!on().exists(part))
                 announce("creation of the directory " + part);
             bool const made = on().make_directory(part, {}, ec);
-            if (!ec && (made || is_last))
+            if (!ec && (made || is_last || !on().is_name_synced(part)))
                 sync_directory(path.substr(0, begin), ec);
         }
     }

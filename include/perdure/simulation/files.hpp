@@ -68,8 +68,8 @@ public:
                 return;
             auto const part = path.substr(0, n);
             auto const made = c.disk->make_directory(part, c.when, ec);
-            // Its creator may have been killed before its sync, or the sync has failed.
-            if (made || (!ec && !c.disk->is_name_synced(part)))
+            // Its creator may have been killed before or during its sync, or the sync has failed.
+            if (made || (!ec && !c.disk->is_name_synced(part, c.when.end)))
                 sync_directory(path.substr(0, begin), ec);
         }
     }

@@ -111,9 +111,9 @@ concept world_file = std::movable<F> && std::default_initializable<F> &&
  *      fs.rename(from, to, mode, ec)    renames atomically within a file system
  *      fs.remove(path, ec)       removes a file; no_such_file_or_directory if there is none
  *      fs.list(path, ec)         the entries, sorted by name, without "." and ".."
- *      fs.create_directories(path, ec)  makes the directory and its parents, and syncs the
- *                                directory that holds each new name, and the one that holds the
- *                                last name in any case; existing ones are fine
+ *      fs.create_directories(path, ec)  makes the directory and its parents. Every name of the path
+ *                                is durable afterwards, even one that existed, because its
+ *                                creator may have been killed before its sync
  *      fs.sync_directory(path, ec)      makes creations, renames and removals in it durable
  *      fs.absolute(path)         optional: a path that stays the same place when the working
  *                                directory changes; see absolute_path

@@ -427,7 +427,7 @@ public:
         }
         for (std::size_t end = 0; end < size;) {
             end = (std::min)(path.find('/', path.find_first_not_of('/', end)), size);
-            create_directory(path.substr(0, end), end == size, ec);
+            create_directory(path.substr(0, end), ec);
             if (ec)
                 return;
         }
@@ -467,7 +467,7 @@ private:
         return detail::report(descriptor, ec) ? file(calls_, descriptor) : file();
     }
 
-    void create_directory(std::string const& path, bool is_last, error_code& ec)
+    void create_directory(std::string const& path, error_code& ec)
     {
         std::size_t const slash = path.rfind('/');
         std::string const parent = slash == std::string::npos ? "."
@@ -488,11 +488,11 @@ private:
             return;
         }
         // A process that made it may have been killed before its sync.
-        if (is_last) {
-            sync_directory(parent, ec);
-            if (ec == boost::system::errc::permission_denied)
-                ec = {}; // Then it was not a process like this one.
-        }
+        sync_directory(parent, ec);
+        if (ec == boost::system::errc::permission_denied ||
+            ec == boost::system::errc::operation_not_permitted ||
+            ec == boost::system::errc::read_only_file_system)
+            ec = {}; // Then it was not a process like this one.
     }
 
     [[no_unique_address]] Calls calls_{};

@@ -98,6 +98,8 @@ public:
     void undo_after(duration t)
     {
         for (auto i = changes_.size(); i-- != 0;) {
+            // The next process sees a change that was in flight, so its syncs must cover it.
+            changes_[i].when.end = (std::min)(changes_[i].when.end, t);
             if (changes_[i].when.begin <= t)
                 continue;
             for (auto const& b : changes_[i].bindings)
