@@ -128,8 +128,9 @@ protected:
     {
         if (of != generation_ || ec != errc::log_failed)
             return;
-        // A close does not wait for space, so it fails if a completed append is only in memory.
-        if (is_closing_ && run_.drew("append_to_memory") && run_.drew("fill_disk"))
+        // A close does not outwait a shortage, so it fails if a completed append is only in memory.
+        if (is_closing_ && run_.drew("append_to_memory") &&
+            (run_.drew("fill_disk") || run_.drew("no_descriptors")))
             return;
         require(has_random_errors() || has_disk_failed_,
                 "the log stopped, although no write failed");

@@ -27,6 +27,19 @@ using perdure::error_code;
 using perdure::position;
 using log_type = perdure::basic_wal<simulation::world>;
 
+/// Adds a machine whose process opens a log with the default options.
+std::shared_ptr<std::weak_ptr<log_type>> add_log(simulation::cluster& cluster)
+{
+    auto process = std::make_shared<std::weak_ptr<log_type>>();
+    cluster.add("log", [process](simulation::world const& w) {
+        auto log = std::make_shared<log_type>(w, perdure::wal_options{.directory = "a/b/log"});
+        *process = log;
+        log->async_open([](error_code, perdure::recovery_report const&) {});
+        return log;
+    });
+    return process;
+}
+
 } // namespace
 
 TEST_CASE("wal: records that follow a failed write do not take its positions", "[wal][sim]")
@@ -120,6 +133,59 @@ TEST_CASE("wal: a log that waits for space gets what its own trim gives back", "
         cluster.run_for(2s);
     }
     CHECK(told > 1);
+}
+
+TEST_CASE("wal: growing segments do not fill a small disk for good", "[wal][sim]")
+{
+    // The first three segments take 5.25 MiB, and the fourth would take 16.
+    simulation::options surroundings;
+    surroundings.disk.capacity = 5'600'000;
+    int const crashes_after = GENERATE(0, 5, 50);
+    CAPTURE(crashes_after);
+    simulation::cluster cluster(1, surroundings);
+    auto const process = add_log(cluster);
+    auto const append = [&] {
+        error_code result = errc::closed;
+        process->lock()->async_append(std::string(100'000, 'x'),
+                                      [&](error_code ec, position) { result = ec; });
+        cluster.run_for(1s);
+        return result;
+    };
+    cluster.run_for(1s);
+    for (int n = 1; n != 70; ++n) {
+        if (append()) {
+            process->lock()->async_trim(process->lock()->durable_position(), [](error_code) {});
+            cluster.run_for(1s);
+            REQUIRE(!append());
+        }
+        if (n == crashes_after) {
+            cluster.crash("log");
+            cluster.restart("log");
+            cluster.run_for(1s);
+        }
+    }
+    CHECK(process->lock()->durable_position() == 69);
+}
+
+TEST_CASE("wal: a log survives a power cut although its first opening was killed", "[wal][sim]")
+{
+    simulation::options surroundings;
+    surroundings.disk.name_lost = 1;
+    for (std::uint64_t seed = 1; seed != 100; ++seed) {
+        CAPTURE(seed);
+        simulation::cluster cluster(seed, surroundings);
+        auto const process = add_log(cluster);
+        cluster.run_for(std::chrono::microseconds(seed % 2 * cluster.random().below(5000)));
+        cluster.kill("log");
+        cluster.restart("log");
+        cluster.run_for(1s);
+        process->lock()->async_append(std::string("x"), [](error_code, position) {});
+        cluster.run_for(1s);
+        cluster.crash("log");
+        cluster.restart("log");
+        cluster.run_for(1s);
+        REQUIRE(process->lock()->durable_position() == 1);
+    }
 }
 
 TEST_CASE("wal: salvage reports the records of any page that cannot be read", "[wal][sim]")

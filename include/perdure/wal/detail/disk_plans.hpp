@@ -58,6 +58,7 @@ struct write_result {
     std::shared_ptr<group_plan> postponed;
     std::vector<chain_segment> begun; ///< If that was to be done: see group_plan::begins.
     bool may_count = false; ///< A write found no space, and neither did the erasure of its seal.
+    bool lacks_next = false; ///< There was no space for the next segment.
 };
 
 /// What is to be written of a group, and where.

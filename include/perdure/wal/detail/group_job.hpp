@@ -141,6 +141,7 @@ private:
         disk->prepare(fs, *next, ec);
         if (ec) {
             r.failed = !is_shortage(ec) || disk->cannot_prepare(*next);
+            r.lacks_next = ec == errc::no_space;
             return;
         }
         bool left = true;

@@ -231,6 +231,13 @@ public:
         writing_.name_next(writing_.active().header.sequence, salt, now_ms);
         return writing_.next_header();
     }
+    /// The next segment does not fit the disk. Names one of the smallest size instead, and returns
+    /// true, if the log has only one segment, because no trim can remove that. Otherwise the
+    /// remaining space stays free for the snapshot that allows a trim.
+    bool shrink_next(std::uint64_t salt, std::uint64_t now_ms)
+    {
+        return writing_.shrink_next(salt, now_ms);
+    }
 
     // -- waiting
 
@@ -329,8 +336,8 @@ public:
             return std::nullopt;
         begin_work(now);
         auto const& active = writing_.active();
-        auto const header =
-            writing_.header_of_next(active.header.sequence, salt, now_ms, active.used_bytes);
+        // The smallest size, so that a cut works on a disk that has no room for a grown segment.
+        auto const header = writing_.header_of_next(active.header.sequence, salt, now_ms, 0);
         return cut_plan{writing_.chain(), last, given, front_to_seal(), header, now_ms, false};
     }
     void cut(error_code const& ec, cut_plan done, time_point now)

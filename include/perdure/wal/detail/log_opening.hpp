@@ -144,7 +144,7 @@ public:
         out.last = log.last;
         out.chain = log.readable;
         out.sequence_max = log.sequence_max;
-        out.lacks = segment_size(o_, log.next_link.used_bytes);
+        out.lacks = segment_size(o_, 0);
         out.proven = log.proven;
         if (salvage_.found && out.report.outcome == recovery_outcome::damaged &&
             out.report.lost.empty())
@@ -360,7 +360,7 @@ private:
 
     chain_segment make_segment(recovered_log const& log, std::uint64_t now_ms, error_code& ec)
     {
-        auto const header = header_for(
+        auto header = header_for(
             o_, out.log, now_ms,
             {log.sequence_max + 1, log.chain.empty() ? 0 : log.chain.back().header.sequence,
              entropy_.salt, log.next_link.used_bytes, log.record_bytes_max});
@@ -375,13 +375,31 @@ private:
             // Releasing the space that a crash left unwritten in older segments may be enough.
             for (auto const& s : reading_->source().segments())
                 release_unwritten(s.sequence, wal_format::page_bytes);
+            header.allocated_bytes = segment_size(o_, 0);
             make();
         }
+        if (ec == errc::no_space && remove_unused_segment())
+            make();
         if (ec == errc::no_space)
             out.report.detail = "a new segment in " + o_.directory + " needs " +
                                 std::to_string(header.allocated_bytes) + " bytes: " + ec.message();
         failed(maker_->path(header.sequence), ec);
         return made;
+    }
+
+    // Some file systems cannot release a part of a file. No trim reaches the unused segment, so it
+    // could keep the disk full for good.
+    bool remove_unused_segment()
+    {
+        auto const unused = reading_->unused_segment();
+        reading_->source().use(*fs_); // An open file would keep its space.
+        if (!unused)
+            return false;
+        error_code ec;
+        directories().remove(*fs_, *unused, ec);
+        if (!ec)
+            directories().sync(*fs_, ec);
+        return !ec;
     }
 
     // An undamaged log stays readable during the shortage `ec`.

@@ -302,7 +302,7 @@ private:
         return std::nullopt;
     }
 
-    // After a shortage: whether a trim has freed space or may do so, and the next job is worth trying.
+    // After a shortage: whether a trim or a smaller segment makes the next job worth trying.
     bool make_room(write_result const& r)
     {
         auto& core = log_.core;
@@ -313,6 +313,8 @@ private:
         if (r.removed)
             segments_removed(log_, take_trims(log_), r.removal);
         if (r.removed || flight.front != core.keeping().front())
+            return true;
+        if (r.lacks_next && core.shrink_next(log_.world().entropy(), log_.now_ms()))
             return true;
         if (!core.has_trimmed()) {
             finish(log_.trims, {});

@@ -9,6 +9,7 @@
 #include <perdure/wal/recovery.hpp>
 
 #include <cstddef>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -50,6 +51,19 @@ public:
 
     recovered_log& log() noexcept { return log_; }
     directory_source<Files>& source() noexcept { return source_; }
+
+    /// The newest file, if it is a segment that was made in advance, and no footer names it yet.
+    std::optional<std::uint64_t> unused_segment()
+    {
+        if (log_.report.outcome == recovery_outcome::damaged || !recovery_.has_head())
+            return std::nullopt;
+        auto const& newest = recovery_.items().back();
+        auto const& footer = recovery_.head_scan_.footer;
+        bool const is_unused = &newest != &recovery_.head() && newest.damage == wal_damage::none &&
+                               !(footer && footer->next_sequence == newest.file.sequence) &&
+                               recovery_.survey_.is_blank(newest);
+        return is_unused ? std::optional(newest.file.sequence) : std::nullopt;
+    }
 
     /// As log_recovery's, for write_opening().
     template <class Record, class Gap>

@@ -332,6 +332,14 @@ public:
     {
         next_header_ = header_of_next(after, salt, now_ms, chain_.back().header.allocated_bytes);
     }
+    /// See log_core::shrink_next().
+    bool shrink_next(std::uint64_t salt, std::uint64_t now_ms)
+    {
+        if (chain_.size() != 1 || next_header_.allocated_bytes <= segment_size(*options_, 0))
+            return false;
+        next_header_ = header_of_next(active().header.sequence, salt, now_ms, 0);
+        return true;
+    }
     /// The header of a segment that follows `after`, in which `used` bytes count.
     wal_format::segment_header header_of_next(std::uint64_t after, std::uint64_t salt,
                                               std::uint64_t now_ms, std::uint64_t used)
