@@ -108,3 +108,21 @@ TEST_CASE("hot_keys: counts are right within their errors, and no hot key is mis
     CHECK(numbers.top(1) == std::vector<perdure::hot_keys<std::uint64_t>::entry>{{7, 3, 0}});
     CHECK(numbers.top(9)[1] == perdure::hot_keys<std::uint64_t>::entry{9, 2, 1});
 }
+
+TEST_CASE("hot_keys: a copy is independent", "[placement]")
+{
+    using entries = std::vector<perdure::hot_keys<>::entry>;
+    perdure::hot_keys<> original(2), assigned(1);
+    original.add("ann", 5);
+    original.add("bob", 3);
+    auto constructed = original;
+    assigned = original;
+    original.add("cy", 10);
+    original.add("di", 10);
+    for (auto* copy : {&constructed, &assigned}) {
+        REQUIRE(copy->top(2) == entries{{"ann", 5, 0}, {"bob", 3, 0}});
+        copy->add("eve", 4);
+        CHECK(copy->top(3) == entries{{"eve", 7, 3}, {"ann", 5, 0}});
+    }
+    CHECK(original.top(2) == entries{{"di", 15, 5}, {"cy", 13, 3}});
+}

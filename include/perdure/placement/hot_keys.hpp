@@ -49,6 +49,24 @@ public:
         heap_.reserve(capacity);
     }
 
+    /// An independent copy. O(size()).
+    hot_keys(hot_keys const& other)
+        : capacity_(other.capacity_), total_(other.total_), at_(other.at_)
+    {
+        heap_.reserve(capacity_); // add() must not fail between its changes of index and heap
+        heap_.assign(other.heap_.begin(), other.heap_.end());
+        for (auto i = at_.begin(); i != at_.end(); ++i)
+            heap_[i->second].at = i;
+    }
+    hot_keys(hot_keys&&) = default;
+    hot_keys& operator=(hot_keys const& other)
+    {
+        if (this != &other)
+            *this = hot_keys(other);
+        return *this;
+    }
+    hot_keys& operator=(hot_keys&&) = default;
+
     /// A key was asked for `times` times.
     template <class K = Key>
     void add(K const& key, std::uint64_t times = 1)
@@ -66,8 +84,9 @@ public:
             rise(heap_.size() - 1);
             return;
         }
+        auto fresh = Key(key); // may throw, so it comes before the heap's iterator is invalidated
         auto node = at_.extract(heap_[0].at);
-        node.key() = Key(key);
+        node.key() = std::move(fresh);
         node.mapped() = 0;
         auto const smallest = heap_[0].count;
         heap_[0] = {at_.insert(std::move(node)).position, smallest + times, smallest};
