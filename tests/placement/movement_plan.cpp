@@ -314,6 +314,34 @@ TEST_CASE("movement_queue: limits hold, danger goes first, nothing twice", "[pla
     }
 }
 
+TEST_CASE("movement_queue: moves that always fail hold back no other", "[placement]")
+{
+    // Moves 0 and 1 fail in turns. One occupies the source of move 2, and the other its target.
+    movement_plan plan;
+    plan.nodes.resize(4);
+    plan.moves = {{0, 0, 1}, {1, 2, 3}, {2, 0, 3}};
+    perdure::movement_queue queue(plan, {1, 1, 0, 0});
+    std::vector<std::size_t> running;
+    for (int step = 0; step != 100; ++step) {
+        while (auto const i = queue.start())
+            running.push_back(*i);
+        REQUIRE_FALSE(running.empty());
+        queue.finish(running.front(), running.front() == 2);
+        running.erase(running.begin());
+    }
+    CHECK(queue.done_count() == 1);
+
+    // An urgent move keeps its place for three tries, and an abandoned queue repeats nothing.
+    perdure::movement_queue single(plan, {0, 0, 0, 1});
+    for (std::size_t const expected : {0u, 0u, 0u, 1u}) {
+        REQUIRE(single.start() == expected);
+        if (expected == 1)
+            single.abandon();
+        single.finish(expected, false);
+    }
+    CHECK_FALSE(single.start());
+}
+
 TEST_CASE("movement_queue: an estimate, and abandoning", "[placement]")
 {
     placement_rules rules;

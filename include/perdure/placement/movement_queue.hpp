@@ -38,7 +38,13 @@ struct movement_limits {
  *  A move that waits for a node does not hold back later ones of other nodes. No move is given twice
  *  unless it failed.
  *
- *  @par Complexity  start: amortised O(moves that wait for busy nodes); finish: O(log moves).
+ *  @par Failures    A failed move keeps its place for three tries, because it may be urgent. After
+ *                   that, each failure sends it to the end of the queue. After 16 failures it no
+ *                   longer overtakes moves that wait for busy nodes. So all other moves finish, even
+ *                   if some always fail. The queue never gives up and has no clock: to pause between
+ *                   tries, call finish() later.
+ *  @par Complexity  start: amortised O(moves that wait for busy nodes or have failed); finish:
+ *                   amortised O(1).
  *  @par Thread safety  Distinct objects: safe. One object: not.
  */
 class movement_queue {
@@ -47,6 +53,7 @@ public:
     explicit movement_queue(movement_plan plan, movement_limits const& limits = {})
         : plan_(std::move(plan)), limits_(limits), states_(plan_.moves.size(), state::waiting)
     {
+        failures_of_.resize(plan_.moves.size());
         into_.resize(plan_.nodes.size());
         out_of_.resize(plan_.nodes.size());
         std::map<std::string, std::uint32_t> zones;
@@ -63,28 +70,28 @@ public:
     /// The next move that may begin, as a position in plan().moves; it counts as begun.
     std::optional<std::size_t> start()
     {
-        if (limits_.altogether != 0 && under_way_ >= limits_.altogether)
+        if (abandoned_ || (limits_.altogether != 0 && under_way_ >= limits_.altogether))
             return {};
         for (auto i = next_; i < states_.size(); ++i) {
             if (states_[i] != state::waiting || !may_begin(plan_.moves[i]))
                 continue;
-            states_[i] = state::under_way;
-            count(plan_.moves[i], 1);
-            ++under_way_;
             // What lies before waits for a node that is busy until something finishes.
             next_ = i + 1;
-            return i;
+            return begin(i);
         }
         next_ = states_.size();
-        return {};
+        return start_deferred();
     }
 
-    /// A move ended; one that failed waits again, behind none. False if it was not under way.
+    /// A move ended; one that failed waits for another try. False if it was not under way.
     bool finish(std::size_t i, bool done)
     {
         if (i >= states_.size() || states_[i] != state::under_way)
             return false;
-        states_[i] = done ? state::done : state::waiting;
+        bool const defer = !done && ++failures_of_[i] >= tries_in_place;
+        if (defer)
+            deferred_.push_back(i);
+        states_[i] = done ? state::done : defer ? state::deferred : state::waiting;
         count(plan_.moves[i], -1);
         --under_way_;
         if (done) {
@@ -93,21 +100,15 @@ public:
         } else {
             ++failures_;
         }
-        while (first_ < states_.size() && states_[first_] == state::done)
+        while (first_ < states_.size() &&
+               (states_[first_] == state::done || states_[first_] == state::deferred))
             ++first_;
         next_ = first_;
         return true;
     }
 
-    /// Drops what has not begun; what is under way may finish. A newer map made the plan stale.
-    void abandon()
-    {
-        for (auto& s : states_)
-            if (s == state::waiting)
-                s = state::abandoned;
-        next_ = states_.size();
-        abandoned_ = true;
-    }
+    /// Starts no more moves, because a newer map made the plan stale. Running moves may finish.
+    void abandon() { abandoned_ = true; }
 
     /// Moves that finished well.
     std::size_t done_count() const noexcept { return done_; }
@@ -124,7 +125,31 @@ public:
     }
 
 private:
-    enum class state : std::uint8_t { waiting, under_way, done, abandoned };
+    enum class state : std::uint8_t { waiting, under_way, done, deferred };
+    static constexpr std::size_t tries_in_place = 3, tries_overtaking = 16;
+
+    std::size_t begin(std::size_t i) noexcept
+    {
+        states_[i] = state::under_way;
+        count(plan_.moves[i], 1);
+        ++under_way_;
+        return i;
+    }
+
+    /// The end of the queue is not enough for moves that always fail: two of them could occupy the
+    /// source and the target of a third in turns, so that both are never free together.
+    std::optional<std::size_t> start_deferred()
+    {
+        bool overtakes = done_ + under_way_ + deferred_.size() != states_.size();
+        for (auto at = deferred_.begin(); at != deferred_.end(); ++at, overtakes = true) {
+            auto const i = *at;
+            if (may_begin(plan_.moves[i]) && (!overtakes || failures_of_[i] < tries_overtaking)) {
+                deferred_.erase(at);
+                return begin(i);
+            }
+        }
+        return {};
+    }
 
     static bool below(std::uint32_t n, std::uint32_t limit) noexcept
     {
@@ -151,10 +176,12 @@ private:
     movement_plan plan_;
     movement_limits limits_;
     std::vector<state> states_;
+    std::vector<std::size_t> failures_of_;
+    std::vector<std::size_t> deferred_; // the end of the queue, in the order of the failures
     std::vector<std::uint32_t> into_, out_of_, links_, zone_;
     std::size_t zones_ = 0;
-    std::size_t first_ = 0; // all before are done
-    std::size_t next_ = 0;  // all before are done, under way, or wait for busy nodes
+    std::size_t first_ = 0; // all before are done or were deferred
+    std::size_t next_ = 0;  // all before are done, deferred, under way, or wait for busy nodes
     std::size_t under_way_ = 0, done_ = 0, failures_ = 0;
     std::uint64_t bytes_done_ = 0;
     bool abandoned_ = false;
