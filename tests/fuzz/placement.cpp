@@ -71,6 +71,8 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
     placement_map const map(spec);
     fuzz::require(map.spec().nodes == spec.nodes && map.epoch() == spec.epoch,
                   "the map has the nodes and the epoch that were read");
-    fuzz::require(plan_movement(map, map).moves.empty(), "nothing moves to where it is");
+    fuzz::require(map.spec().pins == spec.pins, "the map has the pins and holds that were read");
+    for (auto const& move : plan_movement(map, map).moves)
+        fuzz::require(map.held(move.slot), "nothing moves to where it is");
     return 0;
 }

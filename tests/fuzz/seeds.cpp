@@ -181,9 +181,12 @@ void placement_seeds()
                       .rack = n % 2 ? "r" : "",
                       .host = n % 4 == 3 ? "h" + std::to_string(n) : "",
                       .weight = 1.0 + n});
+        auto const before = map;
         map.set_state("n1", node_state::draining);
         if (kind != 0)
             map.pin(1, {"n0", "n1"});
+        if (kind >= 2)
+            map.hold(before);
         auto bytes = encode_placement(map.spec());
         for (unsigned choices : {0u, 1u}) {
             auto input = bytes;

@@ -8,6 +8,7 @@ perdure_test(loss.cpp PARTS placement availability LABELS core)
 perdure_test(movement_plan.cpp PARTS placement LABELS core)
 perdure_test(placement_codec.cpp PARTS placement LABELS core format)
 perdure_test(placement_map.cpp PARTS placement LABELS core)
+perdure_test(rebalance.cpp PARTS placement LABELS core)
 perdure_test(replica_ring.cpp PARTS placement LABELS core)
 
 # The mapping, implemented a second time in Python, must give the golden files.

@@ -45,6 +45,16 @@ placement_map example()
     return map;
 }
 
+/// The example while data moves: cid is up again, and slot 5 has another pin.
+placement_map held_example()
+{
+    auto map = example();
+    map.set_state("cid", node_state::up);
+    map.pin(5, {"bob", "ann"});
+    map.hold(example());
+    return map;
+}
+
 /// A file is written only if it is missing and PERDURE_WRITE_GOLDEN is set, and never changed.
 void check_golden(std::string const& name, std::string const& actual)
 {
@@ -82,6 +92,27 @@ TEST_CASE("placement_codec: the example of the document", "[placement][format]")
     REQUIRE(decoded);
     CHECK(*decoded.spec == example().spec());
     CHECK(placement_map(*decoded.spec) == example());
+}
+
+TEST_CASE("placement_codec: held slots, in versions 1.1 and 1.0", "[placement][format]")
+{
+    auto const map = held_example();
+    auto encoded = encode_placement(map.spec());
+    check_golden("held-1.1.placement", std::string(perdure::as_text(encoded)));
+    CHECK(placement_map(decode_placement(encoded).spec.value()) == map);
+
+    // Version 1.0 skips the section, and has the same serving owners.
+    encoded[10] = std::byte{0};
+    seal(encoded);
+    auto old = decode_placement(encoded).spec.value();
+    CHECK(placement_map(old).fingerprint() == map.fingerprint());
+    CHECK(placement_map(old).held_count() == 0);
+
+    // The upgrade that the format's page describes.
+    for (auto& p : old.pins)
+        p.held = true;
+    CHECK(placement_map(old).held_count() == map.held_count());
+    CHECK(map.held_count() > 1);
 }
 
 TEST_CASE("placement_map: where slots lie never changes", "[placement][format]")
@@ -164,7 +195,7 @@ TEST_CASE("placement_codec: every damage of one byte and every cut is found", "[
 // Bytes whose checksums are right may say anything. What is accepted must make a map.
 TEST_CASE("placement_codec: hostile bytes with good checksums", "[placement][format]")
 {
-    auto const whole = encode_placement(example().spec());
+    auto const whole = encode_placement(held_example().spec());
     std::size_t refused = 0, accepted = 0;
     auto const judge = [&](bytes b) {
         seal(b);
@@ -179,6 +210,7 @@ TEST_CASE("placement_codec: hostile bytes with good checksums", "[placement][for
         spec.fingerprint.reset();
         placement_map const map(spec);
         REQUIRE(map.spec().nodes == spec.nodes);
+        REQUIRE(map.spec().pins == spec.pins);
     };
     // Every byte to every value, and every field of 32 bits to the values at its borders.
     for (std::size_t i = 0; i != whole.size(); ++i) {
@@ -305,6 +337,7 @@ TEST_CASE("placement_codec: newer versions", "[placement][format]")
     refused([](auto& s) { s.nodes[0].state = static_cast<node_state>(4); });
     refused([](auto& s) { s.pins[0].slot = 16; });
     refused([](auto& s) { s.pins.push_back(s.pins[0]); });
+    refused([](auto& s) { s.pins[0].wanted = {"ann"}; });
     refused([](auto& s) { s.pins[0].owners.clear(); });
     refused([](auto& s) { s.pins[0].owners = {"ann", "ann"}; });
     refused([](auto& s) { s.pins[0].owners = {"ann", "bob", "cid"}; });

@@ -60,7 +60,7 @@ struct copy_move {
     std::uint32_t slot = 0; ///< which slot, below movement_plan::slots
     node_index from = no_node;     ///< whom to read it from; no_node if it is lost
     node_index to = no_node;       ///< who gets it
-    node_index gives_up = no_node; ///< whose copy is not needed any more then
+    node_index gives_up = no_node; ///< whose copy it replaces; keep that while its node serves the slot
     std::uint64_t bytes = 0;       ///< 0 if no sizes were given
     danger why = danger::rebalance; ///< how endangered the slot is before; the order of the moves
     std::uint8_t live = 0; ///< copies on nodes that are up, before

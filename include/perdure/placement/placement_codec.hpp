@@ -41,7 +41,7 @@ enum class placement_fault : std::uint8_t {
 /// what they say. By default every map fits, but for scatter widths with which it takes minutes to make. Where strangers
 /// may send, choose what your own maps need.
 struct placement_bounds {
-    std::size_t bytes = std::size_t{1} << 27; ///< the longest input that is read at all
+    std::size_t bytes = std::size_t{1} << 28; ///< the longest input that is read at all
     /// slots * nodes: making a map takes some 2 ns for each. With a scatter width it is also the
     /// bound of sets * (slots + nodes + 1024), where nodes * width / 2 sets are the most there can be.
     std::uint64_t slots_times_nodes = std::uint64_t{1} << 36;
@@ -111,6 +111,7 @@ public:
         auto const sections = read_header(spec);
         std::size_t next = header_size;
         int stage = 0; // how many of rules and nodes have come
+        bool has_holds = false;
         for (std::uint32_t i = 0; i != sections; ++i) {
             auto const s = read_section(next);
             if (s.tag == tag("RULE") && stage == 0) {
@@ -121,7 +122,11 @@ public:
                 stage = 2;
             } else if (s.tag == tag("PINS") && stage == 2 && spec.pins.empty() &&
                        !spec.fingerprint) {
-                read_pins(s, spec);
+                spec.pins = read_slots(s, spec, 1);
+            } else if (s.tag == tag("held") && minor_ != 0) {
+                if (spec.pins.empty() || spec.fingerprint || std::exchange(has_holds, true))
+                    malformed(s.offset - 8, "the section held is not in its place");
+                read_holds(s, spec);
             } else if (s.tag == tag("CHEK") && stage == 2 && !spec.fingerprint) {
                 byte_reader r(s.payload);
                 spec.fingerprint = r.u64();
@@ -271,8 +276,23 @@ private:
             malformed(here(), "the section NODE has another length than its nodes");
     }
 
-    void read_pins(section const& s, placement_spec& spec) const
+    void read_holds(section const& s, placement_spec& spec) const
     {
+        auto pin = spec.pins.begin();
+        for (auto& h : read_slots(s, spec, 0)) {
+            while (pin != spec.pins.end() && pin->slot != h.slot)
+                ++pin;
+            if (pin == spec.pins.end())
+                malformed(s.offset, "slot is " + std::to_string(h.slot) + "; a held slot must be in PINS");
+            pin->held = true;
+            pin->wanted = std::move(h.owners);
+        }
+    }
+
+    std::vector<pinned_slot> read_slots(section const& s, placement_spec const& spec,
+                                        std::uint8_t owners_min) const
+    {
+        std::vector<pinned_slot> slots;
         byte_reader r(s.payload);
         auto const here = [&] { return s.offset + (s.payload.size() - r.remaining()); };
         auto const count = r.u32();
@@ -284,10 +304,10 @@ private:
             pinned_slot p;
             p.slot = r.u32();
             auto const owners = r.u8();
-            if (!r.ok() || owners < 1 || owners > spec.rules.copies)
+            if (!r.ok() || owners < owners_min || owners > spec.rules.copies)
                 malformed(at, "a pinned slot is cut off, or has no owners, or more than copies");
             if (p.slot >= spec.rules.slots ||
-                (!spec.pins.empty() && p.slot <= spec.pins.back().slot))
+                (!slots.empty() && p.slot <= slots.back().slot))
                 malformed(at,
                           "slot is " + std::to_string(p.slot) +
                               "; pinned slots come in order, each once, below the number of slots");
@@ -301,10 +321,11 @@ private:
                 seen.push_back(o);
                 p.owners.push_back(spec.nodes[o].name);
             }
-            spec.pins.push_back(std::move(p));
+            slots.push_back(std::move(p));
         }
         if (!end(r))
-            malformed(here(), "the section PINS has another length than its slots");
+            malformed(here(), "the section " + name(s.tag) + " has another length than its slots");
+        return slots;
     }
 
     std::span<std::byte const> bytes_;
@@ -367,6 +388,29 @@ inline std::vector<std::byte> encode_placement(placement_spec const& spec)
             }
         }
     });
+    auto const write_slot = [&](byte_writer& w, std::uint32_t slot,
+                                std::vector<std::string> const& owners, std::size_t owners_min) {
+        if (owners.size() < owners_min || owners.size() > spec.rules.copies)
+            detail::throw_bad_value("encode_placement", "the number of owners",
+                                    std::to_string(owners.size()), "it must be from 1 to copies");
+        w.u32(slot);
+        w.u8(static_cast<std::uint8_t>(owners.size()));
+        for (auto const& o : owners) {
+            auto const i =
+                std::lower_bound(spec.nodes.begin(), spec.nodes.end(), o,
+                                 [](cluster_node const& n, std::string const& name) {
+                                     return n.name < name;
+                                 });
+            if (i == spec.nodes.end() || i->name != o)
+                detail::throw_bad_value("encode_placement", "owner", "'" + o + "'",
+                                        "there is no such node");
+            if (std::count(owners.begin(), owners.end(), o) != 1)
+                detail::throw_bad_value("encode_placement", "owner", "'" + o + "'",
+                                        "an owner may be named once");
+            w.u16(static_cast<std::uint16_t>(i - spec.nodes.begin()));
+        }
+    };
+    std::uint32_t held = 0;
     if (!spec.pins.empty())
         section(format::tag("PINS"), [&](byte_writer& w) {
             w.u32(static_cast<std::uint32_t>(spec.pins.size()));
@@ -375,26 +419,19 @@ inline std::vector<std::byte> encode_placement(placement_spec const& spec)
                 if (p.slot >= spec.rules.slots || (k != 0 && p.slot <= spec.pins[k - 1].slot))
                     detail::throw_bad_value("encode_placement", "slot", std::to_string(p.slot),
                                             "pinned slots must be in order, each once, below the number of slots");
-                if (p.owners.empty() || p.owners.size() > spec.rules.copies)
-                    detail::throw_bad_value("encode_placement", "the number of owners",
-                                            std::to_string(p.owners.size()), "it must be from 1 to copies");
-                w.u32(p.slot);
-                w.u8(static_cast<std::uint8_t>(p.owners.size()));
-                for (auto const& o : p.owners) {
-                    auto const i =
-                        std::lower_bound(spec.nodes.begin(), spec.nodes.end(), o,
-                                         [](cluster_node const& n, std::string const& name) {
-                                             return n.name < name;
-                                         });
-                    if (i == spec.nodes.end() || i->name != o)
-                        detail::throw_bad_value("encode_placement", "owner", "'" + o + "'",
-                                                "there is no such node");
-                    if (std::count(p.owners.begin(), p.owners.end(), o) != 1)
-                        detail::throw_bad_value("encode_placement", "owner", "'" + o + "'",
-                                                "an owner may be named once");
-                    w.u16(static_cast<std::uint16_t>(i - spec.nodes.begin()));
-                }
+                if (!p.held && !p.wanted.empty())
+                    detail::throw_bad_value("encode_placement", "slot", std::to_string(p.slot),
+                                            "only a held slot may have wanted owners");
+                write_slot(w, p.slot, p.owners, 1);
+                held += p.held;
             }
+        });
+    if (held != 0)
+        section(format::tag("held"), [&](byte_writer& w) {
+            w.u32(held);
+            for (auto const& p : spec.pins)
+                if (p.held)
+                    write_slot(w, p.slot, p.wanted, 0);
         });
     if (spec.fingerprint)
         section(format::tag("CHEK"), [&](byte_writer& w) { w.u64(*spec.fingerprint); });
@@ -403,7 +440,7 @@ inline std::vector<std::byte> encode_placement(placement_spec const& spec)
     byte_writer w(header);
     w.bytes(as_bytes(format::magic));
     w.u16(1);
-    w.u16(0);
+    w.u16(held != 0 ? 1 : 0);
     w.u32(sections);
     w.u64(spec.epoch);
     w.u32(static_cast<std::uint32_t>(out.size()));

@@ -4,7 +4,7 @@
 #ifndef PERDURE_PLACEMENT_PLACEMENT_DIFF_HPP
 #define PERDURE_PLACEMENT_PLACEMENT_DIFF_HPP
 
-#include <perdure/placement/detail/plan_builder.hpp>
+#include <perdure/placement/detail/planner.hpp>
 #include <perdure/placement/movement_plan.hpp>
 #include <perdure/placement/placement_map.hpp>
 
@@ -196,31 +196,32 @@ inline placement_diff diff(placement_map const& before, placement_map const& aft
 
 /** What moves between two maps: every copy that a node is to have and has not, from whom to whom.
  *
+ *  The plan leads from the owners() of `before` to the wanted_owners() of `after`, so it includes the
+ *  slots that an earlier change still holds. It infers the copies from `before`, whereas plan_repair
+ *  (replica_inventory.hpp) knows the real ones.
+ *
  *  What a node has is what it owns in `before`, unless it was joining there; it can be read if in
  *  `after` the node is up or draining. So a join, a changed weight and a drain move copies at leisure; a
  *  node that is down in `after`, or gone, is a failure, whose slots come first. To let a node go
  *  without danger, drain it, run the plan, and only then let it leave.
  *
  *  `sizes`: the bytes of each slot, or none. Throws std::invalid_argument if there is another number
- *  of them than slots, or if the maps have different numbers of slots.
- *  Complexity: O(slots) and O(copies^2) for each slot that differs.
+ *  of them than slots, or if the maps have different numbers of slots or different seeds.
+ *  Complexity: O(slots) and O(copies^2) for each slot that differs, or for all if any is held.
  */
 inline movement_plan plan_movement(placement_map const& before, placement_map const& after,
                                    std::span<std::uint64_t const> sizes = {})
 {
     using copies_are = detail::plan_builder::copies_are;
-    if (before.slots() != after.slots())
-        detail::throw_bad_value("plan_movement", "slots", std::to_string(after.slots()),
-                                "both maps must have the same number of them");
-    detail::check_sizes(sizes, after.slots());
-    detail::plan_builder builder(after);
-    auto& plan = builder.plan();
+    detail::check_same_slots("plan_movement", before.slots(), before.rules().seed, after.rules());
+    detail::planner planner(after, sizes);
+    auto& plan = planner.plan();
     plan.epoch_before = before.epoch();
     std::vector<node_index> to;
     bool const same = detail::match_nodes(before, after, to);
     for (auto i : before.indexes())
         if (!(to[i] < after.index_bound() && after.in_use(to[i])))
-            builder.add_stranger(to[i], before.node(i));
+            planner.add_stranger(to[i], before.node(i));
     std::vector<copies_are> worth(plan.nodes.size(), copies_are::gone);
     for (auto i : before.indexes()) {
         auto& n = plan.nodes[to[i]];
@@ -242,25 +243,25 @@ inline movement_plan plan_movement(placement_map const& before, placement_map co
             auto const& b = after.node(to[i]);
             placed = a.zone == b.zone && a.rack == b.rack && a.host == b.host;
         }
-    builder.begin(std::move(worth), placed);
-    std::array<node_index, placement_rules::copies_max> have, want;
+    planner.begin(std::move(worth), placed);
+    bool const holds = before.held_count() != 0 || after.held_count() != 0;
+    std::array<node_index, placement_rules::copies_max> have;
     auto const visit = [&](std::uint32_t s) {
-        auto const old_owners = before.owners(s);
-        auto const new_owners = after.owners(s);
-        for (std::size_t i = 0; i != old_owners.size(); ++i)
-            have[i] = to[old_owners[i]];
-        for (std::size_t i = 0; i != new_owners.size(); ++i)
-            want[i] = new_owners[i];
-        plan.primaries_moved += old_owners.empty() || new_owners.empty() || have[0] != want[0];
-        builder.slot(s, sizes.empty() ? 0 : sizes[s], sizes.empty() ? 1 : sizes[s],
-                     {have.data(), old_owners.size()}, {want.data(), new_owners.size()});
+        std::size_t count = 0;
+        bool const held = holds && before.held(s);
+        for (auto o : before.owners(s))
+            if (!held || !detail::returns_empty(before.node(o).state, plan.nodes[to[o]].state))
+                have[count++] = to[o];
+        auto const wanted = after.wanted_owners(s);
+        plan.primaries_moved += (count == 0 ? no_node : have[0]) != (wanted.empty() ? no_node : wanted[0]);
+        planner.add_moves(s, {have.data(), count});
     };
-    if (before.table_stride() == after.table_stride())
+    if (!holds && before.table_stride() == after.table_stride())
         detail::for_each_difference(before, after, same ? nullptr : to.data(), visit);
     else
         for (std::uint32_t s = 0; s != after.slots(); ++s)
             visit(s);
-    return builder.finish();
+    return planner.finish();
 }
 
 } // namespace perdure

@@ -14,6 +14,7 @@
 #include <perdure/placement/detail/copyset_table.hpp>
 #include <perdure/placement/detail/draw.hpp>
 #include <perdure/placement/detail/place_tree.hpp>
+#include <perdure/placement/detail/transition.hpp>
 #include <perdure/placement/placement_rules.hpp>
 #include <perdure/placement/placement_spec.hpp>
 #include <perdure/ring/node_index.hpp>
@@ -37,12 +38,17 @@ using owner_index = std::uint16_t;
 /// Stands for an owner where there is none.
 inline constexpr owner_index no_owner = 0xffff;
 
+class replica_inventory;
+
 /** Which nodes own each slot of the keys, under rules, as a versioned value.
  *
  *  Keys fall into slots, a slot has `copies` owners on distinct nodes within the rules' limits, the
  *  primary first. Owners follow from the nodes that are there, their weights and states, the rules
  *  and the pinned slots, never from how these came about; so processes exchange spec(), a few bytes
  *  a node, and agree.
+ *
+ *  The rules and pin() decide the wanted_owners() of a slot. These also serve it as its owners(),
+ *  unless the slot is held: then other nodes serve it until the data has moved.
  *
  *  @par Mapping     docs/formats/placement.md states it as a format. Every pair of slot and node
  *                   draws a time, the earlier the heavier the node (weighted rendezvous hashing);
@@ -59,7 +65,8 @@ inline constexpr owner_index no_owner = 0xffff;
  *  @par Index       A node keeps its index while it is in the map; later nodes reuse it.
  *  @par Complexity  owners: O(1), about a nanosecond. A change: O(slots) and for a node that leaves
  *                   O(slots * copies) draws; where the kept limits change, or with a scatter_width,
- *                   O(slots * nodes). Memory: 8 bytes a slot for up to four copies.
+ *                   O(slots * nodes). Memory: 8 bytes a slot for up to four copies; while slots are
+ *                   held, twice that and about 100 bytes for each of them.
  *  @par Thread safety  Distinct objects: safe. One object: const members are safe together.
  *
  *  A change that throws leaves the map as it was.
@@ -84,9 +91,12 @@ public:
     explicit placement_map(placement_spec const& spec) : placement_map(spec.rules, spec.nodes)
     {
         epoch_ = spec.epoch;
-        for (auto const& p : spec.pins)
-            put_pin(p.slot, p.owners);
-        count();
+        for (auto const& p : spec.pins) {
+            (p.held ? holds_ : pins_)[p.slot] = checked_owners(p.slot, p.owners);
+            if (p.held && !p.wanted.empty())
+                pins_[p.slot] = checked_owners(p.slot, p.wanted);
+        }
+        apply_overrides();
         if (spec.fingerprint && *spec.fingerprint != fingerprint())
             detail::throw_bad_value("placement_map", "the fingerprint",
                                     std::to_string(*spec.fingerprint),
@@ -100,7 +110,7 @@ public:
     /// there are nodes_max nodes.
     node_index join(cluster_node node)
     {
-        auto changed = *this;
+        auto changed = draft();
         auto const index = changed.put(std::move(node));
         changed.refresh(may_own(changed.node(index).state) ? change::gained : change::none, index);
         take(std::move(changed));
@@ -113,13 +123,14 @@ public:
         auto const index = index_of(name);
         if (index == no_node)
             return false;
-        auto changed = *this;
+        auto changed = draft();
         auto& e = changed.entries_[index];
-        bool const counted = may_own(e.node.state) || e.copies != 0; // a pin may be all it has
-        for (auto p = changed.pins_.begin(); p != changed.pins_.end();) {
-            std::erase(p->second, static_cast<owner_index>(index));
-            p = p->second.empty() ? changed.pins_.erase(p) : std::next(p);
-        }
+        bool const counted = may_own(e.node.state) || !pins_.empty(); // a pin may be all it has
+        for (auto* all : {&changed.pins_, &changed.holds_})
+            for (auto p = all->begin(); p != all->end();) {
+                std::erase(p->second, static_cast<owner_index>(index));
+                p = p->second.empty() ? all->erase(p) : std::next(p);
+            }
         e = {};
         std::erase(changed.by_name_, static_cast<owner_index>(index));
         changed.refresh(counted ? change::lost : change::none, index);
@@ -134,7 +145,7 @@ public:
         if (index == no_node)
             return false;
         detail::check_node_weight(name, weight);
-        auto changed = *this;
+        auto changed = draft();
         auto& n = changed.entries_[index].node;
         auto const kind = !may_own(n.state) || weight == n.weight ? change::none
                           : weight > n.weight                     ? change::heavier
@@ -151,7 +162,7 @@ public:
         auto const index = index_of(name);
         if (index == no_node)
             return false;
-        auto changed = *this;
+        auto changed = draft();
         auto& n = changed.entries_[index].node;
         bool const before = may_own(n.state), after = may_own(state);
         n.state = state;
@@ -164,71 +175,86 @@ public:
     }
 
     /// Other rules. With fewer copies, pinned slots keep their first owners. The number of slots may change only while
-    /// no slot is pinned; std::invalid_argument otherwise, and if the rules are none.
+    /// no slot is pinned, and the seed while none is held; std::invalid_argument otherwise, and if the rules are none.
     void set_rules(placement_rules const& rules)
     {
         check(rules);
-        if (rules.slots != rules_.slots && !pins_.empty())
+        if (rules.slots != rules_.slots && pinned_count() != 0)
             detail::throw_bad_value("placement_map", "slots", std::to_string(rules.slots),
                                     "it cannot change while slots are pinned");
-        auto changed = *this;
+        if (rules.seed != rules_.seed && !holds_.empty())
+            detail::throw_bad_value("placement_map", "seed", std::to_string(rules.seed),
+                                    "it cannot change while slots are held");
+        auto changed = draft();
         changed.rules_ = rules;
-        for (auto& [slot, owners] : changed.pins_)
-            if (owners.size() > rules.copies)
-                owners.resize(rules.copies);
+        for (auto* all : {&changed.pins_, &changed.holds_})
+            for (auto& [slot, owners] : *all)
+                if (owners.size() > rules.copies)
+                    owners.resize(rules.copies);
         for (auto& e : changed.entries_)
             e.seed = hash_key(e.node.name, rules.seed);
         changed.refresh(change::all);
         take(std::move(changed));
     }
 
-    /// Decides a slot's owners by hand, whatever the rules say. Throws std::invalid_argument if
-    /// there is no such slot or node, a node twice, none, or more than copies.
+    /// Decides a slot's owners by hand, whatever the rules say. They serve at once, unless you call
+    /// hold() next. Throws std::invalid_argument if there is no such slot or node, a node twice,
+    /// none, or more than copies.
     void pin(std::uint32_t slot, std::vector<std::string> const& owners)
     {
-        auto changed = *this;
-        changed.put_pin(slot, owners);
-        changed.count();
+        auto changed = draft();
+        changed.pins_[slot] = checked_owners(slot, owners);
+        changed.holds_.erase(slot);
+        changed.apply_overrides();
         take(std::move(changed));
     }
 
-    /// Lets the rules decide again. False if the slot was not pinned.
+    /** Hands a held slot to its wanted owners, or else removes its pin, so that the rules decide.
+     *
+     *  Unlike update_owners (replica_inventory.hpp), this trusts you that the data has arrived.
+     *  Returns false and changes nothing if the slot is not pinned, or is held and has no wanted owner.
+     */
     bool unpin(std::uint32_t slot)
     {
-        if (!pins_.contains(slot))
+        if (!pinned(slot) || wanted_owners(slot).empty())
             return false;
-        auto changed = *this;
-        changed.pins_.erase(slot);
-        changed.compile();
-        changed.fill(slot);
-        changed.count();
+        auto changed = draft();
+        if (changed.holds_.erase(slot) == 0) {
+            changed.pins_.erase(slot);
+            changed.fill(slot);
+        }
+        changed.apply_overrides();
         take(std::move(changed));
         return true;
     }
 
-    /** Pins every slot whose owners differ from `before` to its owners there, as far as they are
-     *  still here: the data have not moved yet. unpin each slot when its copies have arrived.
-     *  Throws std::invalid_argument if `before` has another number of slots.
+    /** Keeps every slot with its owners in `before`, because the data has not moved yet.
+     *
+     *  Call it after every change, even if slots are still held. update_owners or unpin ends a hold.
+     *  Owners that are down stop serving, because they miss writes. If all owners of a slot are down,
+     *  it waits for them instead of passing to nodes without its data. A node that returns as
+     *  joining counts as empty.
+     *
+     *  Throws std::invalid_argument if `before` has another number of slots or another seed.
      */
     void hold(placement_map const& before)
     {
-        if (before.slots() != slots())
-            detail::throw_bad_value("placement_map", "slots", std::to_string(before.slots()),
-                                    "to hold slots both maps must have the same number of them");
-        auto changed = *this;
+        detail::check_same_slots("placement_map", before.slots(), before.rules_.seed, rules_);
+        overrides holds;
         for (std::uint32_t s = 0; s != slots(); ++s) {
-            std::vector<std::string> owners;
-            for (auto o : before.owners(s))
-                if (contains(before.node(o).name) && owners.size() != rules_.copies)
-                    owners.push_back(before.node(o).name);
-            auto const now = this->owners(s);
-            if (!owners.empty() &&
-                !std::equal(now.begin(), now.end(), owners.begin(), owners.end(),
-                            [&](owner_index o, std::string const& n) { return node(o).name == n; }))
-                changed.put_pin(s, owners);
+            std::vector<owner_index> all, working, down;
+            for (auto o : before.owners(s)) {
+                auto const i = index_of(before.node(o).name);
+                if (i == no_node)
+                    continue;
+                all.push_back(static_cast<owner_index>(i));
+                if (!detail::returns_empty(before.node(o).state, node(i).state))
+                    (node(i).state == node_state::down ? down : working).push_back(all.back());
+            }
+            if (before.held(s) || !are_wanted(s, all))
+                add_hold(holds, s, !working.empty() ? working : !down.empty() ? down : all);
         }
-        changed.count();
-        take(std::move(changed));
+        set_holds(std::move(holds));
     }
 
     // Queries.
@@ -252,15 +278,16 @@ public:
             return static_cast<std::uint32_t>(hash_key(key, rules_.seed) >> shift_);
     }
 
-    /// A slot's owners, the primary first; valid until the map changes. Precondition: slot <
-    /// slots().
+    /// The nodes that serve a slot, the primary first; valid until the map changes. Precondition:
+    /// slot < slots().
     std::span<owner_index const> owners(std::uint32_t slot) const noexcept
     {
-        auto const* const row = table_.data() + std::size_t{slot} * stride_;
-        std::size_t count = rules_.copies;
-        while (count != 0 && row[count - 1] == no_owner)
-            --count;
-        return {row, count};
+        return row_of(table_, slot);
+    }
+    /// The owners that a slot has once it is not held. Order, lifetime and precondition as for owners().
+    std::span<owner_index const> wanted_owners(std::uint32_t slot) const noexcept
+    {
+        return row_of(holds_.empty() ? table_ : wanted_, slot);
     }
     /// The owners of a key's slot, the primary first; valid until the map changes.
     template <class Key>
@@ -283,7 +310,7 @@ public:
     bool in_use(node_index i) const noexcept { return !entries_[i].node.name.empty(); }
     /// Precondition: `i` is the index of a node that is here.
     cluster_node const& node(node_index i) const noexcept { return entries_[i].node; }
-    /// How many slots have a copy on a node.
+    /// How many slots a node serves.
     std::uint32_t copies_on(node_index i) const noexcept { return entries_[i].copies; }
     /// A node's zone as a number: equal ones are one zone. So for racks and hosts.
     std::uint32_t zone_of(node_index i) const noexcept { return entries_[i].where.zone; }
@@ -304,9 +331,19 @@ public:
     std::vector<owner_index> const& indexes() const noexcept { return by_name_; }
 
     /// Whether a slot's owners were decided by hand or are held. O(log pinned_count()).
-    bool pinned(std::uint32_t slot) const noexcept { return pins_.contains(slot); }
-    /// How many slots are pinned.
-    std::size_t pinned_count() const noexcept { return pins_.size(); }
+    bool pinned(std::uint32_t slot) const noexcept { return pins_.contains(slot) || held(slot); }
+    /// How many slots are pinned by hand or held. O(slots pinned by hand).
+    std::size_t pinned_count() const noexcept
+    {
+        auto count = holds_.size();
+        for (auto const& [slot, owners] : pins_)
+            count += !held(slot);
+        return count;
+    }
+    /// Whether a slot waits for its data to move to the wanted owners. O(log held_count()).
+    bool held(std::uint32_t slot) const noexcept { return holds_.contains(slot); }
+    /// How many slots are held; 0 when a rebalance is complete.
+    std::size_t held_count() const noexcept { return holds_.size(); }
 
     /// All that this map follows from, to be exchanged or kept; O(slots + nodes).
     placement_spec spec() const
@@ -316,10 +353,15 @@ public:
         s.rules = rules_;
         for (auto i : by_name_)
             s.nodes.push_back(node(i));
-        for (auto const& [slot, owners] : pins_) {
-            pinned_slot p{slot, {}};
-            for (auto o : owners)
+        for (std::uint32_t slot = 0; slot != slots(); ++slot) {
+            if (!pinned(slot))
+                continue;
+            pinned_slot p{slot, {}, held(slot), {}};
+            for (auto o : owners(slot))
                 p.owners.push_back(node(o).name);
+            if (p.held && pins_.contains(slot))
+                for (auto o : wanted_owners(slot))
+                    p.wanted.push_back(node(o).name);
             s.pins.push_back(std::move(p));
         }
         s.fingerprint = fingerprint();
@@ -361,6 +403,9 @@ public:
     std::size_t table_stride() const noexcept { return stride_; }
 
 private:
+    friend bool update_owners(placement_map& map, replica_inventory const& inventory);
+
+    using overrides = std::map<std::uint32_t, std::vector<owner_index>>; // owners by slot
     struct entry {
         cluster_node node{};
         std::uint64_t seed = 0;
@@ -399,7 +444,8 @@ private:
         return static_cast<node_index>(index);
     }
 
-    void put_pin(std::uint32_t slot, std::vector<std::string> const& owners)
+    std::vector<owner_index> checked_owners(std::uint32_t slot,
+                                            std::vector<std::string> const& owners) const
     {
         if (slot >= slots())
             detail::throw_bad_value("placement_map", "slot", std::to_string(slot),
@@ -418,8 +464,61 @@ private:
                                         "an owner may be named once");
             indexes.push_back(static_cast<owner_index>(i));
         }
-        put_row(slot, indexes);
-        pins_[slot] = std::move(indexes);
+        return indexes;
+    }
+
+    std::span<owner_index const> row_of(std::vector<owner_index> const& table,
+                                        std::uint32_t slot) const noexcept
+    {
+        auto const* const row = table.data() + std::size_t{slot} * stride_;
+        std::size_t count = rules_.copies;
+        while (count != 0 && row[count - 1] == no_owner)
+            --count;
+        return {row, count};
+    }
+
+    bool are_wanted(std::uint32_t slot, std::vector<owner_index> const& owners) const noexcept
+    {
+        auto const wanted = wanted_owners(slot);
+        return std::equal(wanted.begin(), wanted.end(), owners.begin(), owners.end());
+    }
+
+    /// Adds the hold, if any, that lets the first `copies` of these nodes serve a slot.
+    void add_hold(overrides& holds, std::uint32_t slot, std::vector<owner_index> serving) const
+    {
+        if (serving.size() > rules_.copies)
+            serving.resize(rules_.copies);
+        if (!serving.empty() && !are_wanted(slot, serving))
+            holds.emplace(slot, std::move(serving));
+    }
+
+    void set_holds(overrides holds)
+    {
+        auto changed = draft();
+        changed.holds_ = std::move(holds);
+        changed.apply_overrides();
+        take(std::move(changed));
+    }
+
+    /// A copy to change. Until apply_overrides(), its table has the wanted owners, so that the rules
+    /// never see a hold.
+    placement_map draft() const
+    {
+        auto copy = *this;
+        if (!holds_.empty())
+            copy.table_ = std::exchange(copy.wanted_, {});
+        return copy;
+    }
+
+    void apply_overrides()
+    {
+        for (auto const& [slot, owners] : pins_)
+            put_row(slot, owners);
+        if (!holds_.empty())
+            wanted_ = table_;
+        for (auto const& [slot, owners] : holds_)
+            put_row(slot, owners);
+        count();
     }
 
     void take(placement_map changed)
@@ -495,9 +594,7 @@ private:
             offer_to_all(index);
             break;
         }
-        for (auto const& [slot, owners] : pins_)
-            put_row(slot, owners);
-        count();
+        apply_overrides();
     }
 
     auto earlier() const noexcept
@@ -561,9 +658,10 @@ private:
 
     void count()
     {
-        std::vector<std::uint32_t> copies(std::size_t{no_owner} + 1);
+        std::vector<std::uint32_t> copies(entries_.size());
         for (auto o : table_)
-            ++copies[o];
+            if (o != no_owner)
+                ++copies[o];
         for (std::size_t i = 0; i != entries_.size(); ++i)
             entries_[i].copies = copies[i];
     }
@@ -573,10 +671,12 @@ private:
     placement_limits limits_;
     int shift_ = 50;
     std::size_t stride_ = 4;
-    std::vector<owner_index> table_;
+    std::vector<owner_index> table_;  // the serving owners
+    std::vector<owner_index> wanted_; // the wanted owners; empty unless slots are held
     std::vector<entry> entries_;
     std::vector<owner_index> by_name_;
-    std::map<std::uint32_t, std::vector<owner_index>> pins_;
+    overrides pins_;  // replace the rules' choice as wanted owners
+    overrides holds_; // replace the wanted owners as serving owners
     std::vector<detail::contender> contenders_; // in the order of their names
     std::vector<detail::copyset_table::set> sets_;
 };

@@ -35,7 +35,7 @@ struct placement_rules {
     /// fail at once, but a failed node has few helpers for its repair. 0 for no limit; else from
     /// copies - 1 to 65535. See docs/placement.md.
     std::uint32_t scatter_width = 0;
-    /// Another seed is another placement.
+    /// Another seed puts the keys into other slots, so no plan leads from one seed to another.
     std::uint64_t seed = 0;
 
     static constexpr std::uint32_t copies_max = 16; ///< the most that `copies` may be

@@ -18,6 +18,9 @@ namespace perdure {
 struct pinned_slot {
     std::uint32_t slot = 0; ///< its number, below rules.slots.
     std::vector<std::string> owners{}; ///< names of nodes that are there, from 1 to rules.copies.
+    bool held = false; ///< whether `owners` serve only until the wanted owners have the data
+    /// The wanted owners of a slot that is both held and pinned by hand; otherwise empty.
+    std::vector<std::string> wanted{};
     friend bool operator==(pinned_slot const&, pinned_slot const&) = default;
 };
 

@@ -5,7 +5,7 @@
 #define PERDURE_PLACEMENT_REPLICA_INVENTORY_HPP
 
 #include <perdure/detail/bad_value.hpp>
-#include <perdure/placement/detail/plan_builder.hpp>
+#include <perdure/placement/detail/planner.hpp>
 #include <perdure/placement/movement_plan.hpp>
 #include <perdure/placement/placement_map.hpp>
 
@@ -14,17 +14,23 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace perdure {
 
+namespace detail {
+class real_copies;
+}
+
 /** Which node really has a copy of which slot, as nodes report it: what a repair starts from.
  *
  *  A copy is on its way (begin) or there (add). plan_repair compares with a map and says what is
- *  missing.
+ *  missing. Every listed copy may come to serve, so remove copies that have missed a write.
  *
  *  @par Complexity  O(copies of the slot) and O(log nodes) for a name. 8 bytes a copy.
  *  @par Thread safety  Distinct objects: safe. One object: const members are safe together.
@@ -33,8 +39,8 @@ class replica_inventory {
 public:
     explicit replica_inventory(std::uint32_t slots) : held_(slots) {}
 
-    /// As if every owner of a map that can be read had its copies.
-    explicit replica_inventory(placement_map const& map) : held_(map.slots())
+    /// As if every owner of a map that can be read had its copies. It fits only maps with this seed.
+    explicit replica_inventory(placement_map const& map) : held_(map.slots()), seed_(map.rules().seed)
     {
         for (std::uint32_t s = 0; s != map.slots(); ++s)
             for (auto o : map.owners(s))
@@ -89,6 +95,8 @@ public:
     }
 
 private:
+    friend class detail::real_copies;
+
     static constexpr std::uint32_t none = 0xffffffff;
     struct copy {
         std::uint32_t node;
@@ -133,9 +141,47 @@ private:
     }
 
     std::vector<std::vector<copy>> held_;
+    std::optional<std::uint64_t> seed_;
     std::vector<std::string> names_;
     std::map<std::string, std::uint32_t, std::less<>> ids_;
 };
+
+namespace detail {
+
+/// An inventory in the indexes of a map, without the nodes that are down or unknown.
+class real_copies {
+public:
+    real_copies(char const* caller, placement_map const& map, replica_inventory const& inventory)
+        : inventory_(inventory)
+    {
+        check_same_slots(caller, inventory.slots(), inventory.seed_.value_or(map.rules().seed),
+                         map.rules());
+        for (auto const& name : inventory.names_) {
+            auto const i = map.index_of(name);
+            index_.push_back(i != no_node && map.node(i).state != node_state::down ? i : no_node);
+        }
+    }
+
+    /// The nodes with a complete copy; valid until the next call.
+    std::span<node_index const> there(std::uint32_t slot) { return list(slot, true, there_); }
+    /// The nodes that are receiving a copy; valid until the next call.
+    std::span<node_index const> coming(std::uint32_t slot) { return list(slot, false, coming_); }
+
+private:
+    std::span<node_index const> list(std::uint32_t slot, bool complete, std::vector<node_index>& nodes) const
+    {
+        nodes.clear();
+        for (auto const& c : inventory_.held_[slot])
+            if (c.there == complete && index_[c.node] != no_node)
+                nodes.push_back(index_[c.node]);
+        return nodes;
+    }
+
+    replica_inventory const& inventory_;
+    std::vector<node_index> index_, there_, coming_;
+};
+
+} // namespace detail
 
 /// A copy that a node has and is not to have.
 struct surplus_copy {
@@ -148,27 +194,25 @@ struct surplus_copy {
 struct repair_plan {
     movement_plan missing; ///< copies to make; what is on its way is not made again
     std::size_t on_their_way = 0; ///< copies that were begun already
-    /// Copies that can be dropped: every owner of their slot has its own.
+    /// Copies that can be dropped, until the map changes or a copy is lost. Their nodes neither serve
+    /// the slot nor are wanted, every wanted owner has its copy, and no draining node lacks a replacement.
     std::vector<surplus_copy> surplus;
 };
 
-/** What is missing between what nodes have and what the map wants, from whom to whom.
+/** Plans the way from the copies that nodes have to the wanted_owners() of a map.
  *
- *  Copies on nodes that are up and draining can be read; those on nodes that are down or unknown to
- *  the map cannot. A copy on its way to an owner counts as neither missing nor there. `sizes` as for
- *  plan_movement. Throws std::invalid_argument if the numbers of slots differ, or as plan_movement.
- *  Complexity: O(slots * copies^2 + copies log nodes).
+ *  Copies can be read unless their node is down or unknown to the map. A copy on its way to a wanted
+ *  owner counts as neither missing nor there. `sizes` as for plan_movement. Throws
+ *  std::invalid_argument if the inventory was made for another number of slots or another seed, or
+ *  as plan_movement. Complexity: O(slots * copies^2 + nodes log nodes).
  */
 inline repair_plan plan_repair(placement_map const& map, replica_inventory const& inventory,
                                std::span<std::uint64_t const> sizes = {})
 {
     using copies_are = detail::plan_builder::copies_are;
-    if (inventory.slots() != map.slots())
-        detail::throw_bad_value("plan_repair", "slots", std::to_string(inventory.slots()),
-                                "map and inventory must have the same number of them");
-    detail::check_sizes(sizes, map.slots());
-    detail::plan_builder builder(map);
-    auto& plan = builder.plan();
+    detail::real_copies copies("plan_repair", map, inventory);
+    detail::planner planner(map, sizes);
+    auto& plan = planner.plan();
     repair_plan result;
     std::vector<copies_are> worth(plan.nodes.size(), copies_are::gone);
     for (auto i : map.indexes()) {
@@ -177,40 +221,66 @@ inline repair_plan plan_repair(placement_map const& map, replica_inventory const
             worth[i] =
                 map.node(i).state == node_state::draining ? copies_are::draining : copies_are::live;
     }
-    // Names are looked up once a slot here and again below; a repair copies data, this is nothing.
-    std::vector<std::vector<node_index>> there(map.slots()), coming(map.slots());
     for (std::uint32_t s = 0; s != map.slots(); ++s)
-        inventory.for_each(s, [&](std::string const& name, bool is_there) {
-            auto const i = map.index_of(name);
-            if (i == no_node || worth[i] == copies_are::gone)
-                return;
-            (is_there ? there : coming)[s].push_back(i);
-            ++plan.nodes[i].before;
-        });
-    builder.begin(std::move(worth), false);
-    std::vector<node_index> want;
+        for (auto nodes : {copies.there(s), copies.coming(s)})
+            for (auto i : nodes)
+                ++plan.nodes[i].before;
+    planner.begin(std::move(worth), false);
+    auto const needed = detail::copies_needed(map);
     for (std::uint32_t s = 0; s != map.slots(); ++s) {
-        want.clear();
-        bool complete = true;
-        for (auto o : map.owners(s)) {
-            bool const comes = std::find(coming[s].begin(), coming[s].end(), o) != coming[s].end();
-            result.on_their_way += comes;
-            if (!comes)
-                want.push_back(o);
-            complete = complete && std::find(there[s].begin(), there[s].end(), o) != there[s].end();
-        }
-        // The lists of owners have 16 entries at most; nodes may hold more than that by mistake.
-        if (there[s].size() > 32)
-            there[s].resize(32);
-        builder.slot(s, sizes.empty() ? 0 : sizes[s], sizes.empty() ? 1 : sizes[s], there[s], want);
-        if (complete && map.owners(s).size() == map.limits().copies)
-            for (auto i : there[s])
-                if (auto const owners = map.owners(s);
-                    std::find(owners.begin(), owners.end(), i) == owners.end())
+        auto const there = copies.there(s);
+        auto const wanted = map.wanted_owners(s);
+        result.on_their_way += planner.add_moves(s, there, copies.coming(s));
+        if (wanted.size() >= needed && detail::all_among(wanted, there))
+            for (auto i : there)
+                if (!detail::is_among(i, wanted) && !detail::is_among(i, map.owners(s)))
                     result.surplus.push_back({s, map.node(i).name});
     }
-    result.missing = builder.finish();
+    result.missing = planner.finish();
     return result;
+}
+
+/** Lets every slot be served by nodes that have its data (cutover). Call it when the inventory or the
+ *  map has changed.
+ *
+ *  A slot passes to its wanted owners once all of them have a copy. Until then it is held: owners
+ *  without a copy stop serving, and wanted owners with one fill the gaps. A draining node serves until
+ *  the map has a replacement for it. A slot without any readable copy stays as it is, and plan_repair
+ *  lists it as lost. Pins by hand stay.
+ *
+ *  Returns whether the map changed; then its epoch has grown by one. Throws as plan_repair, and leaves
+ *  the map as it was. Complexity: O(slots * copies^2 + nodes log nodes), so report copies in batches.
+ */
+inline bool update_owners(placement_map& map, replica_inventory const& inventory)
+{
+    detail::real_copies copies("update_owners", map, inventory);
+    auto const needed = detail::copies_needed(map);
+    placement_map::overrides holds;
+    std::vector<owner_index> serving;
+    for (std::uint32_t s = 0; s != map.slots(); ++s) {
+        auto const there = copies.there(s);
+        auto const owners = map.owners(s), wanted = map.wanted_owners(s);
+        auto const offer = [&](auto nodes) {
+            for (auto i : nodes)
+                if (detail::is_among(i, there) && !detail::is_among(i, serving))
+                    serving.push_back(static_cast<owner_index>(i));
+        };
+        serving.clear();
+        offer(owners);
+        offer(wanted);
+        if (serving.empty())
+            offer(there);
+        if (serving.empty())
+            serving.assign(owners.begin(), owners.end());
+        bool const enough = wanted.size() >= std::clamp<std::size_t>(serving.size(), 1, needed) ||
+                            map.pins_.contains(s);
+        if (!enough || !detail::all_among(wanted, there))
+            map.add_hold(holds, s, serving);
+    }
+    if (holds == map.holds_)
+        return false;
+    map.set_holds(std::move(holds));
+    return true;
 }
 
 } // namespace perdure

@@ -31,18 +31,6 @@ public:
     {
     }
 
-    /// For the slots of a map, whose nodes keep their indexes.
-    explicit plan_builder(placement_map const& map) : plan_builder(map.rules().copies, map.limits())
-    {
-        plan_.epoch_before = plan_.epoch_after = map.epoch();
-        plan_.slots = map.slots();
-        for (auto i : map.indexes()) {
-            add_node(i, map.node(i), {map.zone_of(i), map.rack_of(i), map.host_of(i)});
-            plan_.nodes[i].after = map.copies_on(i);
-            plan_.copies_wanted += map.copies_on(i);
-        }
-    }
-
     movement_plan& plan() noexcept { return plan_; }
 
     void add_node(std::size_t position, cluster_node const& node, place const& where)
@@ -193,14 +181,6 @@ private:
     std::vector<std::uint64_t> read_from_;
     bool placed_ = false;
 };
-
-/// Throws std::invalid_argument unless there is one size for each slot, or none.
-inline void check_sizes(std::span<std::uint64_t const> sizes, std::uint32_t slots)
-{
-    if (!sizes.empty() && sizes.size() != slots)
-        throw_bad_value("movement_plan", "the number of sizes", std::to_string(sizes.size()),
-                        "there must be one for each slot, or none");
-}
 
 } // namespace perdure::detail
 
