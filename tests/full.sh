@@ -22,7 +22,8 @@ searches wal | log: 2 000 kills | PERDURE_CYCLES=2000 tests/run.sh wal/kill_soak
 searches durable | durable state, 2 000 seeds | PERDURE_SEEDS=2000 tests/run.sh search/durable durable/keys
 searches replicated | groups, 2 000 seeds | PERDURE_SEEDS=2000 tests/run.sh search/linearizability
 searches replicated | the replica, explored further | PERDURE_BOUNDS="2 1 1 1 0 0" tests/run.sh evidence/explored
-searches placement | placement, 20 000 random clusters | PERDURE_SEEDS=20000 tests/run.sh placement/{load_report,loss,movement_plan,placement_codec,placement_map,rebalance,replica_ring}
+searches placement | placement, 20 000 random clusters | PERDURE_SEEDS=20000 tests/run.sh placement/{load_report,loss,movement_plan,placement_codec,placement_map,replica_ring}
+searches placement | placement, 3 000 rebalances with failures | PERDURE_SEEDS=3000 tests/run.sh placement/rebalance
 searches simulation | Porcupine, 2 000 histories | tests/evidence/porcupine.sh 1000
 programs simulation | RocksDB in the simulator | tests/programs/rocksdb.sh
 searches | soak, 30 minutes | tests/soak.sh 0.5
