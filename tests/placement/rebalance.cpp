@@ -358,6 +358,22 @@ TEST_CASE("rebalance: a last owner that returns as joining gets its copies again
     CHECK(plan.copies_wanted == 32);
 }
 
+TEST_CASE("rebalance: a last owner that returns with an empty disk does not serve", "[placement]")
+{
+    auto map = small_map(2);
+    replica_inventory inventory(map);
+    inventory.remove_node("node-0");
+    for (auto const state : {node_state::down, node_state::up}) {
+        auto const before = map;
+        map.set_state("node-0", state);
+        map.set_state("node-1", state);
+        map.hold(before);
+        CHECK(update_owners(map, inventory) == (state == node_state::up));
+    }
+    CHECK(map.copies_on(map.index_of("node-0")) == 0);
+    CHECK(plan_repair(map, inventory).missing.moves.size() == 16);
+}
+
 TEST_CASE("rebalance: a slot may have any number of copies", "[placement]")
 {
     auto const map = small_map(40);
@@ -370,7 +386,7 @@ TEST_CASE("rebalance: a slot may have any number of copies", "[placement]")
     CHECK(plan.surplus.size() == std::size_t{16} * 37);
 }
 
-TEST_CASE("rebalance: no step leads to another seed", "[placement]")
+TEST_CASE("rebalance: only an inventory without a seed leads to another seed", "[placement]")
 {
     auto const before = small_map(4);
     replica_inventory const inventory(before);
@@ -382,4 +398,15 @@ TEST_CASE("rebalance: no step leads to another seed", "[placement]")
     auto held = small_map(5);
     held.hold(before);
     CHECK_THROWS_AS(held.set_rules(other.rules()), std::invalid_argument);
+
+    replica_inventory reported(16);
+    for (std::uint32_t s = 0; s != 16; ++s)
+        for (auto const& name : names(before, s))
+            reported.add(s, name);
+    CHECK(update_owners(other, reported));
+    auto const plan = plan_repair(other, reported).missing;
+    for (auto const& move : plan.moves)
+        reported.add(move.slot, plan.nodes[move.to].name);
+    CHECK(update_owners(other, reported));
+    CHECK(other.held_count() == 0);
 }
