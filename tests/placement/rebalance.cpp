@@ -15,6 +15,7 @@
 #include <memory>
 #include <set>
 #include <stdexcept>
+#include <utility>
 
 using namespace placement_test;
 using perdure::movement_queue;
@@ -182,7 +183,7 @@ private:
         if (running_.empty())
             return;
         auto const at = running_.begin() + random_.below(running_.size());
-        auto const move = *at;
+        auto const move = std::move(*at);
         running_.erase(at);
         bool const ok = network_works && move.slot >= bad_slots_ &&
                         readable(move.slot, move.from) && state_of(move.to) != node_state::down;

@@ -56,12 +56,12 @@ struct placement_spec {
 
 } // namespace perdure
 
-/// A structured binding of a pinned_slot has two names.
+/// @cond
 template <>
 struct std::tuple_size<perdure::pinned_slot> : std::integral_constant<std::size_t, 2> {};
-/// The types of `slot` and `owners`.
 template <std::size_t I>
 struct std::tuple_element<I, perdure::pinned_slot>
     : std::tuple_element<I, std::tuple<std::uint32_t, std::vector<std::string>>> {};
+/// @endcond
 
 #endif
