@@ -6,6 +6,7 @@
 // Prints which server holds each of a few keys, where three copies go, the order in which to try the others when one is
 // down, and what a fourth server would take over before it joins.
 
+#include <perdure/ring/failover_ring.hpp>
 #include <perdure/ring/hash_ring.hpp>
 #include <perdure/ring/moved_ranges.hpp>
 
@@ -24,6 +25,16 @@ int main()
     for (auto const& server : ring.ranked("user:1"))
         std::printf(" %s", server.c_str());
     std::printf("\n");
+
+    // A server that is down stays in the ring.
+    //[ down
+    perdure::failover_ring servers(ring);
+    servers.mark_down("cache-b");                       // mark_up reverses it
+    auto const owner = servers.owner_of("user:1");      // its .node, and whether that is .down
+    auto const first_up = servers.node_for("user:1");   // never cache-b
+    //]
+    std::printf("user:1 belongs to %s, which is %s; its first server that is up is %s\n",
+                owner.node.c_str(), owner.down ? "down" : "up", first_up.c_str());
 
     // Three copies go to three distinct servers.
     std::printf("three copies of user:1 go to");

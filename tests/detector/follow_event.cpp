@@ -5,7 +5,9 @@
 #include <perdure/availability/composition.hpp>
 #include <perdure/availability/live.hpp>
 #include <perdure/detector/follow_event.hpp>
+#include <perdure/ring/failover_ring.hpp>
 #include <perdure/ring/hash_ring.hpp>
+#include <perdure/ring/jump_hash.hpp>
 #include <perdure/ring/published.hpp>
 
 #include <chrono>
@@ -54,6 +56,28 @@ TEST_CASE("follow_event: readers get a new ring only if it has changed", "[detec
     CHECK(view.get().fingerprint() == followed_ring{1, 3}.fingerprint());
     CHECK(follow_event(shared, {2, peer_change::up}, 2));
     CHECK(view.get().points_count() == 400);
+}
+
+TEST_CASE("follow_event: a failover_ring keeps its nodes and their weights", "[detector]")
+{
+    followed_ring ring{1, 2};
+    ring.add(3, 4);
+    published shared{failover_ring(ring)};
+    CHECK(!follow_event(shared, {3, peer_change::suspect}));
+    CHECK(!follow_event(shared, {4, peer_change::up}));
+    for (auto const back : {peer_change::up, peer_change::restarted}) {
+        CHECK(follow_event(shared, {3, peer_change::down}));
+        CHECK(!follow_event(shared, {3, peer_change::suspect}));
+        CHECK(shared.latest().is_down(3));
+        CHECK(follow_event(shared, {3, back}));
+        for (int key = 0; key != 100; ++key)
+            REQUIRE(shared.latest().node_for(key) == ring.node_for(key));
+    }
+
+    failover_ring shards(jump_hash(3));
+    CHECK(!follow_event(shards, {(node_id{1} << 32) + 1, peer_change::down}));
+    CHECK(follow_event(shards, {1, peer_change::down}));
+    CHECK(shards.size() == 2);
 }
 
 TEST_CASE("follow_event: live availability counts the time from down to up", "[detector]")

@@ -5,6 +5,7 @@
 #include "ring/support.hpp"
 #include "support/catch.hpp"
 #include <perdure/ring/bounded_loads.hpp>
+#include <perdure/ring/failover_ring.hpp>
 
 #include <cmath>
 #include <limits>
@@ -130,4 +131,50 @@ TEST_CASE("bounded_loads: a factor that is no bound is refused", "[ring][core]")
     for (double factor : {1.0, 0.5, -2.0, std::nan(""), std::numeric_limits<double>::infinity()})
         CHECK_THROWS_AS(bounded_loads<perdure::hash_ring>(h, {.factor = factor}),
                         std::invalid_argument);
+}
+
+TEST_CASE("bounded_loads: work may end after its node was removed", "[ring][core]")
+{
+    for (node_index const gone : {1U, 2U}) { // The last index lies past the end afterwards.
+        auto ring = make<perdure::hash_ring>(3);
+        bounded_loads loads(ring);
+        for (int k = 0; k != 30; ++k)
+            loads.acquire(k);
+        auto const late = loads.load(gone);
+        REQUIRE(late > 0);
+        ring.remove(std::string(ring.node(gone)));
+        loads.refresh();
+        for (std::uint64_t i = 0; i != late; ++i)
+            loads.release(gone);
+        loads.release(perdure::no_node);
+        CHECK(loads.total() == 30 - late);
+    }
+}
+
+TEST_CASE("bounded_loads: a down node gets no work, and keeps its load and weight", "[ring][core]")
+{
+    perdure::hash_ring ring{"a", "b"};
+    auto const large = ring.add("large", 4);
+    perdure::failover_ring nodes(ring);
+    bounded_loads loads(nodes);
+    for (int k = 0; k != 30; ++k)
+        loads.acquire(k);
+    auto const before = loads.load(large);
+    nodes.mark_down("large");
+    loads.refresh();
+    for (int k = 0; k != 30; ++k)
+        REQUIRE(loads.acquire(k) != large);
+    loads.release(large);
+    nodes.mark_up("large");
+    loads.refresh();
+    loads.release(large);
+    CHECK(loads.load(large) == before - 2);
+    CHECK(loads.total() == 58);
+    CHECK(loads.capacity(large) == 50); // 1.25 * 59 * 4 / 6, rounded up
+
+    for (auto const* name : {"a", "b", "large"})
+        nodes.mark_down(name);
+    loads.refresh();
+    CHECK(loads.acquire(0) == perdure::no_node);
+    CHECK(loads.total() == 58);
 }

@@ -3,6 +3,7 @@
 
 // Rings that others have defined, against what their own tests have published.
 
+#include "ring/outages.hpp"
 #include "ring/support.hpp"
 #include "support/catch.hpp"
 #include "support/test_data.hpp"
@@ -224,10 +225,13 @@ TEST_CASE("libmemcached: the keys of its tests, in both key formats", "[ring][co
     CHECK(plain.points(1)[5] >> 32 == perdure::detail::ketama_quads("localhost:11212-1")[1]);
     perdure::libmemcached_ring const spy({{"10.0.1.1:11211"}}, {.spy = true});
     CHECK(spy.points(0)[4] >> 32 == perdure::detail::ketama_quads("/10.0.1.1:11211-1")[0]);
-    perdure::libmemcached_ring const equal({{"a:1"}, {"b:1", 7}}, {.weighted = false});
+    perdure::libmemcached_ring const equal({{"a:1"}, {"b:1"}}, {.weighted = false});
     CHECK(equal.points_of(0) == 100);
     CHECK(equal.points_of(1) == 100);
     CHECK(equal.points(1)[99] >> 32 == perdure::detail::ketama_quads("b:1-99")[0]);
+    // A weight above 1 turns weighting on. benchmarks/ring_libmemcached.cpp checks this against libmemcached itself.
+    CHECK(perdure::libmemcached_ring(ketama_servers(), {.weighted = false}).points() ==
+          perdure::libmemcached_ring(ketama_servers()).points());
 }
 
 TEST_CASE("spymemcached: the keys of its tests", "[ring][core][format]")
@@ -391,6 +395,7 @@ TEMPLATE_TEST_CASE("compatible hashes have the lookups of all hashes", "[ring][c
                    perdure::spymemcached_ring, perdure::envoy_ring, perdure::envoy_maglev)
 {
     auto const h = eight<TestType>();
+    check_outages(h);
     CHECK(h.index_of("10.0.1.3:11211") == 2);
     CHECK(h.index_of("10.0.1.9:11211") == perdure::no_node);
     std::vector<key_hash> keys(500);

@@ -15,26 +15,42 @@ namespace perdure {
 template <class T>
 class published;
 
-/** Makes a ring follow a detector: removes a node that is down, and adds one that is up or has restarted.
+/** Makes a ring follow a detector. A suspicion changes nothing, because most are short.
  *
- *  A suspect node stays, because most suspicions are short, and each change moves keys. The ring becomes empty if all its nodes are down.
+ *  A failover_ring marks a node that is down, and removes the mark when the node is up or has restarted. Its nodes stay the same.
+ *
+ *  Any other ring removes the node, and adds it again with `weight` and perhaps another index. Processes that saw different events can
+ *  then disagree for good, so prefer a failover_ring.
+ *
  *  `heartbeats` never reports its own node, so put that one into the ring yourself.
  *
- *  @param ring    a `basic_hash_ring<node_id>`, or another hash with its `contains`, `add` and `remove`.
+ *  @param ring    a failover_ring whose nodes are the detector's ids; or a `basic_hash_ring<node_id>`, or another hash with its
+ *                 `contains`, `add` and `remove`.
  *  @param weight  of the node, if it is added.
- *  @returns whether the ring has changed.
+ *  @returns whether the ring or its marks have changed.
  *  @throws what the ring's `add` and `remove` throw, such as std::invalid_argument for a wrong weight. The ring is unchanged then.
  *  @par Thread safety  As a change of the ring.
  */
 template <class Ring>
-bool follow_event(Ring& ring, peer_event const& event, double weight = 1)
+bool follow_event(Ring& ring, peer_event const& event, [[maybe_unused]] double weight = 1)
 {
-    if (event.change == peer_change::down)
-        return ring.remove(event.node);
-    if (event.change == peer_change::suspect || ring.contains(event.node))
+    if (event.change == peer_change::suspect)
         return false;
-    ring.add(event.node, weight);
-    return true;
+    bool const down = event.change == peer_change::down;
+    if constexpr (requires { ring.is_down(ring.ring().node(0)); }) {
+        // Numbered shards have 32 bits, and a larger id must not stand for one of them.
+        if (!std::in_range<typename Ring::node_type>(event.node))
+            return false;
+        auto const node = static_cast<typename Ring::node_type>(event.node);
+        return down ? ring.mark_down(node) : ring.mark_up(node);
+    } else {
+        if (down)
+            return ring.remove(event.node);
+        if (ring.contains(event.node))
+            return false;
+        ring.add(event.node, weight);
+        return true;
+    }
 }
 
 /** The same for a ring that other threads read. It publishes a new version only if the ring changes.

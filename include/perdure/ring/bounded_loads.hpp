@@ -7,10 +7,10 @@
 #include <perdure/ring/detail/bad_option.hpp>
 #include <perdure/ring/detail/rounded.hpp>
 #include <perdure/ring/detail/rounded_up.hpp>
+#include <perdure/ring/failover_ring.hpp>
 #include <perdure/ring/lookup.hpp>
 #include <perdure/ring/node_index.hpp>
 
-#include <cassert>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -37,7 +37,8 @@ struct bounded_loads_options {
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe; the loads are one process's
  *                   own view.
  *
- *  Refers to the hash, which outlives it. After nodes have come or gone, call refresh.
+ *  Refers to the hash, which outlives it. After nodes have come or gone, call refresh. If nodes can fail, use a
+ *  failover_ring: a down node gets no new work, and its load stays exact. Call refresh after each mark too.
  */
 template <consistent_hash H>
 class bounded_loads {
@@ -70,10 +71,11 @@ public:
         return n;
     }
 
-    /// A piece of work of this node is done. Precondition: it has one.
+    /// A piece of work of this node is done. `n` is the result of acquire, even if that node has left since.
     void release(node_index n) noexcept
     {
-        assert(nodes_[n].load > 0);
+        if (n >= nodes_.size() || nodes_[n].load == 0)
+            return; // refresh has forgotten this work.
         --nodes_[n].load;
         --total_;
     }
@@ -91,29 +93,31 @@ public:
             detail::rounded_up(static_cast<double>(total_ + 1) * nodes_[n].share));
     }
 
-    /// Looks at the hash's nodes and weights again. The work of a node that is gone is forgotten, as
-    /// that of a node which left and whose index another one has taken: release it before.
+    /** Looks at the hash's nodes and weights again, and forgets the work of indexes that are no longer in use.
+     *
+     *  Loads are counted by index. If an index passes to another node while work is under way, that node's load can be off by this work,
+     *  at most until all work of the index has ended. To avoid that, mark a node as down, and remove it when its load is 0.
+     */
     void refresh()
     {
         std::vector<entry> nodes;
-        double weights = 0;
-        // Any key's order of preference lists every node once.
-        auto const all = h_->ranked(key_hash{0});
-        for (auto i = all.begin(); i != all.end(); ++i) {
-            if (i.index() >= nodes.size())
-                nodes.resize(i.index() + 1);
-            nodes[i.index()].share = weight_of(i.index());
-            weights = detail::rounded(weights + weight_of(i.index()));
-        }
-        total_ = 0;
-        for (std::size_t n = 0; n != nodes.size(); ++n) {
-            if (nodes[n].share == 0)
-                continue;
-            nodes[n].share *= detail::rounded(factor_ / weights);
+        std::uint64_t total = 0;
+        for_each_index(with_down_nodes(*h_), [&](node_index n) {
+            if (n >= nodes.size())
+                nodes.resize(n + 1);
             nodes[n].load = n < nodes_.size() ? nodes_[n].load : 0;
-            total_ += nodes[n].load;
-        }
+            total += nodes[n].load;
+        });
+        double weights = 0;
+        for_each_index(*h_, [&](node_index n) {
+            nodes[n].share = weight_of(n);
+            weights = detail::rounded(weights + nodes[n].share);
+        });
+        for (auto& node : nodes)
+            if (node.share != 0)
+                node.share *= detail::rounded(factor_ / weights);
         nodes_ = std::move(nodes);
+        total_ = total;
     }
 
 private:
@@ -138,10 +142,27 @@ private:
         return n;
     }
 
+    template <class Ring>
+    static Ring const& with_down_nodes(Ring const& ring) noexcept
+    {
+        return ring;
+    }
+    template <class Ring>
+    static Ring const& with_down_nodes(failover_ring<Ring> const& nodes) noexcept
+    {
+        return nodes.ring();
+    }
+    static void for_each_index(auto const& ring, auto visit)
+    {
+        // Any key's order of preference lists every node once.
+        auto const all = ring.ranked(key_hash{0});
+        for (auto i = all.begin(); i != all.end(); ++i)
+            visit(i.index());
+    }
     double weight_of(node_index n) const
     {
-        if constexpr (requires { h_->weight(n); })
-            return h_->weight(n);
+        if constexpr (requires { with_down_nodes(*h_).weight(n); })
+            return static_cast<double>(with_down_nodes(*h_).weight(n));
         else
             return 1;
     }

@@ -24,13 +24,14 @@
 
 namespace perdure {
 
-/** A hash for nodes that leave and come back in any order, at the cost of one bit a node.
+/** A hash for nodes that leave in any order, at the cost of one bit a node.
  *
  *  A node sits in a slot; a key goes to the first slot in use of the key's own series of slots. So
  *  a node that leaves gives its keys, evenly, to all others, a node that joins takes keys evenly
  *  from all others, and nothing else moves. The mapping depends on which slots are in use, and on
- *  nothing else: two processes agree if they agree on node and slot (`index_of`), whatever the
- *  order in which they learned of joins and leaves.
+ *  nothing else: two processes agree if they agree on node and slot (`index_of`). A node that is
+ *  added takes the slot that was freed last, so its slot depends on the order of earlier changes.
+ *  Keep nodes that may return in a failover_ring, where they keep their slots.
  *
  *  @par Algorithm   DxHash (C. Dong, F. Wang, arXiv:2107.07930) over detail::level_draws.
  *                   Departure: there is no capacity to choose; the paper's doubling of the capacity

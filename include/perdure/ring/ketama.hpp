@@ -116,6 +116,7 @@ struct libmemcached_options {
     bool spy = false;
     /// MEMCACHED_BEHAVIOR_KETAMA_WEIGHTED: 160 points a host on average, four from each MD5. Else
     /// 100, one from each; the key's hash is MD5 then too, where libmemcached's default is not.
+    /// As in libmemcached, any weight above 1 turns it on.
     bool weighted = true;
 };
 
@@ -173,12 +174,13 @@ struct libmemcached_rules : ketama_rules {
                               Append append, EndHost end_host)
     {
         auto const total = static_cast<float>(total_weight(hosts));
+        bool const weighted = options.weighted || total_weight(hosts) > hosts.size();
         for (auto const& h : hosts) {
             auto const [host, port] = split_port(name, h.name);
             auto const key = options.spy        ? "/" + h.name
                              : port == "11211" ? std::string(host)
                                                : h.name;
-            if (options.weighted) {
+            if (weighted) {
                 float const share = rounded(static_cast<float>(h.weight) / rounded(total));
                 float const digests = float_product(float_product(share, 160.0F) / 4.0F,
                                                     static_cast<float>(hosts.size()));

@@ -52,8 +52,9 @@ constexpr std::uint32_t redis_slot(std::string_view key) noexcept
     return crc16_xmodem(key) % redis_slots_count;
 }
 
-/// Lets a slot_table of 16384 slots place keys as Redis Cluster does:
-/// `basic_slot_table<std::string, redis_hasher>`.
+/// Lets a slot_table of 16384 slots put keys into the same slots as Redis Cluster:
+/// `basic_slot_table<std::string, redis_hasher>`. The nodes agree only if you construct the table
+/// from the cluster's own assignment, which `CLUSTER SHARDS` lists.
 struct redis_hasher {
     std::uint64_t operator()(std::string_view key) const noexcept
     {
