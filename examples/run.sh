@@ -9,7 +9,7 @@ usage() {
     cat <<'USAGE'
 examples/run.sh: builds and runs a demonstration; installs what is missing on Debian and Ubuntu.
 
-  examples/run.sh                    runs three cache servers, and kills one: examples/1_tutorial/cache.cpp
+  examples/run.sh                    runs three cache servers, and kills and freezes one: examples/1_tutorial/cache.cpp
   examples/run.sh --help             this text
 
 Any other argument runs the failover test, which kills, freezes and restarts six processes under load:

@@ -2,15 +2,14 @@
 // SPDX-License-Identifier: BSL-1.0
 
 /* A cache server that joins the five components, on four threads. Without arguments, the program starts three servers on 127.0.0.1,
- * writes to them, kills one, and starts it again. Its exit status is 1 if an acknowledged write is lost.
- * A server answers one line on each connection:
+ * and kills and freezes one under load. Its exit status is 1 if an answer contradicts an acknowledged write. A connection has one request:
  *
- *   put KEY VALUE   "ok" once the value is on disk, "exists" if the key has another, or "moved NODE" if another node owns the key
- *   get KEY         the value, or an empty line
+ *   put KEY VALUE   "ok" once the value is on disk, or "exists" if the key has another. Without an answer, repeat the request
+ *   get KEY         "value VALUE", or "missing"
  *   metrics         the metrics, in Prometheus's format
  *
- * Each value has one copy, and never changes. It stays on the node that acknowledged it, so it cannot be read while that node is down,
- * and a client that misses asks the other nodes. For values that change, or must survive the loss of a disk, use perdure::replicated.
+ * Each value has one copy, and never changes. So only a key's owner serves it; the others answer "moved NODE" or "down NODE". A node
+ * that took over would not know the owner's values. For keys that must stay available, or survive a lost disk, use perdure::replicated.
  *
  *   g++ -std=c++20 -I include examples/1_tutorial/cache.cpp -o cache -lboost_serialization -pthread
  */
@@ -21,12 +20,13 @@
 #include <perdure/detector/heartbeats.hpp>
 #include <perdure/detector/metrics.hpp>
 #include <perdure/durable/checkpointer.hpp>
+#include <perdure/ring/failover_ring.hpp>
 #include <perdure/ring/hash_ring.hpp>
 #include <perdure/ring/published.hpp>
 #include <perdure/wal/metrics.hpp>
 
+#include <boost/asio/as_tuple.hpp>
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/read_until.hpp>
@@ -35,14 +35,14 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/write.hpp>
 
-#include <array>
+#include <atomic>
 #include <chrono>
 #include <csignal>
 #include <cstdlib>
-#include <exception>
 #include <filesystem>
 #include <iostream>
 #include <map>
+#include <memory>
 #include <span>
 #include <sstream>
 #include <stdexcept>
@@ -52,7 +52,6 @@
 #include <sys/wait.h>
 #include <thread>
 #include <unistd.h>
-#include <utility>
 #include <vector>
 
 namespace asio = boost::asio;
@@ -61,7 +60,7 @@ using namespace std::chrono_literals;
 using asio::ip::tcp, asio::ip::udp, asio::use_awaitable, perdure::node_id,
     std::chrono::steady_clock;
 using availability::mtbf, availability::mttr, availability::two_state, availability::unavailability;
-using node_ring = perdure::basic_hash_ring<node_id>;
+using node_ring = perdure::failover_ring<perdure::basic_hash_ring<node_id>>;
 
 // Node n serves TCP and hears heartbeats on port base + n.
 template <class Protocol>
@@ -93,14 +92,15 @@ struct table {
     void serialize(auto& archive, unsigned) { archive& values& applied; }
 };
 
-// The demonstration stops one of three nodes for 4 s in 12. Your plan would have days and minutes.
-availability::assumption const plan{two_state(mtbf(32s), mttr(4s))};
+// The demonstration stops one of three nodes twice for 3 s in 15. Your plan would have days and minutes.
+availability::assumption const plan{two_state(mtbf(19500ms), mttr(3s))};
 
 struct server {
     asio::io_context& io;
     node_id self;
     int base;
     std::string directory;
+    std::atomic<int> clients = 0;
 
     //[ storage
     // These three belong to the log's strand.
@@ -129,7 +129,7 @@ struct server {
     //]
     asio::awaitable<std::string> get(std::string key)
     {
-        co_return data.values.contains(key) ? data.values.at(key) : "";
+        co_return data.values.contains(key) ? "value " + data.values.at(key) : "missing";
     }
 
     // These three belong to the detector's strand. Any strand may read the ring.
@@ -140,7 +140,7 @@ struct server {
                                          {2, address_of<udp>(base, 2)},
                                          {3, address_of<udp>(base, 3)}}}};
     //[ ring
-    perdure::published<node_ring> ring{node_ring{1, 2, 3}}; // It outlives its readers.
+    perdure::published<node_ring> ring{node_ring({1, 2, 3})}; // It outlives its readers.
     //]
     //[ live
     availability::live<> all_up{[](auto nodes) { return availability::series(nodes); },
@@ -154,9 +154,9 @@ struct server {
         for (peers.open();;) {
             auto const event = co_await peers.async_wait_event();
             perdure::follow_event(all_up, event.node - 1, event);
-            bool const moved = perdure::follow_event(ring, event);
+            perdure::follow_event(ring, event);
             if (event.evidence.before != perdure::peer_status::unknown)
-                say("  node ", self, " sees ", event, moved ? "; its keys move" : "");
+                say("  node ", self, " sees ", event);
         }
     }
     //]
@@ -180,35 +180,42 @@ struct server {
     }
     //]
 
-    // Each connection has its own strand. After an error, it closes without an answer.
-    asio::awaitable<void> serve(tcp::socket client)
+    // Each connection has its own strand. After an error or 10 s, it closes without an answer.
+    asio::awaitable<void> serve(std::shared_ptr<tcp::socket> client)
     {
+        asio::steady_timer timeout(client->get_executor(), 10s);
+        timeout.async_wait([client](perdure::error_code) { client->close(); });
         std::string line, verb, key, value, answer = "unknown request";
         auto const buffer = asio::dynamic_buffer(line, 65536);
-        co_await asio::async_read_until(client, buffer, '\n', use_awaitable);
+        line.resize(co_await asio::async_read_until(*client, buffer, '\n', use_awaitable));
         std::getline(std::istringstream(line) >> verb >> key >> std::ws, value);
         //[ reader
         perdure::published<node_ring>::reader view(ring); // one for each thread or strand
-        node_id const owner = view.get().node_for(key);
+        auto const owner = view.get().owner_of(key);
         //]
-        if (verb == "put" && owner != self) {
-            answer = "moved " + std::to_string(owner);
-        } else if (verb == "put") {
+        if ((verb == "put" || verb == "get") && owner.node != self)
+            answer = (owner.down ? "down " : "moved ") + std::to_string(owner.node);
+        else if (verb == "put")
             answer = co_await asio::co_spawn(log.get_executor(), put(key, value), use_awaitable);
-        } else if (verb == "get") {
+        else if (verb == "get")
             answer = co_await asio::co_spawn(log.get_executor(), get(key), use_awaitable);
-        } else if (verb == "metrics") {
+        else if (verb == "metrics")
             answer = co_await metrics();
-        }
         answer += '\n';
-        co_await asio::async_write(client, asio::buffer(answer), use_awaitable);
+        co_await asio::async_write(*client, asio::buffer(answer), use_awaitable);
     }
     asio::awaitable<void> listen()
     {
         for (tcp::acceptor acceptor(io, address_of<tcp>(base, self));;) {
-            asio::any_io_executor const strand = asio::make_strand(io);
-            auto client = co_await acceptor.async_accept(strand, use_awaitable);
-            asio::co_spawn(strand, serve(std::move(client)), asio::detached);
+            auto const client = std::make_shared<tcp::socket>(asio::make_strand(io));
+            if (clients < 500) // The log needs some of the usual 1024 descriptors.
+                co_await acceptor.async_accept(*client, asio::as_tuple(use_awaitable));
+            if (client->is_open()) {
+                ++clients;
+                asio::co_spawn(client->get_executor(), serve(client), [&](auto&&) { --clients; });
+            } else {
+                co_await asio::steady_timer(io, 10ms).async_wait(use_awaitable);
+            }
         }
     }
 };
@@ -222,7 +229,7 @@ void run_server(node_id self, int base, std::string const& directory)
     asio::co_spawn(s.log.get_executor(), s.save_checkpoints(), fatal);
     asio::co_spawn(s.peers.get_executor(), s.watch_peers(), fatal);
     asio::co_spawn(io, s.listen(), fatal);
-    std::array<std::jthread, 4> threads;
+    std::vector<std::jthread> threads(4);
     for (auto& thread : threads)
         thread = std::jthread([&] { io.run(); });
 }
@@ -230,6 +237,7 @@ void run_server(node_id self, int base, std::string const& directory)
 // -- The demonstration
 
 std::sig_atomic_t volatile interrupted = 0;
+auto const served = [](auto const& text) { return !text.empty() && !text.starts_with("down"); };
 
 // Three server processes, with free ports and a temporary directory.
 class cluster {
@@ -250,44 +258,49 @@ public:
 
     void start(node_id node)
     {
-        auto const number = std::to_string(node), base = std::to_string(base_);
-        auto const directory = directory_ + '/' + number;
+        auto const id = std::to_string(node), base = std::to_string(base_);
+        auto const directory = directory_ + '/' + id;
         pid_t const child = fork();
         if (child < 0)
-            throw std::runtime_error("cannot start node " + number);
+            throw std::runtime_error("cannot start node " + id);
         if (child == 0) {
             prctl(PR_SET_PDEATHSIG, SIGKILL); // Servers end with this process.
-            execl("/proc/self/exe", "cache", number.c_str(), base.c_str(), directory.c_str(),
-                  nullptr);
+            execl("/proc/self/exe", "cache", id.c_str(), base.c_str(), directory.c_str(), nullptr);
             _exit(1);
         }
         processes_[node] = child;
-        while (ask(node, "ping").empty())
-            std::this_thread::sleep_for(10ms);
+        ask_until_served(node, "ping");
     }
+    void signal(node_id node, int number) { ::kill(processes_.at(node), number); }
     void kill(node_id node)
     {
-        pid_t const child = processes_.extract(node).mapped();
-        ::kill(child, SIGKILL);
-        waitpid(child, nullptr, 0);
+        signal(node, SIGKILL);
+        waitpid(processes_.extract(node).mapped(), nullptr, 0);
     }
 
-    // The answer without its last newline. It is empty if the node does not answer.
+    // Asks as a client would: it follows "moved", and returns nothing after a second of silence.
     std::string ask(node_id node, std::string const& request)
     {
         if (interrupted)
-            throw std::runtime_error("interrupted");
+            throw std::runtime_error("interrupted, or not done in four minutes");
         if (pid_t const ended = waitpid(-1, nullptr, WNOHANG); ended > 0) {
             std::erase_if(processes_, [&](auto const& p) { return p.second == ended; });
             throw std::runtime_error("a node has ended by itself");
         }
         tcp::iostream stream;
-        stream.expires_after(60s);
+        stream.expires_after(1s);
         stream.connect(address_of<tcp>(base_, node));
         std::string answer;
         stream << request << std::endl;
         std::getline(stream, answer, '\0');
-        return answer.substr(0, answer.rfind('\n'));
+        answer = answer.substr(0, answer.rfind('\n'));
+        return answer.starts_with("moved ") ? ask(std::stoul(answer.substr(6)), request) : answer;
+    }
+    std::string ask_until_served(node_id node, std::string const& request)
+    {
+        for (;; std::this_thread::sleep_for(10ms))
+            if (auto answer = ask(node, request); served(answer))
+                return answer;
     }
 
 private:
@@ -319,80 +332,67 @@ bool demonstrate()
 {
     cluster nodes;
     std::map<std::string, std::string> acknowledged;
-    int attempts = 0;
+    unsigned writes = 0, failed = 0, wrong = 0;
 
-    // Writes a new key every 10 ms, without retries. Ends after 4 s, but not before `taker` has acknowledged a key of node 3.
-    auto const write_until = [&](node_id taker) {
-        std::array<int, 4> taken{}; // by each node; 0 counts the failures
-        auto const begin = steady_clock::now();
-        for (bool moved = false; !moved || steady_clock::now() < begin + 4s;) {
+    // Writes a new value every 10 ms, half of them to used keys, and reads it through another node.
+    // Ends after 3 s, but not before ten writes to used keys of node 3 have got an answer.
+    auto const load = [&, ring = node_ring({1, 2, 3})] {
+        for (int step = 0, rewrites = 0; step < 300 || rewrites < 10; ++step) {
             auto const next = steady_clock::now() + 10ms;
-            if (next > begin + 60s)
-                throw std::runtime_error("the keys of node 3 have not moved");
-            auto const key = "key" + std::to_string(++attempts);
-            auto const value = std::to_string(next.time_since_epoch().count());
-            node_id node = 1 + attempts % 2; // These two stay up.
-            auto answer = nodes.ask(node, "put " + key + ' ' + value);
-            if (answer.starts_with("moved "))
-                answer = nodes.ask(node = std::stoul(answer.substr(6)), "put " + key + ' ' + value);
-            if (answer == "ok")
-                acknowledged[key] = value;
-            ++taken.at(answer == "ok" ? node : 0);
-            moved |= answer == "ok" && node == taker && node_ring{1, 2, 3}.node_for(key) == 3;
+            auto const value = std::to_string(++writes);
+            auto const key = "key" + std::to_string(perdure::hash_key(writes) % writes);
+            auto const put = nodes.ask(1 + step % 2, "put " + key + ' ' + value);
+            failed += !served(put);
+            rewrites += !put.empty() && acknowledged.contains(key) && ring.owner_of(key).node == 3;
+            wrong += put == "ok" && !acknowledged.emplace(key, "value " + value).second;
+            auto const got = nodes.ask(2 - step % 2, "get " + key);
+            wrong += served(got) && acknowledged.contains(key) && got != acknowledged.at(key);
             std::this_thread::sleep_until(next);
         }
-        say("  nodes 1, 2 and 3 acknowledged ", taken[1], ", ", taken[2], " and ", taken[3],
-            " writes; ", taken[0], " failed");
+        say("  so far ", writes, " writes, ", failed, " failed; ", wrong, " wrong answers");
     };
 
     say("Three nodes start, and share the keys.");
     for (node_id node = 1; node <= 3; ++node)
         nodes.start(node);
-    write_until(3);
-    say("Node 3 is killed. Writes to its keys fail until the others take them over.");
+    load();
+    say("Node 3 is killed, and later restarted. Its keys wait for it.");
     nodes.kill(3);
-    write_until(1);
-    say("Node 3 starts again, from its snapshot and its log.");
+    load();
     nodes.start(3);
-    write_until(3);
+    load();
+    say("Node 3 freezes, and later resumes. Its requests time out until the detector reports it.");
+    nodes.signal(3, SIGSTOP);
+    load();
+    nodes.signal(3, SIGCONT);
+    load();
 
-    // A write fails while its key's owner is dead and still in the ring. The default detector takes 1.5 s to report it as down.
-    unavailability const calculated(two_state(mtbf(3 * 12s - 1500ms), mttr(1500ms)));
-    unavailability const measured(1 - static_cast<double>(acknowledged.size()) / attempts);
-    say("Availability of writes: ", to_text(measured), " measured, ", to_text(calculated),
-        " calculated.");
-    auto const metrics = nodes.ask(1, "metrics");
-    auto const metric = [&](std::string const& name) {
-        return std::stod(metrics.substr(metrics.find(' ', metrics.rfind(name))));
-    };
-    say("Node 1 has logged ", metric("perdure_log_records_total"), " records.");
-    say("Time with all nodes up: ", to_text(unavailability(1 - metric("cache_all_up"))),
-        " estimated, ", to_text(availability::series({plan.plan, plan.plan, plan.plan})),
-        " planned.");
-
-    int lost = 0;
-    for (auto const& [key, value] : acknowledged) {
-        node_id node = 1;
-        while (node <= 3 && nodes.ask(node, "get " + key) != value)
-            ++node;
-        lost += node > 3;
-    }
-    say("Read back ", acknowledged.size(), " acknowledged writes: ", lost, " lost.");
-    return lost == 0;
+    auto const metrics = nodes.ask_until_served(1, "metrics");
+    auto const all_up = std::stod(metrics.substr(metrics.find(' ', metrics.rfind("cache_all_up"))));
+    say("Availability of writes: ", to_text(unavailability(1.0 * failed / writes)), " measured, ",
+        to_text(unavailability(plan.plan)), " calculated.");
+    say("Time with all nodes up: ", to_text(unavailability(1 - all_up)), " estimated, ",
+        to_text(availability::series({plan.plan, plan.plan, plan.plan})), " planned.");
+    for (auto const& [key, expected] : acknowledged)
+        for (node_id node = 1; node <= 3; ++node)
+            wrong += nodes.ask_until_served(node, "get " + key) != expected;
+    say("Read ", acknowledged.size(), " keys through each node: ", wrong, " wrong answers in all.");
+    return wrong == 0;
 }
 
 int main(int argc, char** argv)
 try {
-    if (argc == 4) {
+    if (argc == 4 && std::atoi(argv[1]) >= 1 && std::atoi(argv[1]) <= 3) {
         run_server(std::stoul(argv[1]), std::stoi(argv[2]), argv[3]);
         return 0;
     }
     if (argc != 1) {
-        std::cerr << "usage: cache [NODE BASE_PORT DIRECTORY]\n";
+        std::cerr << "usage: cache [1|2|3 BASE_PORT DIRECTORY]\n";
         return 2;
     }
-    for (int const number : {SIGINT, SIGTERM, SIGHUP, SIGPIPE})
+    for (int const number : {SIGINT, SIGTERM, SIGHUP, SIGPIPE, SIGALRM})
         std::signal(number, [](int) { interrupted = 1; });
+    alarm(240);
     return demonstrate() ? 0 : 1;
 } catch (std::exception const& e) {
     std::cerr << "cache: " << e.what() << '\n';
