@@ -9,7 +9,7 @@ usage() {
     cat <<'USAGE'
 benchmarks/run.sh: builds and runs the benchmarks and writes their tables to benchmarks/RESULTS.md.
 
-  benchmarks/run.sh            all of them; installs the peers (RocksDB, LevelDB) where Debian has them
+  benchmarks/run.sh            all of them; installs the peers (RocksDB, LevelDB, libmemcached) where Debian has them
   benchmarks/run.sh ring wal   only these; the others keep their tables
   benchmarks/run.sh --print    to the screen, without changing RESULTS.md
 
@@ -31,6 +31,7 @@ refresh_package_lists
 need_build_tools
 need /usr/include/rocksdb/db.h librocksdb-dev
 need /usr/include/leveldb/db.h libleveldb-dev
+need /usr/include/libmemcached/memcached.h libmemcached-dev
 need /usr/include/lz4.h liblz4-dev
 need /usr/include/zstd.h libzstd-dev
 need /usr/include/openssl/evp.h libssl-dev

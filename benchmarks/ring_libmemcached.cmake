@@ -1,0 +1,6 @@
+find_library(PERDURE_memcached_LIBRARY memcached)
+mark_as_advanced(PERDURE_memcached_LIBRARY)
+if(PERDURE_memcached_LIBRARY)
+  perdure_benchmark(ring_libmemcached PARTS ring_ketama)
+  target_link_libraries(benchmark_ring_libmemcached PRIVATE ${PERDURE_memcached_LIBRARY})
+endif()
