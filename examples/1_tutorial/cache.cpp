@@ -382,12 +382,12 @@ bool demonstrate()
 
 int main(int argc, char** argv)
 try {
-    if (argc == 4 && std::atoi(argv[1]) >= 1 && std::atoi(argv[1]) <= 3) {
+    if (argc == 4) {
         run_server(std::stoul(argv[1]), std::stoi(argv[2]), argv[3]);
         return 0;
     }
     if (argc != 1) {
-        std::cerr << "usage: cache [1|2|3 BASE_PORT DIRECTORY]\n";
+        std::cerr << "usage: cache [NODE BASE_PORT DIRECTORY]\n";
         return 2;
     }
     for (int const number : {SIGINT, SIGTERM, SIGHUP, SIGPIPE, SIGALRM})
