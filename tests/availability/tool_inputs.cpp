@@ -390,6 +390,16 @@ TEST_CASE("incidents: a status column says which rows are downtime", "[availabil
     CHECK(november(log("status", "major_outage", "operational")).down == 7min);
     CHECK(november(log("Event", "Started", "Up")).down == 0min);
     CHECK(november(log("status", "Resolved", "Started")).down == 97min);
+    CHECK(november(log("result", "Offline", "Online")).down == 7min);
+    CHECK(november(log("type", "Downtime", "Uptime")).down == 7min);
+    CHECK(november(log("status", "Down (timeout)", "Up (200)")).down == 7min);
+    CHECK(november(log("alert", "Monitor is down", "Monitor is up")).down == 7min);
+    CHECK(november(log("status", "Outage", "Started")).down == 97min);
+    CHECK(november(log("type", "Outage", "Operational")).down == 97min);
+    CHECK(november(log("check type", "Uptime", "Transaction")).down == 97min);
+    CHECK(november(log("backup status", "ok", "unavailable")).down == 97min);
+    CHECK(no_list("start,minutes,status\n2026-11-03 14:05,240,Up\n2026-11-30 23:55,,Down\n")
+              .starts_with("line 2: 'Up' in the column 'status'"));
     CHECK(november(log("review", "ok", "critical")).down == 97min);
     CHECK(november(log("current status", "Up", "Down")).down == 97min);
     CHECK(no_list(log("Event", "Up", "Slow")).starts_with("line 3: 'Slow' in the column 'Event'"));

@@ -58,10 +58,13 @@ inline bool matches_pattern(std::string_view text, std::string_view pattern)
     return text.ends_with(pattern);
 }
 
+/// "Up (200)" and "Monitor is up" count as "up".
 inline bool is_one_of(std::string_view cell, word_list words)
 {
-    auto text = lower(cell);
+    auto text = lower(trimmed(cell.substr(0, cell.find('('))));
     std::ranges::replace(text, '_', ' ');
+    if (std::string_view const subject = "monitor is "; text.starts_with(subject))
+        text.erase(0, subject.size());
     return std::ranges::find(words, std::string_view(text)) != words.end();
 }
 inline bool says_up(std::string_view cell)
@@ -194,15 +197,25 @@ private:
             auto const& t = table_.columns.titles[c];
             if (table_.columns.is_used(c) || t.has_word({"current", "now", "previous", "old"}))
                 continue;
-            bool const is_titled = t.has_word({"status", "state", "event", "type"});
-            bool const has_up = any_cell(c, [is_titled](std::string_view cell) {
-                return is_titled ? says_up(cell) : is_one_of(cell, {"up"});
+            auto const has = [this, c](std::string_view word) {
+                return any_cell(c, [word](auto cell) { return is_one_of(cell, {word}); });
+            };
+            // A "backup status" or a "type" may be "ok" or "operational" during an outage.
+            bool const is_titled =
+                is_one_of(t.name, {"status", "state", "event", "event type", "monitor status",
+                                   "service status", "service state", "component status"});
+            bool const has_up = (is_titled && any_cell(c, says_up)) || has("up") ||
+                                (has("online") && has("offline")) ||
+                                (has("uptime") && has("downtime")) || (has("ok") && has("down"));
+            // Unless a finished row is down, "OK" may as well mean that an incident is resolved.
+            bool const has_down = std::ranges::any_of(table_.rows, [this, c](table_row const& row) {
+                return says_down(row.cell(c)) &&
+                       !(table_.end_of(row).empty() && row.cell(table_.columns.duration).empty());
             });
-            // Without "down" beside it, "OK" may as well mean that an incident is resolved.
-            bool const has_down = any_cell(c, says_down);
-            bool const is_log = (has_up && (has_down || t.name == "event")) ||
-                                (is_titled && has_down && any_cell(c, says_unwatched)) ||
-                                has_only_flags(c);
+            bool const is_event = t.name == "event";
+            bool const has_unwatched = is_event ? any_cell(c, says_unwatched) : has("paused");
+            bool const is_log = (has_up && (has_down || is_event)) ||
+                                (is_titled && has_down && has_unwatched) || has_only_flags(c);
             if (int const rank = (has_up ? 2 : 0) + (is_log ? 1 : 0); rank > best) {
                 best = rank;
                 status_ = c;
