@@ -18,6 +18,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <cstring>
 #include <memory>
 #include <span>
@@ -74,6 +75,9 @@ public:
     {
         return require_open(ec) ? port_->local : endpoint();
     }
+
+    /// Datagrams that exceeded network_options::receive_capacity.
+    std::uint64_t receive_overflows() const noexcept { return port_ ? port_->overflows : 0; }
 
     std::size_t try_receive(std::span<incoming_datagram> slots, error_code& ec)
     {

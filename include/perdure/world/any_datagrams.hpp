@@ -15,6 +15,7 @@
 #include <boost/asio/socket_base.hpp>
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <utility>
@@ -22,6 +23,22 @@
 namespace perdure {
 
 namespace detail {
+
+/// The optional functions of a datagram socket, for sockets with or without them.
+template <class Socket>
+void grow_receive_buffer([[maybe_unused]] Socket& s, [[maybe_unused]] std::size_t bytes)
+{
+    if constexpr (requires { s.grow_receive_buffer(bytes); })
+        s.grow_receive_buffer(bytes);
+}
+template <class Socket>
+std::uint64_t receive_overflows([[maybe_unused]] Socket const& s)
+{
+    if constexpr (requires { s.receive_overflows(); })
+        return s.receive_overflows();
+    else
+        return 0;
+}
 
 /// A datagram socket of some World; see has_datagrams.
 struct datagram_socket_inside {
@@ -31,6 +48,8 @@ struct datagram_socket_inside {
     virtual std::size_t try_receive(std::span<incoming_datagram>, error_code&) = 0;
     virtual std::size_t try_send(std::span<outgoing_datagram const>, error_code&) = 0;
     virtual void wait(asio::socket_base::wait_type, world_completion) = 0;
+    virtual void grow_receive_buffer(std::size_t) = 0;
+    virtual std::uint64_t receive_overflows() const = 0;
     virtual void cancel() = 0;
     virtual void close(error_code&) = 0;
 };
@@ -64,6 +83,8 @@ struct datagram_socket_adapter final : datagram_socket_inside {
     {
         socket.async_wait(what, std::move(done));
     }
+    void grow_receive_buffer(std::size_t n) override { detail::grow_receive_buffer(socket, n); }
+    std::uint64_t receive_overflows() const override { return detail::receive_overflows(socket); }
     void cancel() override { socket.cancel(); }
     void close(error_code& ec) override { socket.close(ec); }
 
@@ -114,6 +135,10 @@ public:
     {
         return inside_->try_send(batch, ec);
     }
+    /// Without effect if the wrapped socket lacks this function.
+    void grow_receive_buffer(std::size_t bytes) { inside_->grow_receive_buffer(bytes); }
+    /// 0 if the wrapped socket lacks this function.
+    std::uint64_t receive_overflows() const { return inside_->receive_overflows(); }
     void cancel() { inside_->cancel(); }
     void close(error_code& ec) { inside_->close(ec); }
 

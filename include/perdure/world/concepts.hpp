@@ -148,6 +148,11 @@ struct incoming_datagram {
  *                                 (asio::socket_base::wait_type)
  *      s.cancel()                 its waits complete with operation_aborted
  *      s.close(ec)                closes it and cancels its waits
+ *
+ *  A socket may leave these out:
+ *
+ *      s.grow_receive_buffer(n)   asks for n bytes for waiting datagrams; the system may grant less
+ *      s.receive_overflows()      datagrams dropped for lack of room since open; 0 if unknown; const
  */
 template <class W>
 concept has_datagrams =

@@ -16,6 +16,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <utility>
@@ -129,6 +130,30 @@ public:
         open_and(
             local.protocol(), ec, [](auto& s, error_code& e) { s.non_blocking(true, e); },
             [&](auto& s, error_code& e) { s.bind(local, e); });
+    }
+
+    /// Takes as much of `bytes` as the system grants. A larger buffer stays as it is.
+    void grow_receive_buffer(std::size_t bytes)
+    {
+        using size = asio::socket_base::receive_buffer_size;
+        error_code ec;
+        size present;
+        auto* const s = socket_or(ec);
+        if (!s)
+            return;
+        s->get_option(present, ec);
+        // Linux cuts a request down to its limit, but macOS refuses it.
+        for (auto n = static_cast<int>(std::min<std::size_t>(bytes, 1u << 29)); n > present.value(); n /= 2) {
+            s->set_option(size(n), ec);
+            if (!ec)
+                return;
+        }
+    }
+
+    /// Only Linux counts them; 0 elsewhere.
+    std::uint64_t receive_overflows() const
+    {
+        return is_open() ? detail::dropped_datagrams(native_handle()) : 0;
     }
 
     std::size_t try_receive(std::span<incoming_datagram> slots, error_code& ec)

@@ -39,6 +39,7 @@ struct datagram_port {
     std::deque<datagram> received{};
     std::vector<wait> waits{};
     duration writable_at{};
+    std::uint64_t overflows = 0;
 };
 
 /// A TCP connection, as far as the network needs to know it.
@@ -351,8 +352,10 @@ private:
         if (!open)
             return r.to->record(event::message_unclaimed, r.from->id);
         auto& port = *i->second;
-        if (port.received.size() >= options().receive_capacity)
+        if (port.received.size() >= options().receive_capacity) {
+            ++port.overflows;
             return r.to->record(event::message_overflowed, r.from->id);
+        }
         if (r.number < link.newest_delivered)
             r.to->record(event::message_reordered, r.from->id);
         link.newest_delivered = (std::max)(link.newest_delivered, r.number);

@@ -95,6 +95,16 @@ inline int open_process(int pid, error_code& ec) noexcept
     return fd;
 }
 
+inline std::uint64_t dropped_datagrams([[maybe_unused]] int socket) noexcept
+{
+    std::array<std::uint32_t, 9> counters{}; // They stay 0 before Linux 4.12.
+#if defined(SO_MEMINFO)
+    socklen_t size = sizeof counters;
+    ::getsockopt(socket, SOL_SOCKET, SO_MEMINFO, counters.data(), &size);
+#endif
+    return counters[8]; // SK_MEMINFO_DROPS, without needing the kernel's headers
+}
+
 // As many as fit the stack well.
 inline constexpr std::size_t datagrams_at_once = 64;
 

@@ -89,6 +89,12 @@ inline int open_process(int pid, error_code& ec) noexcept
     return -1;
 }
 
+template <class Handle>
+std::uint64_t dropped_datagrams(Handle const&) noexcept
+{
+    return 0;
+}
+
 inline constexpr std::size_t datagrams_at_once = 1;
 
 template <class Datagram>

@@ -25,6 +25,7 @@
  *  | open_process(pid, ec)               | a handle on which Asio can await the process's end               |
  *  | receive_datagrams(s, slots, ec)     | reads at most datagrams_at_once datagrams; returns how many      |
  *  | send_datagrams(s, datagrams, ec)    | the same for the first of those to send                          |
+ *  | dropped_datagrams(s)                | arrivals for which the socket had no room; 0 if unknown          |
  */
 #if defined(__linux__)
 #include <perdure/world/detail/linux.hpp>

@@ -420,6 +420,12 @@ inline HANDLE open_process(int pid, error_code& ec) noexcept
     return process;
 }
 
+template <class Handle>
+std::uint64_t dropped_datagrams(Handle const&) noexcept
+{
+    return 0;
+}
+
 inline constexpr std::size_t datagrams_at_once = 1;
 
 template <class Datagram>

@@ -276,6 +276,10 @@ inline long getsockopt(process& p, int number, int level, int name, std::byte* v
     case SO_RCVBUF:
     case SO_SNDBUF:
         return give(s->option(level, name, 65536));
+#if defined(SO_MEMINFO)
+    case SO_MEMINFO: // As before Linux 4.12.
+        return -ENOPROTOOPT;
+#endif
     default:
         check_option(p, "getsockopt", level, name);
         return give(s->option(level, name, default_option(level, name)));
