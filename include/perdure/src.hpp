@@ -135,6 +135,7 @@ template std::shared_ptr<workflow_engine> make_group_workflow_engine(any_world c
 
 #if defined(PERDURE_COMPILE_CALLS)
 #include <perdure/detector/detail/make_detector_engine.hpp>
+#include <perdure/detector/detail/make_roster_engine.hpp>
 #include <perdure/detector/detail/make_sender_engine.hpp>
 #include <perdure/detector/phi_accrual.hpp>
 #include <perdure/retry/detail/make_retry_engine.hpp>
@@ -146,6 +147,7 @@ template std::unique_ptr<any_monitor> make_monitor<phi_accrual>(monitor_options 
 template std::shared_ptr<detector_engine>
     make_detector_engine(any_world, heartbeat_listener_options, std::unique_ptr<any_monitor>);
 template std::shared_ptr<sender_engine> make_sender_engine(any_world, heartbeat_sender_options);
+template std::shared_ptr<roster_engine> make_roster_engine(any_world const&, roster_parts);
 template std::shared_ptr<retry_engine> make_retry_engine(any_world, retry_options);
 
 } // namespace perdure::detail

@@ -151,6 +151,7 @@ private:
     {
         perdure::detector_options o;
         o.listener.listen = {asio::ip::address_v4::loopback(), 0}; // Nobody sends heartbeats here.
+        o.monitor.follow_interval = false;
         o.monitor.startup_grace = 2 * a.interval;
         o.monitor.down_after = a.interval;
         o.estimator.expected_interval = a.interval;

@@ -19,6 +19,7 @@
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/deferred.hpp>
 
+#include <chrono>
 #include <concepts>
 #include <cstddef>
 #include <memory>
@@ -100,31 +101,24 @@ public:
     /** Watches a node. Its status is unknown until it is heard or the startup grace is over.
      *  @returns false, without effect, if it is watched already or `peers_max` peers are.
      */
-    bool add_peer(node_id node)
-    {
-        bool const added = engine_->monitor->add_peer(node, engine_->now());
-        engine_->settle();
-        return added;
-    }
+    bool add_peer(node_id node) { return engine_->add_peer(node, {}); }
+
+    /** The same for a node that you expect to hear every `interval`, such as prober::interval(). Its
+     *  tolerances follow that interval from the start; see monitor_options::follow_interval.
+     *  @throws std::invalid_argument if the interval is negative or longer than an hour.
+     */
+    bool add_peer(node_id node, std::chrono::nanoseconds interval) { return engine_->add_peer(node, interval); }
 
     /// Stops watching a node, without an event; events not yet fetched may still come.
-    bool remove_peer(node_id node) { return engine_->monitor->remove_peer(node); }
+    bool remove_peer(node_id node) { return engine_->remove_peer(node); }
 
     /** Counts as a heartbeat of a node that sends none: it answered something else, such as a check of a prober.
      *  Without effect if the node is not watched.
+     *
+     *  Give add_peer() the interval of the calls. Otherwise the detector learns a long interval only after two
+     *  false suspicions.
      */
-    void hear(node_id node)
-    {
-        auto const known = evidence(node);
-        if (!known)
-            return;
-        heartbeat h;
-        h.node = node;
-        h.boot = known->boot == 0 ? 1 : known->boot;
-        h.sequence = known->last_sequence + 1;
-        engine_->monitor->handle_heartbeat(h, engine_->now());
-        engine_->settle();
-    }
+    void hear(node_id node) { engine_->hear(node); }
 
     /// Changes the model's parameters of all peers, and keeps their histories.
     void set_estimator_options(estimator_options const& options)

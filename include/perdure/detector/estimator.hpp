@@ -42,6 +42,7 @@ struct heartbeat_arrival {
  *  | `e.options()`, `e.set_options(o)` | the parameters; changing them keeps the history          |
  *  | `e.prefetch()`                    | may be left out: asks the processor for the memory that the next |
  *  |                                   | heartbeat needs, and does not wait for it                |
+ *  | `E::for_interval(o, interval)`    | may be left out: the options for a peer with that interval, which is 0 if unknown |
  *
  *  (1) The first time at which the peer is suspected if no further heartbeat comes; nothing before
  *      the first heartbeat. It is in the past if the heartbeat came too late to be news.

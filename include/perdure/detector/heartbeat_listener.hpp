@@ -5,12 +5,14 @@
 #define PERDURE_DETECTOR_HEARTBEAT_LISTENER_HPP
 
 #include <perdure/detector/authentication.hpp>
+#include <perdure/detector/detail/join_message.hpp>
 #include <perdure/detector/detail/throw_if_not_open.hpp>
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/detector/heartbeat_codec.hpp>
 #include <perdure/detector/heartbeat_options.hpp>
 #include <perdure/error.hpp>
 #include <perdure/fwd.hpp>
+#include <perdure/world/any_datagrams.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/system_world.hpp>
 
@@ -23,6 +25,11 @@
 #include <utility>
 
 namespace perdure {
+
+namespace detail {
+template <class World>
+class detector_state;
+}
 
 /** Receives heartbeats over UDP in batches, and lets through what is intact, authentic and of the
  *  cluster.
@@ -54,7 +61,12 @@ public:
     heartbeat_listener_options const& options() const noexcept { return options_; }
 
     /// Opens and binds the socket.
-    void open(error_code& ec) { socket_.open(options_.listen, ec); }
+    void open(error_code& ec)
+    {
+        socket_.open(options_.listen, ec);
+        if (!ec)
+            detail::grow_receive_buffer(socket_, options_.buffer_bytes);
+    }
     void open()
     {
         error_code ec;
@@ -65,6 +77,7 @@ public:
     /// called again.
     void close()
     {
+        counters_ = counters();
         error_code ignored;
         socket_.close(ignored);
     }
@@ -77,7 +90,12 @@ public:
     }
 
     /// What became of the datagrams, since the listener was made.
-    heartbeat_listener_counters counters() const { return counters_; }
+    heartbeat_listener_counters counters() const
+    {
+        auto all = counters_;
+        all.overflows += detail::receive_overflows(socket_);
+        return all;
+    }
 
     /** Reads one batch of what is waiting and calls, for each good one in the order of arrival,
      *  `on_heartbeat(heartbeat const&, endpoint const&)`.
@@ -88,29 +106,7 @@ public:
     template <class OnHeartbeat>
     std::size_t receive(OnHeartbeat&& on_heartbeat, error_code& ec)
     {
-        std::array<incoming_datagram, batch_size> slots;
-        for (std::size_t i = 0; i != batch_size; ++i)
-            slots[i].storage = (*storage_)[i];
-        auto const count = socket_.try_receive(slots, ec);
-        counters_.receive_errors += ec.failed();
-        for (std::size_t i = 0; i != count; ++i) {
-            auto const& slot = slots[i];
-            error_code why;
-            auto const h = slot.truncated ? (why = errc::too_large, heartbeat{})
-                                          : decode_heartbeat(slot.storage.first(slot.size),
-                                                             options_.keys, why);
-            if (why == errc::not_authentic) {
-                ++counters_.not_authentic;
-            } else if (why) {
-                ++counters_.unreadable;
-            } else if (h.cluster != options_.cluster) {
-                ++counters_.wrong_cluster;
-            } else {
-                ++counters_.heartbeats;
-                on_heartbeat(h, slot.peer);
-            }
-        }
-        return count;
+        return receive(on_heartbeat, [](auto const&, auto const&) {}, ec);
     }
 
     /// Waits until something can be read: void(error_code), as the World's datagram socket does.
@@ -123,6 +119,48 @@ public:
     static constexpr std::size_t batch_size = 64; ///< Datagrams that one receive takes at most.
 
 private:
+    friend detail::detector_state<World>;
+
+    template <class OnHeartbeat, class OnJoin>
+    std::size_t receive(OnHeartbeat&& on_heartbeat, OnJoin on_join, error_code& ec)
+    {
+        std::array<incoming_datagram, batch_size> slots;
+        for (std::size_t i = 0; i != batch_size; ++i)
+            slots[i].storage = (*storage_)[i];
+        auto const count = socket_.try_receive(slots, ec);
+        counters_.receive_errors += ec.failed();
+        for (std::size_t i = 0; i != count; ++i) {
+            auto const& slot = slots[i];
+            if (slot.truncated) {
+                ++counters_.unreadable;
+                continue;
+            }
+            auto const bytes = slot.storage.first(slot.size);
+            error_code why;
+            if (detail::is_join_message(bytes)) {
+                auto const m = detail::decode_join_message(bytes, options_.keys, why);
+                if (passes(why, m.cluster, counters_.join_messages))
+                    on_join(m, slot.peer);
+            } else {
+                auto const h = decode_heartbeat(bytes, options_.keys, why);
+                if (passes(why, h.cluster, counters_.heartbeats))
+                    on_heartbeat(h, slot.peer);
+            }
+        }
+        return count;
+    }
+
+    // Counts a message in `passed`, or under the reason for dropping it.
+    bool passes(error_code const& why, cluster_id cluster, std::uint64_t& passed)
+    {
+        if (why) {
+            ++(why == errc::not_authentic ? counters_.not_authentic : counters_.unreadable);
+            return false;
+        }
+        ++(cluster == options_.cluster ? passed : counters_.wrong_cluster);
+        return cluster == options_.cluster;
+    }
+
     // One byte more than a message may have, so that a longer one is seen to be longer.
     using storage = std::array<std::array<std::byte, heartbeat_size_max + 1>, batch_size>;
 

@@ -12,8 +12,10 @@
 #include <boost/asio/ip/udp.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <vector>
 
 namespace perdure {
@@ -31,6 +33,9 @@ struct heartbeat_listener_options {
     /// time of arrival, before it judges the peer. A heartbeat_trace_writer fits here. A listener
     /// without a detector passes the heartbeats directly to its caller instead.
     std::function<void(heartbeat const&, time_point)> heard{};
+    /// The size of the socket's receive buffer; 0 keeps the system's default. Linux grants at most
+    /// net.core.rmem_max. Only waiting datagrams take memory.
+    std::size_t buffer_bytes = std::size_t{4} << 20;
 };
 
 /// Counts received datagrams. Only those in `heartbeats` were passed on; all others were dropped.
@@ -41,6 +46,9 @@ struct heartbeat_listener_counters {
     /// Dropped: too short, too long, damaged, malformed, or of a newer major version.
     std::uint64_t unreadable = 0;
     std::uint64_t receive_errors = 0; ///< Failed receives; the listener continues.
+    /// Dropped by the system, because the socket's buffer was full. Only Linux reports them.
+    std::uint64_t overflows = 0;
+    std::uint64_t join_messages = 0; ///< Valid ones of this cluster; see join_options.
 };
 
 /// The identity, listeners, interval and key of a heartbeat sender.
@@ -53,7 +61,7 @@ struct heartbeat_sender_options {
     std::chrono::microseconds interval{std::chrono::milliseconds(100)};
     /// The address to send from; port 0 lets the system choose. If the address is unspecified, as
     /// by default, listeners may mix IPv4 and IPv6. The port then applies only to the family of
-    /// this address.
+    /// this address. While its socket is full, heartbeats leave from other ports.
     asio::ip::udp::endpoint from{asio::ip::udp::v4(), 0};
     /// The addresses that receive the heartbeats. More can be added later.
     std::vector<asio::ip::udp::endpoint> listeners{};
@@ -69,6 +77,28 @@ struct heartbeat_sender_counters {
     std::uint64_t dropped = 0; ///< Datagrams dropped because the system had no room.
     std::uint64_t failed = 0;  ///< Datagrams that the system refused; see last_error().
     std::uint64_t skipped = 0; ///< Slots that had passed when the sender's timer was served.
+};
+
+/** Discovery: how a node joins a cluster, and learns the addresses of the other nodes.
+ *
+ *  The messages are signed with the heartbeats' keys. Without keys, everybody who can reach the port
+ *  can join, and can direct heartbeats to any address.
+ */
+struct join_options {
+    /// Addresses or DNS names of some nodes: "10.0.0.1:7100", "orders:7100". One that answers is
+    /// enough, and this node may be among them. Listed peers serve as seeds too.
+    std::vector<std::string> seeds{};
+    /// Learns addresses even without `seeds`, as the first node of a cluster must.
+    bool enabled = false;
+    /// The IP address and port at which others reach this node (its advertised address). The default
+    /// is its entry in `peers`, or else the address at which it listens. Others replace an
+    /// unspecified address with the source of this node's datagrams.
+    std::string announce{};
+    /// How many addresses are learned, in [1, 65536]. A further node replaces the one that has been
+    /// down for longest, and is refused if none is down.
+    std::size_t peers_max = 1000;
+    /// A learned peer that has been down for this long is removed, without an event.
+    std::chrono::nanoseconds forget_after{std::chrono::hours(1)};
 };
 
 } // namespace perdure

@@ -129,6 +129,9 @@ public:
     error_code last_error() const { return engine_->last_error(); }
 
 private:
+    template <class, class>
+    friend class basic_heartbeats;
+
     template <class Source>
     static auto make_engine(Source&& source, heartbeat_sender_options options)
     {

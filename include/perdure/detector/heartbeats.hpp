@@ -5,6 +5,7 @@
 #define PERDURE_DETECTOR_HEARTBEATS_HPP
 
 #include <perdure/detector/detail/host_addresses.hpp>
+#include <perdure/detector/detail/roster_engine.hpp>
 #include <perdure/detector/detector.hpp>
 #include <perdure/detector/heartbeat_sender.hpp>
 #include <perdure/detector/work_monitor.hpp>
@@ -17,8 +18,8 @@
 
 #include <chrono>
 #include <concepts>
+#include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -53,9 +54,9 @@ template <class Estimator>
 struct basic_heartbeats_options {
     cluster_id cluster = 0; ///< The same on all nodes. Heartbeats of other clusters are dropped.
     node_id node = 0;       ///< This node's id.
-    /// All nodes. If this node is in the list, it listens at the address of its entry.
+    /// All nodes, unless they `join`. If this node is in the list, it listens at the address of its entry.
     std::vector<heartbeat_peer> peers{};
-    /// The time between two heartbeats of this node.
+    /// The time between two heartbeats of this node. Default tolerances follow it; see monitor_options::follow_interval.
     std::chrono::microseconds interval = heartbeat_sender_options().interval;
     authentication keys{};     ///< The first key signs, and any of the keys is accepted.
     monitor_options monitor{}; ///< How peers are watched.
@@ -71,6 +72,10 @@ struct basic_heartbeats_options {
     work_options work{}; ///< When a peer counts as hung or lagging.
     /// Called with each heartbeat that arrives; see heartbeat_listener_options::heard.
     std::function<void(heartbeat const&, time_point)> heard{};
+
+    /// The IP address and port to listen at, instead of this node's entry in `peers`: "0.0.0.0:7100".
+    std::string listen{};
+    join_options join{}; ///< Learns the other nodes from a seed. It is off by default.
 };
 
 /** Exchanges heartbeats with the other nodes: a detector and a sender with one set of options.
@@ -106,21 +111,19 @@ public:
         detector::open(ec);
         if (!ec)
             sender_->open(ec);
-        if (!ec && hosts_)
-            hosts_->open();
+        if (!ec)
+            roster_->open();
     }
     void open()
     {
         detector::open();
         sender_->open();
-        if (hosts_)
-            hosts_->open();
+        roster_->open();
     }
     /// Stops listening and sending, without notifying the peers. The object may be opened again.
     void close()
     {
-        if (hosts_)
-            hosts_->close();
+        roster_->close();
         sender_->close();
         detector::close();
     }
@@ -129,34 +132,25 @@ public:
 
     /// Watches a node without sending to it. Use it for nodes that you report with hear().
     using detector::add_peer;
-    /// @returns false, without effect, if the node is watched already or too many are.
+    /// Watches a node, if it is not watched yet, and sends to it.
+    /// @returns false, without effect, if you have given the node an address before, or too many are watched.
     /// @throws std::invalid_argument if `host` has another form than host:port, or cannot be looked up in this World
     bool add_peer(heartbeat_peer const& p)
     {
         auto const [at, name] = place_of(p);
-        if (!name.host.empty() && !hosts_)
-            throw std::invalid_argument(
-                "heartbeat_peer::host: this World has no streams, which look up names; give `at`");
-        if (!detector::add_peer(p.node))
-            return false;
-        if (!name.host.empty()) {
-            hosts_->add(p.node, name);
-            return true;
-        }
-        at_[p.node] = at;
-        listeners_->add(at);
-        return true;
+        return roster_->add_peer(p.node, at, name);
     }
-    /// Stops sending to the node and watching it. @returns false if it was not watched
-    bool remove_peer(node_id node)
+    /// Stops sending to the node and watching it. With `join`, a node that still runs is soon learned again.
+    /// @returns false if it was not watched
+    bool remove_peer(node_id node) { return roster_->remove_peer(node); }
+
+    /// The IP address with which a peer is listed, or else the one that it announced; nothing if there is neither.
+    std::optional<asio::ip::udp::endpoint> address(node_id node) const
     {
-        if (auto const found = at_.extract(node))
-            listeners_->remove(found.mapped());
-        if (hosts_)
-            hosts_->remove(node);
-        work_->monitor.forget(node);
-        return detector::remove_peer(node);
+        return roster_->address(node);
     }
+    /// How many join messages were refused because of the `peers_max` of join_options or monitor_options.
+    std::uint64_t joins_refused() const { return roster_->joins_refused(); }
 
     /// Reports this node's progress to the others, from the next heartbeat on.
     void set_progress(work_progress const& p) { sender_->set_progress(p); }
@@ -169,29 +163,6 @@ public:
     basic_heartbeat_sender<World> const& sender() const noexcept { return *sender_; }
 
 private:
-    // Two peers may have one address for a while, such as when they swap theirs. Heartbeats go there until neither has it.
-    struct listener_list {
-        explicit listener_list(std::shared_ptr<basic_heartbeat_sender<World>> s) : to(std::move(s))
-        {
-        }
-
-        void add(asio::ip::udp::endpoint const& at)
-        {
-            all.insert(at);
-            to->add_listener(at);
-        }
-        void remove(asio::ip::udp::endpoint const& at)
-        {
-            if (auto const found = all.find(at); found != all.end())
-                all.erase(found);
-            if (!all.contains(at))
-                to->remove_listener(at);
-        }
-
-        std::shared_ptr<basic_heartbeat_sender<World>> to;
-        std::multiset<asio::ip::udp::endpoint> all;
-    };
-
     // Shared with the detector's engine, which passes it the heartbeats.
     struct work_watch {
         explicit work_watch(options_type const& o)
@@ -225,8 +196,10 @@ private:
     basic_heartbeats(Source& source, options_type const& o, std::shared_ptr<work_watch> const& work)
         : detector(source, for_detector(source, o, work)),
           sender_(std::make_shared<basic_heartbeat_sender<World>>(source, for_sender(o))),
-          listeners_(std::make_shared<listener_list>(sender_)),
-          hosts_(make_hosts(source)),
+          roster_(detail::make_roster_engine(
+              world_with_names(source),
+              {this->inside(), sender_->engine_, for_sender(o), own_place(o).first, o.join,
+               [work](node_id node) { work->monitor.forget(node); }})),
           work_(work)
     {
         work_->peers = this->inside()->monitor.get();
@@ -249,28 +222,27 @@ private:
             refuse("host:port is allowed");
         if (p.at != asio::ip::udp::endpoint())
             refuse("with it, `at` has to be left out");
-        error_code not_numeric;
-        auto const address = asio::ip::make_address(name.host, not_numeric);
-        if (not_numeric)
-            return {{}, name};
-        return {{address, name.port}, {}};
+        if (auto const at = detail::numeric_endpoint(name))
+            return {*at, {}};
+        return {{}, name};
+    }
+    static std::pair<asio::ip::udp::endpoint, detail::host_port> own_place(options_type const& o)
+    {
+        heartbeat_peer own;
+        for (auto const& p : o.peers)
+            if (p.node == o.node)
+                own = p;
+        return place_of(own);
     }
 
     template <class Source>
-    std::shared_ptr<detail::host_addresses> make_hosts(Source& source)
+    static any_world world_with_names(Source& source)
     {
+        auto world = detail::erase_source_with_datagrams<World>(source);
         if constexpr (detail::looks_up_names<World>)
-            return std::make_shared<detail::host_addresses>(
-                detail::erase_source_with_datagrams<World>(source).with(
-                    detail::streams_of<World>(source)),
-                [engine = this->inside()](node_id node) {
-                    auto const e = engine->monitor->evidence(node, engine->now());
-                    return e && engine->monitor->status(node) == peer_status::up ? e->boot : 0;
-                },
-                [l = listeners_](asio::ip::udp::endpoint const& at) { l->add(at); },
-                [l = listeners_](asio::ip::udp::endpoint const& at) { l->remove(at); });
+            return world.with(detail::streams_of<World>(source));
         else
-            return nullptr;
+            return world;
     }
 
     template <class Source>
@@ -278,19 +250,19 @@ private:
                              std::shared_ptr<work_watch> const& work)
     {
         basic_detector_options<Estimator> d;
-        for (auto const& p : o.peers)
-            if (p.node == o.node) {
-                auto const [at, name] = place_of(p);
-                d.listener.listen = at;
-                error_code ec;
-                if (!name.host.empty())
-                    d.listener.listen = {
-                        detail::any_address<any_world::datagram_socket>(
-                            detail::erase_source_with_datagrams<World>(source), ec),
-                        name.port};
-                if (ec)
-                    throw boost::system::system_error(ec, "heartbeats: listening as " + name.host);
-            }
+        auto const [at, name] = own_place(o);
+        if (!o.listen.empty()) {
+            d.listener.listen = detail::endpoint_option("heartbeats_options::listen", o.listen);
+        } else if (name.host.empty()) {
+            d.listener.listen = at;
+        } else {
+            error_code ec;
+            d.listener.listen = {detail::any_address<any_world::datagram_socket>(
+                                     detail::erase_source_with_datagrams<World>(source), ec),
+                                 name.port};
+            if (ec)
+                throw boost::system::system_error(ec, "heartbeats: listening as " + name.host);
+        }
         d.listener.cluster = o.cluster;
         d.listener.keys = o.keys;
         d.listener.heard = [work](heartbeat const& h, time_point at) { work->hear(h, at); };
@@ -310,12 +282,14 @@ private:
     }
 
     std::shared_ptr<basic_heartbeat_sender<World>> sender_;
-    std::shared_ptr<listener_list> listeners_;
-    std::shared_ptr<detail::host_addresses> hosts_;
+    std::shared_ptr<detail::roster_engine> roster_;
     std::shared_ptr<work_watch> work_;
-    std::map<node_id, asio::ip::udp::endpoint> at_;
 };
 
 } // namespace perdure
+
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/detector/detail/make_roster_engine.hpp>
+#endif
 
 #endif

@@ -50,6 +50,8 @@ void collect_metrics(metric_set& m, basic_detector<Estimator, World> const& d,
     heartbeats("wrong_cluster", l.wrong_cluster);
     heartbeats("not_authentic", l.not_authentic);
     heartbeats("unreadable", l.unreadable);
+    if (l.overflows != 0) // Some systems cannot count them, so 0 would promise too much.
+        heartbeats("overflow", l.overflows);
 
     m.counter("perdure_detector_stalls_total", "How often this process itself was late.", c.stalls,
               {{"name", name}});

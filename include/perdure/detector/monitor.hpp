@@ -9,7 +9,7 @@
  * meanwhile. So a heartbeat costs one lookup and no search, and a peer costs one move a detection
  * time.
  *
- * Two rules keep the observer from blaming its peers for its own trouble:
+ * Three rules keep the observer from blaming its peers for its own trouble:
  *
  * - Before a verdict the monitor asks for what is waiting to be read (wants_drain), because the
  *   heartbeat that acquits the peer may lie in the socket's buffer.
@@ -18,6 +18,9 @@
  *   time from the end of the stall. Time that was not stalled still counts: a peer is judged at the
  *   latest when its silence without the stalls reaches `stall_patience` detection times, so an
  *   observer that stalls again and again does judge in the end.
+ * - When the observer's socket has dropped datagrams, they may have been anybody's, and the same
+ *   peer's each time. So a verdict needs a detection time without drops. If the drops last, a peer
+ *   becomes suspect after `stall_patience` detection times, but not down.
  *
  * Invariants (check_invariants):
  *   1. the index and the peers agree;
@@ -50,6 +53,7 @@
 #include <array>
 #include <cassert>
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -101,12 +105,16 @@ public:
     // Commands.
 
     /** Watches a node. Its status is unknown until it is heard or the startup grace is over.
+     *  @param interval  the interval to expect until the node is heard; 0 if unknown.
      *  @returns false, without effect, if it is watched already or `peers_max` peers are.
      */
-    bool add_peer(node_id node, time_point now)
+    bool add_peer(node_id node, time_point now, std::chrono::microseconds interval = {})
     {
         now = advance(now);
-        return add(node, now) != nullptr;
+        auto* const p = add(node, now);
+        if (p)
+            set_interval(*p, interval);
+        return p != nullptr;
     }
 
     /// Stops watching a node, without an event; events not yet fetched may still come.
@@ -133,6 +141,7 @@ public:
         prototype_.set_options(model);
         for (auto const& e : index_) {
             peers_[e.slot].estimator.set_options(model);
+            fit_estimator(peers_[e.slot]);
             keep_earliest(peers_[e.slot]);
         }
     }
@@ -143,8 +152,10 @@ public:
     {
         advance(now);
         options_ = checked(options);
-        for (auto const& e : index_)
+        for (auto const& e : index_) {
+            fit_estimator(peers_[e.slot]);
             keep_earliest(peers_[e.slot]);
+        }
     }
 
     // Inputs. A `now` before an earlier one counts as that one.
@@ -173,6 +184,10 @@ public:
         if (move_kept(now))
             ask_for_drain(now);
     }
+
+    /// The observer's socket has dropped datagrams, which postpones verdicts. Call it before handle_drained()
+    /// if heartbeat_listener_counters::overflows has changed.
+    void handle_overflow(time_point now) { overflow_at_ = (std::max)({now, last_now_, overflow_at_}); }
 
     /// What was waiting when wants_drain() turned true has been passed on. Verdicts are made here.
     void handle_drained(time_point now)
@@ -282,6 +297,7 @@ private:
         peer_status status = peer_status::unknown;
         peer_cause silent_cause = peer_cause::never_heard;
         bool heard = false;
+        std::chrono::duration<std::uint32_t, std::micro> interval{0}; // promised or expected
         Estimator estimator;
         std::chrono::nanoseconds stalled_before{0}; // stalled_total_ at `since`
         std::uint64_t first_sequence = 0;
@@ -394,19 +410,65 @@ private:
         judge_at_ = now;
     }
 
-    // When the peer's present status is lost, stalls of the observer considered.
+    void set_interval(peer& p, std::chrono::microseconds interval)
+    {
+        if (interval == p.interval)
+            return;
+        using stored = decltype(p.interval);
+        p.interval = std::clamp<std::chrono::microseconds>(interval, stored::zero(), (stored::max)());
+        fit_estimator(p);
+    }
+
+    void fit_estimator([[maybe_unused]] peer& p)
+    {
+        if constexpr (requires { { Estimator::for_interval(prototype_.options(), p.interval) } -> std::same_as<estimator_options>; })
+            p.estimator.set_options(Estimator::for_interval(prototype_.options(), followed_interval(p)));
+    }
+
+    std::chrono::nanoseconds followed_interval(peer const& p) const
+    {
+        return options_.follow_interval ? std::chrono::nanoseconds(p.interval) : std::chrono::nanoseconds(0);
+    }
+
+    // An option's value, or `least` if that is more and the option has its default value.
+    std::chrono::nanoseconds tolerance(std::chrono::nanoseconds monitor_options::*option,
+                                       std::chrono::nanoseconds least) const
+    {
+        static constexpr monitor_options defaults{};
+        return options_.*option == defaults.*option ? (std::max)(options_.*option, least) : options_.*option;
+    }
+
+    // When the peer's present status is lost, the observer's own trouble considered.
     time_point deadline_of(peer const& p) const
     {
-        auto deadline = p.heard ? *p.estimator.deadline() : p.since + options_.startup_grace;
-        if (p.status == peer_status::suspect)
-            deadline = (std::max)(deadline, p.since) + options_.down_after;
+        auto const missed =
+            p.heard ? *p.estimator.deadline()
+                    : p.since + tolerance(&monitor_options::startup_grace, followed_interval(p) * 9 / 2);
+        bool const is_suspect = p.status == peer_status::suspect;
+        auto const deadline = after_stalls(
+            p, is_suspect ? (std::max)(missed, p.since) + tolerance(&monitor_options::down_after, followed_interval(p))
+                          : missed);
+        if (overflow_at_ <= p.since)
+            return deadline;
+        auto const detection_time = (std::max)(missed, p.since) - p.since;
+        auto const proved = overflow_at_ + detection_time;
+        return (std::max)(deadline, is_suspect ? proved : (std::min)(proved, deadline + patience(detection_time)));
+    }
+
+    // How much longer than a detection time a troubled observer waits.
+    std::chrono::nanoseconds patience(std::chrono::nanoseconds detection_time) const
+    {
+        std::chrono::nanoseconds const most = 10 * detail::longest_duration / options_.stall_patience;
+        return (options_.stall_patience - 1) * (std::min)(detection_time, most);
+    }
+
+    time_point after_stalls(peer const& p, time_point deadline) const
+    {
         if (p.since >= stall_end_)
             return deadline;
         auto const detection_time = deadline - p.since;
         auto const stalled = stalled_total_ - p.stalled_before;
-        std::chrono::nanoseconds const most = 10 * detail::longest_duration / options_.stall_patience;
-        auto const latest =
-            deadline + stalled + (options_.stall_patience - 1) * (std::min)(detection_time, most);
+        auto const latest = deadline + stalled + patience(detection_time);
         return (std::max)(deadline, (std::min)(stall_end_ + detection_time, latest));
     }
 
@@ -558,6 +620,7 @@ private:
         if (p.since < stall_end_) // else it is the same still
             p.stalled_before = stalled_total_;
         p.since = now;
+        set_interval(p, h.interval);
         p.estimator.handle_heartbeat({h.sequence, now, h.interval, learn_});
     }
 
@@ -655,6 +718,7 @@ private:
     bool drain_ = false;
     bool learn_ = true;
     time_point stall_end_ = (time_point::min)();
+    time_point overflow_at_ = (time_point::min)();
     std::chrono::nanoseconds stalled_total_{0};
 };
 

@@ -38,6 +38,10 @@ struct monitor_options {
     /// takes boot ids, had run ahead.
     /// 0 means never, which is right if boot ids come from a durable counter.
     std::chrono::nanoseconds earlier_boot_after{std::chrono::seconds(1)};
+    /// Whether tolerances that have their default value grow for peers with a long interval:
+    /// `startup_grace` to 4.5 intervals, `down_after` to one, and the estimator's as its
+    /// for_interval() says. Other values always stay. Turn it off if you mean a default literally.
+    bool follow_interval = true;
 };
 
 /// Counts a monitor's heartbeats, stalls and events since its construction.

@@ -63,6 +63,15 @@ public:
     {
     }
 
+    /// The options that a monitor uses for a peer with this interval. Above 100 ms, a default `acceptable_pause` grows,
+    /// so that a suspicion still needs four missing heartbeats.
+    static phi_accrual_options for_interval(phi_accrual_options o, std::chrono::nanoseconds interval)
+    {
+        if (o.acceptable_pause == phi_accrual_options().acceptable_pause && interval > o.acceptable_pause)
+            o.acceptable_pause += (interval - o.acceptable_pause) * 7 / 2;
+        return o;
+    }
+
     void handle_heartbeat(heartbeat_arrival const& arrival)
     {
         if (!last_ || arrival.interval != promised_) {
@@ -88,8 +97,10 @@ public:
 
     void set_options(phi_accrual_options options)
     {
+        bool const has_same_z = options.threshold == options_.threshold && options.tail == options_.tail;
         options_ = checked(options);
-        threshold_z_ = phi_inverse(options.threshold, options.tail);
+        if (!has_same_z) // The inverse is slow, and a monitor calls this for each new peer.
+            threshold_z_ = phi_inverse(options.threshold, options.tail);
         window_.set_capacity(options.window);
         if (last_)
             set_deadline();

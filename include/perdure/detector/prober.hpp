@@ -42,7 +42,7 @@ struct prober_options {
  *          if (r.alive())
  *              watcher.hear(node);                    // a perdure::detector, whose events say the rest
  *      }});
- *      watcher.add_peer(7);
+ *      watcher.add_peer(7, probes.interval());
  *      probes.add(7, "db.internal:5432");
  *
  *  The first checks are spread over an interval, so that peers are not all asked at once.
@@ -69,6 +69,8 @@ public:
     }
     /// Stops checking the node. The result of a check in flight is discarded.
     void remove(node_id node) { core_->remove(node); }
+    /// The time between two checks of one peer, for basic_detector::add_peer.
+    std::chrono::nanoseconds interval() const { return core_->interval(); }
 
 private:
     static prober_options checked(prober_options o)
@@ -100,6 +102,7 @@ private:
             std::erase_if(due_, [&](auto const& d) { return d.second == node; });
             std::erase(waiting_, node);
         }
+        std::chrono::nanoseconds interval() const { return options_.interval; }
         void abandon()
         {
             peers_.clear();

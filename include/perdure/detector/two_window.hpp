@@ -45,6 +45,14 @@ public:
     {
     }
 
+    /// The options that a monitor uses for a peer with this interval. A default `margin` that is shorter becomes 3.5 intervals.
+    static two_window_options for_interval(two_window_options o, std::chrono::nanoseconds interval)
+    {
+        if (o.margin == two_window_options().margin && interval > o.margin)
+            o.margin = interval * 7 / 2;
+        return o;
+    }
+
     void handle_heartbeat(heartbeat_arrival const& arrival)
     {
         auto const interval = arrival.interval.count() > 0 ? arrival.interval : options_.interval;

@@ -10,6 +10,7 @@
 #include <perdure/detector/monitor_options.hpp>
 #include <perdure/time.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -28,13 +29,14 @@ namespace detail {
 struct any_monitor {
     virtual ~any_monitor() = default;
 
-    virtual bool add_peer(node_id, time_point now) = 0;
+    virtual bool add_peer(node_id, time_point now, std::chrono::microseconds interval) = 0;
     virtual bool remove_peer(node_id) = 0;
     virtual void set_options(monitor_options const&, time_point now) = 0;
 
     virtual void handle_heartbeat(heartbeat const&, time_point now) = 0;
     virtual void handle_heartbeats(std::span<heartbeat const>, time_point now) = 0;
     virtual void handle_timeout(time_point now) = 0;
+    virtual void handle_overflow(time_point now) = 0;
     virtual void handle_drained(time_point now) = 0;
 
     virtual bool wants_drain() const = 0;
@@ -63,7 +65,10 @@ struct monitor_adapter final : monitor_of<Estimator> {
     {
     }
 
-    bool add_peer(node_id node, time_point now) override { return monitor.add_peer(node, now); }
+    bool add_peer(node_id node, time_point now, std::chrono::microseconds interval) override
+    {
+        return monitor.add_peer(node, now, interval);
+    }
     bool remove_peer(node_id node) override { return monitor.remove_peer(node); }
     void set_options(monitor_options const& o, time_point now) override
     {
@@ -83,6 +88,7 @@ struct monitor_adapter final : monitor_of<Estimator> {
         monitor.handle_heartbeats(batch, now);
     }
     void handle_timeout(time_point now) override { monitor.handle_timeout(now); }
+    void handle_overflow(time_point now) override { monitor.handle_overflow(now); }
     void handle_drained(time_point now) override { monitor.handle_drained(now); }
 
     bool wants_drain() const override { return monitor.wants_drain(); }

@@ -14,10 +14,14 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/ip/udp.hpp>
 
+#include <chrono>
+#include <functional>
 #include <memory>
 #include <utility>
 
 namespace perdure::detail {
+
+struct join_message;
 
 /* The engine behind the templates of basic_detector. The functions of the same names there document
  * these.
@@ -42,11 +46,17 @@ public:
     virtual asio::ip::udp::endpoint local_endpoint() const = 0;
     virtual heartbeat_listener_counters listener_counters() const = 0;
 
+    virtual bool add_peer(node_id, std::chrono::nanoseconds interval) = 0;
+    virtual bool remove_peer(node_id) = 0;
+    virtual void hear(node_id) = 0;
+
     /// Drains the socket if the monitor asks for it, delivers events, and sets the timer.
     virtual void settle() = 0;
     /// Passes events to the waiting handlers.
     virtual void deliver() = 0;
 
+    /// Gets the valid join messages of the cluster. The engine settles afterwards.
+    std::function<void(join_message const&, asio::ip::udp::endpoint const& source)> on_join;
     std::unique_ptr<any_monitor> const monitor;
     waiter_queue<void(error_code, peer_event)> waiting;
 };

@@ -5,13 +5,16 @@
 #define PERDURE_DETECTOR_DETAIL_MAKE_DETECTOR_ENGINE_HPP
 
 #include <perdure/detector/detail/detector_engine.hpp>
+#include <perdure/detector/detail/hearing_pace.hpp>
 #include <perdure/detector/heartbeat_listener.hpp>
 #include <perdure/detector/monitor.hpp>
 #include <perdure/world/any_datagrams.hpp>
 #include <perdure/world/detail/alarm.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -63,6 +66,34 @@ public:
     asio::ip::udp::endpoint local_endpoint() const override { return listener_.local_endpoint(); }
     heartbeat_listener_counters listener_counters() const override { return listener_.counters(); }
 
+    bool add_peer(node_id node, std::chrono::nanoseconds interval) override
+    {
+        require_option(interval.count() >= 0 && interval <= hearing_pace::longest,
+                       "add_peer: interval", interval, "at least 0 and at most an hour");
+        auto const rounded = std::chrono::ceil<std::chrono::microseconds>(interval);
+        bool const added = monitor->add_peer(node, now(), rounded);
+        if (added && rounded.count() != 0)
+            paces_[node] = hearing_pace(rounded);
+        settle();
+        return added;
+    }
+    bool remove_peer(node_id node) override
+    {
+        paces_.erase(node);
+        return monitor->remove_peer(node);
+    }
+    void hear(node_id node) override
+    {
+        auto const known = monitor->evidence(node, now());
+        if (!known)
+            return;
+        auto& pace = paces_[node];
+        if (monitor->options().follow_interval)
+            pace.learn(*known);
+        monitor->handle_heartbeat(pace.next_heartbeat(node, *known), now());
+        settle();
+    }
+
     void settle() override
     {
         // `heard` may call the detector. The function that reads settles afterwards.
@@ -70,6 +101,7 @@ public:
             return;
         for (int turn = 0; turn != 4 && monitor->wants_drain(); ++turn) {
             read(datagrams_in_drain);
+            notice_overflows();
             monitor->handle_drained(now());
         }
         deliver();
@@ -129,12 +161,24 @@ private:
                         heard(h, at);
                     heard_.push_back(h);
                 },
+                [&](join_message const& m, asio::ip::udp::endpoint const& source) {
+                    if (on_join)
+                        on_join(m, source);
+                },
                 ec);
             monitor->handle_heartbeats(heard_, at);
             count += batch;
             if (ec || batch < listener_.batch_size)
                 return;
         }
+    }
+
+    // Runs before each verdict. It also runs at each timeout, so that old drops do not seem recent.
+    void notice_overflows()
+    {
+        auto const count = listener_.counters().overflows;
+        if (std::exchange(overflows_, count) != count)
+            monitor->handle_overflow(now());
     }
 
     void arm()
@@ -150,6 +194,7 @@ private:
             auto const self = weak.lock();
             if (!self || !self->opened_)
                 return;
+            self->notice_overflows();
             self->monitor->handle_timeout(self->now());
             if (!self->listening_)
                 self->listen();
@@ -166,7 +211,9 @@ private:
     basic_heartbeat_listener<World> listener_;
     alarm<World> timer_;
     std::vector<heartbeat> heard_; // buffer for the heartbeats of one receive
+    std::map<node_id, hearing_pace> paces_;
     std::uint64_t listens_ = 0;
+    std::uint64_t overflows_ = 0;
     error_code failure_;
     bool opened_ = false;
     bool closed_ = false; // and not opened again

@@ -6,13 +6,12 @@
 
 #include <perdure/detector/detail/require.hpp>
 #include <perdure/detector/detail/sender_engine.hpp>
+#include <perdure/detector/detail/sending_sockets.hpp>
 #include <perdure/detector/detail/throw_if_not_open.hpp>
 #include <perdure/detector/heartbeat_codec.hpp>
 #include <perdure/detector/heartbeat_schedule.hpp>
 #include <perdure/world/any_datagrams.hpp>
 #include <perdure/world/detail/alarm.hpp>
-
-#include <boost/asio/error.hpp>
 
 #include <algorithm>
 #include <array>
@@ -33,8 +32,7 @@ public:
     sender_state(World w, heartbeat_sender_options o)
         : world_(std::move(w)),
           options_(std::move(o)),
-          socket_(world_),
-          second_(world_),
+          sockets_(world_, options_.from),
           timer_(world_),
           schedule_(checked(options_.interval), world_.now())
     {
@@ -48,17 +46,9 @@ public:
 
     void open(error_code& ec) override
     {
-        socket_.open(options_.from, ec);
+        sockets_.open(options_.listeners, ec);
         if (ec)
             return;
-        auto const& to = options_.listeners;
-        if (!to.empty() &&
-            std::none_of(to.begin(), to.end(), [this](auto const& l) { return is_first(l); }) &&
-            !open_second(ec)) {
-            error_code ignored;
-            socket_.close(ignored);
-            return;
-        }
         opened_ = true;
         content_.leaving = false;
         schedule_.set_interval(content_.interval, world_.now());
@@ -74,11 +64,8 @@ public:
     void close() override
     {
         opened_ = false;
-        error_code ignored;
         timer_.cancel();
-        socket_.close(ignored);
-        second_.close(ignored);
-        second_opened_ = false;
+        sockets_.close();
     }
 
     void leave() override
@@ -109,20 +96,21 @@ public:
     {
         std::erase(options_.listeners, listener);
     }
+    void send_to(asio::ip::udp::endpoint const& to, std::span<std::byte const> bytes) override
+    {
+        if (opened_)
+            sockets_.send({&to, 1}, bytes);
+    }
 
     boot_id boot() const override { return content_.boot; }
-    asio::ip::udp::endpoint local_endpoint() const override
-    {
-        error_code ignored;
-        return socket_.local_endpoint(ignored);
-    }
+    asio::ip::udp::endpoint local_endpoint() const override { return sockets_.local_endpoint(); }
     heartbeat_sender_counters counters() const override
     {
-        auto c = counters_;
+        auto c = sockets_.counters();
         c.skipped = schedule_.skipped();
         return c;
     }
-    error_code last_error() const override { return last_error_; }
+    error_code last_error() const override { return sockets_.last_error(); }
 
 private:
     static std::chrono::microseconds checked(std::chrono::microseconds interval)
@@ -132,26 +120,6 @@ private:
                        "heartbeat_sender_options::interval", std::chrono::nanoseconds(interval),
                        "at least 1 ms and at most an hour");
         return interval;
-    }
-
-    // Whether the socket of `from` reaches a listener; a socket sends in one family.
-    bool is_first(asio::ip::udp::endpoint const& listener) const
-    {
-        return listener.protocol() == options_.from.protocol();
-    }
-
-    bool open_second(error_code& ec)
-    {
-        ec = {};
-        if (second_opened_)
-            return true;
-        if (!options_.from.address().is_unspecified()) {
-            ec = asio::error::address_family_not_supported;
-            return false;
-        }
-        auto const v4 = asio::ip::udp::v4(), v6 = asio::ip::udp::v6();
-        second_.open({options_.from.protocol() == v4 ? v6 : v4, 0}, ec);
-        return second_opened_ = !ec;
     }
 
     void wait()
@@ -172,53 +140,16 @@ private:
         if (options_.progress && !content_.leaving)
             content_.progress = options_.progress();
         std::array<std::byte, heartbeat_size_written_max> room;
-        auto const bytes = encode_heartbeat(content_, options_.keys, room);
-        send(socket_, bytes, true);
-        send(second_, bytes, false);
-    }
-
-    void send(typename World::datagram_socket& from, std::span<std::byte const> bytes, bool first)
-    {
-        outgoing_.clear();
-        for (auto const& listener : options_.listeners)
-            if (is_first(listener) == first)
-                outgoing_.push_back({listener, bytes});
-        if (error_code ec; !first && !outgoing_.empty() && !open_second(ec)) {
-            last_error_ = ec;
-            counters_.failed += outgoing_.size();
-            return;
-        }
-        std::span<outgoing_datagram const> rest(outgoing_);
-        while (!rest.empty()) {
-            error_code ec;
-            auto const count = from.try_send(rest, ec);
-            counters_.sent += count;
-            rest = rest.subspan(count);
-            if (!ec) {
-                counters_.dropped += rest.size();
-                return;
-            }
-            if (rest.empty())
-                return;
-            // This listener cannot be reached; the others may be.
-            last_error_ = ec;
-            ++counters_.failed;
-            rest = rest.subspan(1);
-        }
+        if (opened_) // `progress` may have closed the sender.
+            sockets_.send(options_.listeners, encode_heartbeat(content_, options_.keys, room));
     }
 
     World world_;
     heartbeat_sender_options options_;
-    typename World::datagram_socket socket_;
-    typename World::datagram_socket
-        second_; // for listeners of the other family, once there are any
-    bool second_opened_ = false;
+    sending_sockets<World> sockets_;
     alarm<World> timer_;
     heartbeat_schedule schedule_;
     heartbeat content_;
-    heartbeat_sender_counters counters_;
-    error_code last_error_;
-    std::vector<outgoing_datagram> outgoing_;
     bool opened_ = false;
 };
 

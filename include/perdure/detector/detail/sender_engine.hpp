@@ -12,7 +12,9 @@
 #include <boost/asio/ip/udp.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <memory>
+#include <span>
 
 namespace perdure::detail {
 
@@ -32,6 +34,8 @@ public:
     virtual void set_interval(std::chrono::microseconds) = 0;
     virtual void add_listener(asio::ip::udp::endpoint const&) = 0;
     virtual void remove_listener(asio::ip::udp::endpoint const&) = 0;
+    /// Sends another message through the heartbeats' sockets. Without effect while closed.
+    virtual void send_to(asio::ip::udp::endpoint const&, std::span<std::byte const>) = 0;
 
     virtual boot_id boot() const = 0;
     virtual asio::ip::udp::endpoint local_endpoint() const = 0;
