@@ -79,6 +79,7 @@ for name in "${names[@]}"; do
     if [[ $name == engines && -z $print ]]; then picture=(--svg docs/engines.svg); fi
     "$build/benchmarks/benchmark_$name" "${picture[@]}" | tee "$out"
     if [[ $name == replicated ]]; then benchmarks/replicated/compare.sh | tee -a "$out"; fi
+    if [[ $name == heartbeats ]]; then benchmarks/membership/compare.sh | tee -a "$out"; fi
     if [[ $name == engines && -n ${PERDURE_S3:-} ]]; then
         versitygw_stop
         rm -rf "$server"

@@ -43,6 +43,7 @@ examples system | failover simulation, 2 000 seeds | tests/run.sh failover_simul
 examples system | failover, random faults, 5 minutes | examples/run.sh --minutes 5
 benchmarks | benchmarks, with tiny sizes | tests/run.sh --label benchmark
 benchmarks | groups beside other libraries, in two short turns | benchmarks/replicated/compare.sh --only one --turns 2 --seconds 0.1
+benchmarks | the detector beside memberlist, with few nodes | benchmarks/membership/compare.sh --nodes 5 --peers 20 --seconds 1 --crashes 1
 bugs | planted bugs, at the recorded seeds | tests/evidence/bugs.sh replay
 bugs | planted bugs, searched anew | tests/evidence/bugs.sh search
 headers | headers: linked twice, without compiled engines, and their cost | tests/run.sh --label headers

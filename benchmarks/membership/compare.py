@@ -1,0 +1,168 @@
+#!/usr/bin/env python3
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""Measures failure detection by perdure and by hashicorp/memberlist, with a process for each node on 127.0.0.1. compare.sh runs it.
+
+A node's last arguments are its id, the seed's port (0 for the first node), and the share of datagrams to drop. It prints "port N" when
+it is ready, "up ID" and "down ID" for its verdicts, and "sent N" for each line of input. The role "senders" runs the ids 1 to its own.
+"""
+
+import argparse
+import contextlib
+import os
+import pathlib
+import resource
+import selectors
+import statistics
+import subprocess
+import time
+from collections.abc import Callable
+
+
+class Node:
+    def __init__(self, command: list[str], node: int) -> None:
+        self.id = node
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+        assert self.process.stdin and self.process.stdout
+        self.input, self.output = self.process.stdin, self.process.stdout
+        self.up: set[int] = set()
+        self.values: dict[str, int] = {}
+        self.rest = ""
+
+    def processor_seconds(self) -> float:
+        threads = pathlib.Path(f"/proc/{self.process.pid}/task").glob("*/schedstat")
+        return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e9
+
+
+class Cluster:
+    def __init__(self, loss: float) -> None:
+        self.loss = loss
+        self.nodes: list[Node] = []
+        self.killed: set[int] = set()
+        self.false_downs = 0
+        self.selector = selectors.DefaultSelector()
+
+    def start(self, command: list[str], node: int) -> Node:
+        seed = self.nodes[0].values["port"] if self.nodes else 0
+        new = Node([*command, str(node), str(seed), str(self.loss)], node)
+        self.nodes.append(new)
+        self.selector.register(new.output, selectors.EVENT_READ, new)
+        self.wait(lambda: "port" in new.values)
+        return new
+
+    def kill_last(self) -> int:
+        node = self.nodes.pop()
+        self.killed.add(node.id)
+        self.selector.unregister(node.output)
+        with node.process:
+            node.process.kill()
+        return node.id
+
+    def close(self) -> None:
+        while self.nodes:
+            self.kill_last()
+
+    def read(self, node: Node) -> None:
+        text = os.read(node.output.fileno(), 65536).decode()
+        if not text:
+            raise SystemExit(f"node {node.id} has ended")
+        *lines, node.rest = (node.rest + text).split("\n")
+        for word, number in map(str.split, lines):
+            value = node.values[word] = int(number)
+            if word == "up" and value != node.id:
+                node.up.add(value)
+            elif word == "down":
+                node.up.discard(value)
+                self.false_downs += value not in self.killed
+
+    def wait(self, is_done: Callable[[], bool], limit: float = 300) -> None:
+        end = time.monotonic() + limit
+        while not is_done():
+            if time.monotonic() > end:
+                raise SystemExit(f"the nodes did not agree within {limit} s")
+            for key, _ in self.selector.select(0.1):
+                self.read(key.data)
+
+    def pause(self, seconds: float) -> None:
+        end = time.monotonic() + seconds
+        self.wait(lambda: time.monotonic() >= end, seconds + 60)
+
+    def sent(self) -> int:
+        for node in self.nodes:
+            node.values.pop("sent", None)
+            node.input.write(b"\n")
+        self.wait(lambda: all("sent" in node.values for node in self.nodes))
+        return sum(node.values["sent"] for node in self.nodes)
+
+    def cost(self, nodes: list[Node], seconds: float) -> str:
+        """The cells for datagrams a second and the share of a core, both divided among these nodes."""
+        self.pause(5)  # The traffic of joining ends.
+        sent, begin, used = self.sent(), time.monotonic(), sum(node.processor_seconds() for node in nodes)
+        self.pause(seconds)
+        used = sum(node.processor_seconds() for node in nodes) - used
+        node_seconds = (time.monotonic() - begin) * len(nodes)
+        return f"{(self.sent() - sent) / node_seconds:.1f} | {100 * used / node_seconds:.2f} %"
+
+    def crash(self) -> float:
+        """Kills a process, and returns the seconds until all others have reported its nodes as down."""
+        begin = time.monotonic()
+        self.kill_last()
+        self.wait(lambda: not any(node.up & self.killed for node in self.nodes))
+        return time.monotonic() - begin
+
+
+def members(name: str, command: list[str], options: argparse.Namespace) -> None:
+    with contextlib.closing(Cluster(options.loss)) as cluster:
+        for node in range(1, options.nodes + 1):
+            cluster.start(command, node)
+        cluster.wait(lambda: all(len(node.up) == options.nodes - 1 for node in cluster.nodes))
+        cost = cluster.cost(cluster.nodes, options.seconds)
+        times = [cluster.crash() for _ in range(options.crashes)]
+        spread = f"{statistics.median(times):.1f} s ({min(times):.1f} to {max(times):.1f})"
+        print(f"| {name} | {spread} | {cluster.false_downs} | {cost} |", flush=True)
+
+
+def observer(program: str, options: argparse.Namespace) -> None:
+    interval = str(options.observer_interval)
+    with contextlib.closing(Cluster(options.loss)) as cluster:
+        watcher = cluster.start([program, "observer", interval], 0)
+        cluster.start([program, "senders", interval], options.peers)
+        cluster.wait(lambda: len(watcher.up) == options.peers)
+        cost = cluster.cost([watcher], options.seconds)
+        cluster.killed.update(watcher.up)
+        last = cluster.crash()
+        name = f"one observer of {options.peers} peers, {interval} ms"
+        print(f"| {name} | {last:.1f} s (the last of all peers) | {cluster.false_downs} | {cost} |", flush=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("programs", help="the directory with perdure_node and memberlist_node")
+    parser.add_argument("--only", choices=["perdure", "memberlist", "observer"])
+    parser.add_argument("--nodes", type=int, default=100)
+    parser.add_argument("--intervals", type=int, nargs="+", default=[300, 100], help="of perdure's nodes, in ms")
+    parser.add_argument("--peers", type=int, default=1000, help="of the single observer")
+    parser.add_argument("--observer-interval", type=int, default=1200, help="of those peers, in ms")
+    parser.add_argument("--loss", type=float, default=0.01)
+    parser.add_argument("--seconds", type=float, default=30, help="without crashes")
+    parser.add_argument("--crashes", type=int, default=5)
+    options = parser.parse_args()
+    if not 0 < options.crashes < options.nodes:
+        parser.error(f"--crashes is {options.crashes}; it must be at least 1 and less than --nodes")
+    _, files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
+
+    print(f"| {options.nodes} nodes | all know of a crash after | false downs | datagrams/s for each node | of a core for each node |")
+    print("|---|---|---|---|---|")
+    ours = f"{options.programs}/perdure_node"
+    if options.only in (None, "memberlist"):
+        members("memberlist, LAN defaults", [f"{options.programs}/memberlist_node"], options)
+    if options.only in (None, "perdure"):
+        for interval in options.intervals:
+            members(f"perdure, {interval} ms", [ours, "member", str(interval)], options)
+    if options.only in (None, "observer"):
+        observer(ours, options)
+
+
+if __name__ == "__main__":
+    main()
