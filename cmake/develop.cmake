@@ -146,6 +146,7 @@ endif()
 # Compiled once for all programs but those that are HEADER_ONLY.
 include(${CMAKE_CURRENT_LIST_DIR}/perdure-compiled.cmake)
 target_link_libraries(perdure_compiled PRIVATE perdure_develop)
+set_target_properties(perdure_compiled PROPERTIES POSITION_INDEPENDENT_CODE "${CMAKE_POSITION_INDEPENDENT_CODE}") # As the precompiled headers.
 perdure_use_common_headers(perdure_compiled)
 
 # perdure_program(<name> SOURCES <files> PARTS <parts> [LINK <more targets>] [HEADER_ONLY|OPTIMISED])

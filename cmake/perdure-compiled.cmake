@@ -12,6 +12,9 @@ if("CXX" IN_LIST perdure_languages AND TARGET perdure::durable AND (TARGET Boost
   endforeach()
   add_library(perdure_compiled STATIC EXCLUDE_FROM_ALL ${perdure_sources})
   add_library(perdure::compiled ALIAS perdure_compiled)
+  if(NOT DEFINED CMAKE_POSITION_INDEPENDENT_CODE) # So that it links into shared libraries too, unless the project has decided.
+    set_target_properties(perdure_compiled PROPERTIES POSITION_INDEPENDENT_CODE ON)
+  endif()
   target_compile_definitions(perdure_compiled PUBLIC PERDURE_SEPARATE_COMPILATION)
   target_link_libraries(perdure_compiled PUBLIC perdure::durable)
 endif()

@@ -37,6 +37,7 @@
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
 #include <perdure/wal/format.hpp>
+#include <perdure/world/detail/call_target.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 
 namespace perdure::detail {

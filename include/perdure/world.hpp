@@ -7,6 +7,7 @@
 #include <perdure/world/attachment.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/files.hpp>
+#include <perdure/world/loop_thread.hpp>
 #include <perdure/world/posix_calls.hpp>
 #include <perdure/world/posix_files.hpp>
 #include <perdure/world/shutdown.hpp>

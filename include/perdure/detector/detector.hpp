@@ -12,7 +12,7 @@
 #include <perdure/detector/phi_accrual.hpp>
 #include <perdure/error.hpp>
 #include <perdure/fwd.hpp>
-#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -24,6 +24,7 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <variant>
 #include <vector>
 
 namespace perdure {
@@ -49,8 +50,8 @@ struct basic_detector_options {
  *  @tparam Estimator   the model that judges one peer; see the concept `estimator`.
  *  @par Model          that of `monitor`, which takes every decision; this class only feeds it.
  *  @par Cost           one socket, one timer, no thread. See monitor.
- *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe; use it from its executor,
- *                      which on a loop with several threads has to be a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  *  @par Object lifetimes  may be destroyed before or after the event loop; waits then complete with
  *                      `operation_aborted`, or are destroyed with the loop.
  */
@@ -84,7 +85,7 @@ public:
     basic_detector(basic_detector&&) = default;
     basic_detector& operator=(basic_detector&&) = default;
 
-    executor_type get_executor() const { return detail::unerased<executor_type>(engine_->executor()); }
+    executor_type get_executor() const { return detail::unerased<executor_type>(engine_.shared()->executor()); }
 
     /// Opens the socket and begins to listen.
     void open(error_code& ec) { engine_->open(ec); }
@@ -176,13 +177,13 @@ public:
     template <asio::completion_token_for<void(error_code, peer_event)> Token = asio::deferred_t>
     [[nodiscard]] auto async_wait_event(Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code, peer_event)>(
-            detail::initiation(engine_.shared(),
-                               [](auto handler, std::shared_ptr<engine> const& e) {
-                                   e->waiting.push(std::move(handler));
-                                   e->deliver();
-                               }),
-            token);
+        return detail::ask_to_wait<std::monostate, peer_event>(
+            engine_.shared(),
+            [](engine& e, auto&& who) {
+                e.waiting.push(std::forward<decltype(who)>(who));
+                e.deliver();
+            },
+            std::forward<Token>(token));
     }
 
     /// Waits complete with `operation_aborted`. The detector goes on, and no event is lost.

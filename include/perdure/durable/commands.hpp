@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/made_command.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/durable/state_machine.hpp>
+#include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
@@ -52,12 +53,17 @@ class basic_commands {
     static_assert(command_codec<Codec, Command>,
                   "Codec needs static functions encode and decode for Command; see command_codec");
 
+    static_assert(std::is_void_v<apply_result<State, Command>> ||
+                      std::is_default_constructible_v<apply_result<State, Command>>,
+                  "the result of apply needs a default constructor, because a failed command "
+                  "completes with an empty result: add one, or return a std::optional");
+
     /// Rvalues that GCC 12 may destroy twice go to separate overloads, which warn.
     using command_argument =
         std::conditional_t<detail::safe_in_co_await<Command>, Command, Command const&>;
 
 public:
-    /// The type of the executor on which operations are started.
+    /// The type of the executor on which operations run.
     using executor_type = typename detail::executor_of_world<World>::type;
     using result_type = apply_result<State, Command>; ///< The result of applying a command.
     /// `void(error_code, result_type)`, or `void(error_code)` if applying a command returns
@@ -67,7 +73,7 @@ public:
     /// The executor of the World, or of the source that this object was constructed from.
     executor_type get_executor() const noexcept
     {
-        return detail::unerased<executor_type>(engine_->executor());
+        return detail::unerased<executor_type>(engine_.shared()->executor());
     }
 
     /** Executes `Command{args...}`, or one of its alternatives, and completes with its result. This form is right with every compiler.
@@ -158,6 +164,18 @@ public:
         detail::warn_of_co_await_bug<awaited_with<Token>>();
         return execute(own(identity), std::forward<Given>(command), std::forward<Token>(token));
     }
+    template <class Made = Command, class... Args>
+        requires detail::wrong_call<Made, Command, execute_signature, Args...>
+    auto async_execute(Args&&...)
+    {
+        return detail::explain_wrong_call<Command, execute_signature, Args...>();
+    }
+    template <class Made = Command, command_identity Identity = client_command, class... Args>
+        requires detail::wrong_call<Made, Command, execute_signature, Args...>
+    auto async_execute_once(Identity const&, Args&&...)
+    {
+        return detail::explain_wrong_call<Command, execute_signature, Args...>();
+    }
     /// @endcond
 
 protected:
@@ -168,18 +186,25 @@ protected:
 
 private:
     struct start_command {
+        using waiter = detail::waiting_command<State, Command, Codec>;
+
         template <class Identity>
         void operator()(auto handler, std::shared_ptr<Engine> const& by, Identity identity,
                         Command command) const
         {
-            auto& waiting = detail::make_waiter<detail::waiting_command<State, Command, Codec>>(
-                std::move(handler), by->executor(), &command);
-            client_command const* from = nullptr;
-            if constexpr (std::same_as<Identity, client_command>)
-                from = &identity;
-            else if constexpr (std::same_as<Identity, std::string>)
+            detail::call_scope const scope(*by);
+            if (!scope)
+                return;
+            auto& waiting =
+                detail::make_waiter<waiter>(std::move(handler), by->executor(), &command);
+            if constexpr (std::same_as<Identity, std::string>)
                 waiting.set_key(std::move(identity));
-            by->execute(waiting, waiting, from);
+            if constexpr (std::same_as<Identity, client_command>)
+                detail::hand_over(scope, by, waiting,
+                                  [identity](Engine& e, waiter& w) { e.execute(w, w, &identity); });
+            else
+                detail::hand_over(scope, by, waiting,
+                                  [](Engine& e, waiter& w) { e.execute(w, w, nullptr); });
         }
     };
     using initiate = detail::initiation<std::shared_ptr<Engine>, start_command>;

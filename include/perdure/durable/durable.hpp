@@ -30,7 +30,14 @@ namespace detail {
 /// For the parts that stand on durable states.
 struct durable_access {
     template <class Durable>
-    static std::shared_ptr<state_engine> const& engine(Durable const& d) noexcept
+    static std::shared_ptr<state_engine> const& engine(Durable const& d)
+    {
+        d.engine()->start_own_calls();
+        return d.engine();
+    }
+    /// For initiating functions, which may run on any thread.
+    template <class Durable>
+    static std::shared_ptr<state_engine> const& shared(Durable const& d) noexcept
     {
         return d.engine();
     }
@@ -69,8 +76,8 @@ struct durable_access {
  *                      MiB where it is taken in slices (see state_machine.hpp).
  *  @par Versions       State and Command may name the version before them (has_previous_version): snapshots and records of
  *                      older versions are taken up to the present one when they are loaded.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with several threads give
- *                      it a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  *
  *  Destroying it ends its operations with `operation_aborted`; commands under way may then be found applied after the
  *  next opening, or not. Object and loop may be destroyed in any order.

@@ -11,11 +11,12 @@
 #include <perdure/error.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/wal/position.hpp>
-#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/ask.hpp>
 
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/deferred.hpp>
 
+#include <concepts>
 #include <cstddef>
 #include <memory>
 #include <type_traits>
@@ -76,6 +77,18 @@ public:
                              std::forward<Token>(token));
     }
 
+    /// @cond
+    template <class F, class Handler>
+        requires std::invocable<std::decay_t<F>&, State const&> &&
+                 (!asio::completion_token_for<Handler,
+                                              void(error_code, detail::query_result<F, State>)>)
+    auto async_query(F&&, Handler&&)
+    {
+        static_assert(std::is_void_v<F>,
+                      "the handler must take (perdure::error_code, the result of the query)");
+    }
+    /// @endcond
+
     /** Watches the state: waits until it has changed after the position `since`, and gives its
      *  position. Pass the last result, or 0 at first.
      *
@@ -123,7 +136,7 @@ public:
     State const& state() const noexcept { return value_of(*this->engine()); }
 
     /// The number of commands in flight: submitted here and not applied yet.
-    std::size_t under_way() const noexcept { return this->engine()->under_way(); }
+    std::size_t under_way() const noexcept { return started().under_way(); }
 
     /// The error of the last background snapshot, or of the trim after it; none if both succeeded.
     /// The log is kept while snapshots fail.
@@ -133,7 +146,7 @@ public:
     std::size_t clients() const noexcept { return this->engine()->clients(); }
 
     /// The log's counters since it was opened.
-    wal_counters counters() const { return this->engine()->log_counters(); }
+    wal_counters counters() const { return started().log_counters(); }
 
 protected:
     /// Owns the engine, and abandons it on destruction.
@@ -147,17 +160,18 @@ protected:
     auto wait_for(void (detail::state_engine::*operation)(detail::arriving<Results...>&),
                   Token&& token)
     {
-        return asio::async_initiate<Token, void(error_code, Results...)>(
-            detail::initiation(
-                this->engine(),
-                [operation](auto handler, std::shared_ptr<detail::state_engine> const& e) {
-                    ((*e).*operation)(
-                        detail::make_arriving<Results...>(std::move(handler), e->executor()));
-                }),
-            token);
+        return detail::ask_uncancellable<Results...>(
+            this->engine(),
+            [operation](detail::state_engine& e, auto& who) { (e.*operation)(who); },
+            std::forward<Token>(token));
     }
 
 private:
+    detail::state_engine const& started() const
+    {
+        this->engine()->start_own_calls();
+        return *this->engine();
+    }
     static State const& value_of(detail::state_engine const& e) noexcept
     {
         return static_cast<detail::state_of<State> const&>(e.state()).value;

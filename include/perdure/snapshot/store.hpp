@@ -7,9 +7,11 @@
 #include <perdure/fwd.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/encoded_value.hpp>
 #include <perdure/snapshot/detail/snapshot_edge.hpp>
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
 #include <perdure/snapshot/slices.hpp>
+#include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
@@ -43,8 +45,8 @@ namespace perdure {
  *  Destroying the store cancels its operations as if each was cancelled; store and loop may be
  *  destroyed in any order. A new store of this process waits for the last file job of the old one.
  *
- *  @par Thread safety  Distinct objects: safe. One object: initiate from its executor; on a loop with several threads
- *                      give it a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  */
 template <class World>
 class basic_snapshot_store {
@@ -85,7 +87,7 @@ public:
     basic_snapshot_store(basic_snapshot_store&&) noexcept = default;
     basic_snapshot_store& operator=(basic_snapshot_store&&) noexcept = default;
 
-    executor_type get_executor() const noexcept { return detail::unerased<executor_type>(engine_->executor()); }
+    executor_type get_executor() const noexcept { return detail::unerased<executor_type>(engine_.shared()->executor()); }
 
     /** Makes a snapshot of `value`, which includes all records of the log before `position`.
      *
@@ -331,9 +333,22 @@ private:
                         Codec&& codec) const
         {
             auto const& v = static_cast<std::unwrap_reference_t<std::decay_t<Value>> const&>(value);
-            auto const op = store->save(detail::value_to_save(v, codec));
-            op->waiting.push(std::forward<Handler>(handler));
-            op->start(position, codec.id(), codec.version());
+            auto const save = [position, id = codec.id(), version = codec.version()](
+                                  engine& e, detail::snapshot_value const& what, auto&& who) {
+                auto const op = e.save(what);
+                op->waiting.push(std::forward<decltype(who)>(who));
+                op->start(position, id, version);
+            };
+            detail::value_to_save const borrowed(v, codec);
+            detail::call_scope const scope(*store);
+            if (scope.is_queued())
+                detail::queue_wait<detail::arriving<snapshot_info>>(
+                    scope, store, std::forward<Handler>(handler),
+                    [save, encoded = detail::encoded_value(borrowed)](engine& e, auto who) {
+                        save(e, encoded, std::move(who));
+                    });
+            else if (scope)
+                save(*store, borrowed, std::forward<Handler>(handler));
         }
     };
 
@@ -347,9 +362,14 @@ private:
             std::vector<std::unique_ptr<detail::slice_source>> sources;
             for (auto& g : parts)
                 sources.push_back(std::make_unique<detail::generated_slices<Generator>>(std::move(g)));
-            auto const op = store->save(std::move(sources), options, std::move(elsewhere));
-            op->waiting.push(std::forward<Handler>(handler));
-            op->start(position, slices_codec::id(), slices_codec::version());
+            detail::start_wait<detail::arriving<snapshot_info>>(
+                store, std::forward<Handler>(handler),
+                [sources = std::move(sources), position, options,
+                 elsewhere = std::move(elsewhere)](engine& e, auto&& who) mutable {
+                    auto const op = e.save(std::move(sources), options, std::move(elsewhere));
+                    op->waiting.push(std::forward<decltype(who)>(who));
+                    op->start(position, slices_codec::id(), slices_codec::version());
+                });
         }
     };
 
@@ -359,9 +379,13 @@ private:
                         std::shared_ptr<Loader> loader,
                         std::optional<asio::any_io_executor> elsewhere) const
         {
-            auto const op = store->load(loader, std::move(elsewhere));
-            op->waiting.push(detail::with_loaded_value(std::forward<Handler>(handler), std::move(loader)));
-            op->start();
+            detail::start_wait<detail::arriving<snapshot_info, snapshot_report>>(
+                store, detail::with_loaded_value(std::forward<Handler>(handler), loader),
+                [loader, elsewhere = std::move(elsewhere)](engine& e, auto&& who) mutable {
+                    auto const op = e.load(std::move(loader), std::move(elsewhere));
+                    op->waiting.push(std::forward<decltype(who)>(who));
+                    op->start();
+                });
         }
     };
 

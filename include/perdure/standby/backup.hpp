@@ -37,7 +37,7 @@ namespace perdure {
  *  state sets durable_options::encrypts_copies.
  *
  *  @par Memory         twice backup_options::part_bytes.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, which is that
+ *  @par Thread safety  async_ functions: any thread. All others: on its executor, which is that
  *                      of the state.
  *
  *  Destroying it ends the backup, and the next one resumes from there. State, object and loop may
@@ -61,6 +61,7 @@ public:
         engine_ =
             detail::make_backup_engine(detail::erase_source<World>(source),
                                        detail::durable_access::engine(state), erased, options);
+        engine_->starts = detail::durable_access::engine(state)->starts;
     }
 
     /** The backup of a group, with all its states. Construct one on each member.
@@ -97,11 +98,12 @@ public:
         };
         engine_ = detail::make_backup_engine(detail::erase_source<World>(source),
                                              group_of(group).state, erased, options);
+        engine_->starts = group_of(group).group->starts;
     }
 
     executor_type get_executor() const noexcept
     {
-        return detail::unerased<executor_type>(engine_->executor());
+        return detail::unerased<executor_type>(engine_.shared()->executor());
     }
 
     /** Reads the storage's contents, and resumes the backup from there. Call it once, when the

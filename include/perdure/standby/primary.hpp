@@ -41,7 +41,7 @@ namespace perdure {
  *  @par Restart        The epoch continues: reopen the durable state and this object. A machine
  *                      that follows another one is refused with errc::stale_epoch: promote it.
  *  @par Memory         primary_options::kept_bytes_max, and for each standby sent_bytes_max.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, which is that
+ *  @par Thread safety  async_ functions: any thread. All others: on its executor, which is that
  *                      of the durable state.
  *
  *  Destroying it leaves the durable state open, which refuses commands from then on. Both and the
@@ -62,11 +62,12 @@ public:
               detail::erase_source<World>(source).with(detail::streams_of<World>(source)),
               detail::durable_access::engine(state), options))
     {
+        engine_->starts = detail::durable_access::engine(state)->starts;
     }
 
     executor_type get_executor() const noexcept
     {
-        return detail::unerased<executor_type>(engine_->executor());
+        return detail::unerased<executor_type>(engine_.shared()->executor());
     }
 
     /** Begins an epoch, or continues its own, and listens for standbys. Call it once, when the

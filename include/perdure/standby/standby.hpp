@@ -43,8 +43,8 @@ namespace perdure {
  *  @par Return         A machine that was primary follows in its own directory. Its commands that
  *                      the new primary lacks are put aside, and reported with their positions.
  *  @par Memory         as a durable state, and peer_link_options::unread_bytes_max.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
- *                      several threads give it a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  *
  *  Destroying it ends its operations with `operation_aborted`. Object and loop may be destroyed in
  *  any order.
@@ -68,7 +68,7 @@ public:
 
     executor_type get_executor() const noexcept
     {
-        return detail::unerased<executor_type>(engine_->executor());
+        return detail::unerased<executor_type>(engine_.shared()->executor());
     }
 
     /** Opens the local copy, and catches up with the primary. Call it once.
@@ -181,8 +181,10 @@ public:
      */
     durable_type& operator*() const
     {
-        if (!copy_ || detail::durable_access::engine(*copy_) != engine_->copy())
+        if (!copy_ || detail::durable_access::engine(*copy_) != engine_->copy()) {
+            engine_->copy()->starts = engine_->starts;
             copy_.emplace(detail::durable_access::around<durable_type>(engine_->copy()));
+        }
         return *copy_;
     }
     durable_type* operator->() const { return &**this; }

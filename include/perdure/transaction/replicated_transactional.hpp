@@ -22,7 +22,7 @@ namespace perdure {
  *  Every member has one. Transactions may be coordinated beside any of them, and by several at a
  *  time. As basic_transactional in all else.
  *
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor.
+ *  @par Thread safety  async_ functions: any thread. All others: on its executor.
  */
 template <class State, class Change, class World>
 class basic_replicated_transactional final

@@ -43,8 +43,8 @@ namespace perdure {
  *  @par Cost           as basic_transactions, where the decision costs a round trip, and concurrent
  *                      syncs on a majority of disks.
  *  @par Blocking       while there is no majority.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
- *                      several threads give it a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  */
 template <class World>
 class basic_replicated_transactions : public basic_transactions<World>, public group_member {

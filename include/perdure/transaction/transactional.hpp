@@ -168,7 +168,7 @@ private:
  *  It must outlive the transactions that it was added to.
  *
  *  @tparam Change      the type of change that State prepares, or a std::variant of such types
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor, which is that
+ *  @par Thread safety  async_ functions: any thread. All others: on its executor, which is that
  *                      of its transactions.
  */
 template <class State, class Change, class World>

@@ -44,8 +44,8 @@ namespace perdure {
  *                      `system_world(io, pool.get_executor())`.
  *  @par Blocking       a participant holds a prepared change until it hears the decision. After a
  *                      crash, that lasts until this directory is open again.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
- *                      several threads give it a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  *  @par Source         Mohan, Lindsay, Obermarck, "Transaction Management in the R* Distributed
  *                      Database Management System", 1986: presumed abort.
  *
@@ -68,7 +68,7 @@ public:
 
     executor_type get_executor() const noexcept
     {
-        return detail::unerased<executor_type>(engine_->executor());
+        return detail::unerased<executor_type>(engine_.shared()->executor());
     }
 
     /** Names a participant, before opening: it is found by that name after a crash.

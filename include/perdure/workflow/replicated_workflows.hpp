@@ -43,6 +43,7 @@ public:
               std::move(options), std::move(group))),
           group_member(this->inner().group().group)
     {
+        this->share_starts(*this->group());
     }
 
     /** In the group of another state: one directory, port, log and list of members for both.
@@ -61,11 +62,13 @@ public:
               group_of(group).group->world(), std::move(options), group_of(group), name)),
           group_member(this->inner().group().group)
     {
+        this->share_starts(*this->group());
     }
 
     /// Gives the group to other states that join it.
     friend detail::replicated_engine group_of(basic_replicated_workflows const& w)
     {
+        w.inner().start_own_calls();
         return w.inner().group();
     }
 };

@@ -10,7 +10,6 @@
 #include <perdure/workflow/steps.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/driver.hpp>
-#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
@@ -52,7 +51,7 @@ any_world world_for_streams(Source&& where)
 }
 
 /// The engine of work_pool. It is separate so that pending operations can outlive the pool.
-class pool_core : public driver<pool_core, any_world> {
+class pool_core : public call_target, public driver<pool_core, any_world> {
 public:
     pool_core(any_world const& world, work_pool_options const& o)
         : driver(world), options_(o), board_(std::in_place, o, world.entropy() >> 1), turn_(world)
@@ -291,8 +290,8 @@ private:
  *  longer than usual also goes to a second worker, and the first result counts. Neither happens
  *  to a task that is marked once(). A task is an attempt of its step, with that step's options.
  *
- *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe; use it from its executor,
- *                      which on a loop with several threads must be a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  */
 class work_pool {
 public:
@@ -328,18 +327,15 @@ public:
     [[nodiscard]] auto async_run(std::string key, std::string function,
                                  std::vector<std::byte> argument, Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code, workflow_outcome)>(
-            detail::initiation(core_.shared(),
-                               [](auto handler, std::shared_ptr<detail::pool_core> const& core,
-                                  detail::worker_task const& task) {
-                                   core->run(detail::make_waiting<workflow_outcome>(
-                                                 std::move(handler), core->executor()),
-                                             std::make_shared<detail::step_work>(), task, 1);
-                               }),
-            token,
-            detail::worker_task{.key = std::move(key),
-                                .function = std::move(function),
-                                .argument = std::move(argument)});
+        detail::worker_task task{.key = std::move(key),
+                                 .function = std::move(function),
+                                 .argument = std::move(argument)};
+        return detail::ask<workflow_outcome>(
+            core_,
+            [task = std::move(task)](detail::pool_core& core, auto who) {
+                core.run(std::move(who), std::make_shared<detail::step_work>(), task, 1);
+            },
+            std::forward<Token>(token));
     }
 
     /// The number of tasks that have not ended.

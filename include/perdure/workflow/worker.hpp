@@ -34,7 +34,7 @@ namespace perdure {
 namespace detail {
 
 /// Serves one pool. It is separate from worker so that a running task can outlive that.
-class worker_core : public driver<worker_core, any_world> {
+class worker_core : public call_target, public driver<worker_core, any_world> {
 public:
     /// Calls a task's function, and ends the attempt.
     using function = std::function<void(any_world const&, attempt_ptr const&, task_attempt)>;

@@ -10,7 +10,6 @@
 #include <perdure/workflow/result.hpp>
 #include <perdure/workflow/workflow.hpp>
 #include <perdure/world/detail/ask.hpp>
-#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -45,8 +44,8 @@ namespace perdure {
  *  @par Memory         journals of all workflows that live.
  *  @par Errors         a write error other than a full disk stops all workflows. Waiting and later
  *                      calls get that error; a new object resumes them.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
- *                      several threads give it a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  *
  *  Cancelling an operation of this class ends only the wait, never a workflow. To cancel a
  *  workflow, call async_cancel.
@@ -70,7 +69,7 @@ public:
 
     executor_type get_executor() const noexcept
     {
-        return detail::unerased<executor_type>(engine_->executor());
+        return detail::unerased<executor_type>(engine_.shared()->executor());
     }
 
     /** Provides a service to steps, such as a client of another system. step_info::service finds it
@@ -178,23 +177,21 @@ public:
     [[nodiscard]] auto async_apply(Command const& c)
     {
         using result = typename detail::change_result<State, Command>::type;
-        using signature = typename detail::execute_result<result>::signature;
-        return asio::async_initiate<asio::deferred_t const, signature>(
-            detail::initiation(
-                engine_.shared(),
-                [](auto handler, std::shared_ptr<engine> const& e, workflow_change const& change) {
-                    auto waiting = std::make_shared<waiter_queue<signature>>(e->executor());
-                    waiting->push(std::move(handler));
-                    e->change(change, [waiting](error_code ec, std::vector<std::byte> r) {
-                        if constexpr (std::is_void_v<result>)
-                            waiting->complete_all(ec);
-                        else
-                            waiting->complete_all(
-                                ec,
-                                ec ? result() : detail::from_archive<result>(r, "what came of it"));
-                    });
-                }),
-            asio::deferred, detail::change_of<State>(engine_->home(), c));
+        auto submit = [change = detail::change_of<State>(engine_.shared()->home(), c)](
+                          engine& e, auto const& waiting) {
+            e.change(
+                change, [waiting](error_code ec, [[maybe_unused]] std::vector<std::byte> const& r) {
+                    if constexpr (std::is_void_v<result>)
+                        waiting->complete_all(ec);
+                    else
+                        waiting->complete_all(
+                            ec, ec ? result() : detail::from_archive<result>(r, "what came of it"));
+                });
+        };
+        if constexpr (std::is_void_v<result>)
+            return detail::ask<>(engine_, std::move(submit), asio::deferred);
+        else
+            return detail::ask<result>(engine_, std::move(submit), asio::deferred);
     }
     /// The same for the command `Command{args...}`. GCC 12 corrupts memory if you build it inside the `co_await` expression.
     template <class State, class Command, class... Args>
@@ -419,6 +416,8 @@ protected:
     explicit basic_workflows(std::shared_ptr<detail::workflow_engine> e) : engine_(std::move(e)) {}
     /// The engine that runs the workflows.
     detail::workflow_engine const& inner() const noexcept { return *engine_; }
+    /// Keeps its calls in order with those of its group.
+    void share_starts(detail::call_target const& with) { engine_->starts = with.starts; }
 
 private:
     template <class T>

@@ -73,6 +73,18 @@ public:
             });
     }
 
+    /// @cond
+    void push(detail::prepared_waiter<detail::waiter<Data, Results...>> prepared, Data data = {})
+    {
+        waiter& w = *prepared.waiter.release();
+        w.data = std::move(data);
+        w.number = ++state_->last_number;
+        if (prepared.place)
+            *prepared.place = {state_, w.number};
+        push_made(w);
+    }
+    /// @endcond
+
     /// A waiter that detail::make_waiter made: no cancellation reaches it.
     void push_made(detail::waiter<Data, Results...>& w) noexcept
     {

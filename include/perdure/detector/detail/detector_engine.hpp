@@ -9,6 +9,7 @@
 #include <perdure/detector/heartbeat_options.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
+#include <perdure/world/detail/call_target.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -24,7 +25,7 @@ namespace perdure::detail {
  *
  * It feeds the monitor. Call settle() after each command that you give to the monitor.
  */
-class detector_engine {
+class detector_engine : public call_target {
 public:
     detector_engine(asio::any_io_executor executor, std::unique_ptr<any_monitor> m)
         : monitor(std::move(m)), waiting(std::move(executor))

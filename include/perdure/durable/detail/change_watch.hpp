@@ -8,7 +8,7 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
-#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/ask.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -31,7 +31,7 @@ template <class Source>
 class change_watch;
 
 /// An engine whose state a program can wait for.
-class change_source {
+class change_source : public call_target {
 public:
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual state_news news() = 0;
@@ -103,12 +103,12 @@ private:
 template <class Source = change_source, class Engine, class Token>
 auto wait_for_change(std::shared_ptr<Engine> const& engine, position since, Token&& token)
 {
-    return asio::async_initiate<Token, void(error_code, position)>(
-        initiation(engine,
-                   [](auto handler, std::shared_ptr<Engine> const& e, position known) {
-                       change_watch<Source>::wait(*e, known, std::move(handler));
-                   }),
-        token, since);
+    return ask_to_wait<position, position>(
+        engine,
+        [since](Engine& e, auto&& who) {
+            change_watch<Source>::wait(e, since, std::forward<decltype(who)>(who));
+        },
+        std::forward<Token>(token));
 }
 
 } // namespace perdure::detail

@@ -25,8 +25,7 @@ using query_result = std::decay_t<std::invoke_result_t<std::decay_t<F>&, State c
 
 /// The arguments are those of the function, and not a completion token.
 template <class F, class State, class... Args>
-concept query_with =
-    sizeof...(Args) != 0 && !(sizeof...(Args) == 1 && std::invocable<F&, State const&>);
+concept query_with = (sizeof...(Args) > 1) || (!std::invocable<F&, State const&>);
 
 /// A function of the state alone, which has copies of the arguments.
 template <class State, class F, class... Args>
@@ -37,7 +36,8 @@ auto bind_query(F f, Args&&... args)
                   "expression: give it a name in a line of its own, and pass that");
     constexpr bool fits = std::invocable<F&, State const&, std::decay_t<Args>&...>;
     static_assert(fits, "async_query(f, args...) calls f(state, args...) with a const state, and f "
-                        "does not take these arguments");
+                        "does not take these arguments: make a member function const, let a lambda "
+                        "take State const&, and pass a token as in async_query(f, args...)(token)");
     if constexpr (fits)
         return [f = std::move(f), ... args = std::forward<Args>(args)](State const& s) mutable {
             return std::invoke(f, s, args...);
@@ -51,6 +51,9 @@ template <class Engine, class StateOf, class F, class Token>
 auto query(std::shared_ptr<Engine> const& engine, StateOf state_of, F f, Token&& token)
 {
     using result = std::decay_t<std::invoke_result_t<F&, decltype(state_of(*engine))>>;
+    static_assert(std::is_default_constructible_v<result>,
+                  "the result of a query needs a default constructor, because a failed query "
+                  "completes with an empty result: add one, or return a std::optional");
     return ask<result>(
         engine,
         [state_of, f = std::move(f)](Engine& e, auto who) mutable {

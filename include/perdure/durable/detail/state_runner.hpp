@@ -172,6 +172,7 @@ public:
 
     void execute(waiting_operation& who, any_command& command, client_command const* from) override
     {
+        auto const inside = this->enter();
         if (!callers_.can_complete())
             return who.destroy();
         state_request request{&command, from ? std::optional(*from) : std::nullopt};
@@ -222,6 +223,8 @@ public:
 
     void snapshot(arriving<snapshot_info>& who) override
     {
+        auto const self = this->shared_from_this();
+        auto const inside = this->enter();
         if (auto const ec = core_.is_saving() ? errc::overloaded : core_.read_refusal())
             return refuse(who, ec, snapshot_info());
         saver_.take(who);
@@ -354,6 +357,7 @@ private:
         if (batch.empty())
             return core_.halted();
         auto const self = this->shared_from_this();
+        auto const inside = this->enter();
         if (core_.life().is(phase::opening))
             return opening_.replay(batch);
         core_.on_decided(batch);

@@ -50,8 +50,8 @@ namespace perdure {
  *                      timed_out: it may have taken effect, or may still; async_execute_once
  *                      settles it. result_forgotten: it took effect, and its result is not known.
  *  @par Memory         the calls that wait, and a connection to each member.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
- *                      several threads give it a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  *
  *  Destroying it ends its connections, and its operations with `operation_aborted`. Object and loop
  *  may be destroyed in any order.
@@ -109,7 +109,11 @@ public:
     }
 
     /// For each known member: whether it is connected, for how long, and if not, why.
-    std::vector<peer_link_status> status() const { return this->engine()->status(); }
+    std::vector<peer_link_status> status() const
+    {
+        this->engine()->start_own_calls();
+        return this->engine()->status();
+    }
 
 private:
     template <class Result, class Query, class Arguments>

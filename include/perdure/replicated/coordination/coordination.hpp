@@ -64,6 +64,7 @@ private:
         : basic_replicated<coordination_state, coordination_command, World>(s->group()),
           any_coordination(s)
     {
+        s->starts = this->engine()->starts;
     }
 };
 

@@ -7,7 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
-#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/ask.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -19,13 +19,14 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <variant>
 
 namespace perdure {
 
 namespace detail {
 
 /// Renews leases, and releases them when their owners drop them.
-struct lease_keeper {
+struct lease_keeper : call_target {
     virtual ~lease_keeper() = default;
     /// A clock that keeps running while the machine is suspended.
     virtual time_point now() const = 0;
@@ -60,6 +61,27 @@ struct kept_lease {
     waiter_queue<void(error_code)> lost;
 };
 
+/// The program's share of a lease. It may end on any thread, and gives the lease back on the executor.
+struct granted_lease : call_target {
+    explicit granted_lease(std::shared_ptr<kept_lease> l) : kept(std::move(l))
+    {
+        if (auto const k = kept->keeper.lock())
+            starts = k->starts;
+        accept_calls(executor());
+    }
+    granted_lease(granted_lease const&) = delete;
+    granted_lease& operator=(granted_lease const&) = delete;
+    ~granted_lease()
+    {
+        if (starts)
+            starts->send([l = std::move(kept)]() mutable { l.reset(); });
+    }
+
+    asio::any_io_executor const& executor() const noexcept { return kept->executor(); }
+
+    std::shared_ptr<kept_lease> kept;
+};
+
 } // namespace detail
 
 /** A lease from a coordination: a lock, a won election, or a lease for values. It lasts while this
@@ -69,18 +91,22 @@ struct kept_lease {
  *  or the coordination is closed, and others see that at once. If its process dies, freezes or is
  *  partitioned, others can take over after its time to live.
  *
- *  @par Thread safety  That of the coordination that granted it. It may outlive that coordination.
+ *  @par Thread safety  Call held() on the executor of the coordination that granted it. Everything else,
+ *                      including destruction, works on any thread. It may outlive that coordination.
  */
 class coordination_lease {
 public:
     /// An empty lease, which holds nothing.
     coordination_lease() = default;
     /// Used by a coordination to grant a lease.
-    explicit coordination_lease(std::shared_ptr<detail::kept_lease> l) : lease_(std::move(l)) {}
+    explicit coordination_lease(std::shared_ptr<detail::kept_lease> l)
+        : lease_(l ? std::make_shared<detail::granted_lease>(std::move(l)) : nullptr)
+    {
+    }
 
     /// Whether this process certainly still holds it, by this machine's clock. It may end right
     /// afterwards.
-    bool held() const { return lease_ && lease_->held(); }
+    bool held() const { return lease_ && lease_->kept->held(); }
 
     /** The fencing token, which is larger than that of every earlier holder. 0 if the lease is
      *  empty.
@@ -89,7 +115,7 @@ public:
      *  epochs below the highest that it has seen, because a holder that was frozen does not know
      *  that it has lost the lease.
      */
-    std::uint64_t epoch() const noexcept { return lease_ ? lease_->id : 0; }
+    std::uint64_t epoch() const noexcept { return lease_ ? lease_->kept->id : 0; }
 
     /** Completes when the lease is no longer held; at once if it is already lost.
      *
@@ -103,18 +129,18 @@ public:
     [[nodiscard]] auto async_lost(Token&& token = {}) const
     {
         BOOST_ASSERT(lease_ && "this lease holds nothing that could be lost");
-        return asio::async_initiate<Token, void(error_code)>(
-            detail::initiation(lease_,
-                               [](auto handler, std::shared_ptr<detail::kept_lease> const& l) {
-                                   l->lost.push(std::move(handler));
-                                   if (!l->held())
-                                       l->lost.complete_all({});
-                               }),
-            token);
+        return detail::ask_to_wait<std::monostate>(
+            lease_,
+            [](detail::granted_lease& l, auto&& who) {
+                l.kept->lost.push(std::forward<decltype(who)>(who));
+                if (!l.kept->held())
+                    l.kept->lost.complete_all({});
+            },
+            std::forward<Token>(token));
     }
 
 private:
-    std::shared_ptr<detail::kept_lease> lease_;
+    std::shared_ptr<detail::granted_lease> lease_;
 };
 
 } // namespace perdure

@@ -79,8 +79,8 @@ struct etcd_options {
  *                      made. This error ends when etcd reaches that revision again. OpenSSL's
  *                      errors: the TLS handshake fails with every member. wrong_cluster: all
  *                      addresses lead to a different etcd than the one that answered first.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
- *                      several threads give it a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  *
  *  To the others, destroying it looks like a crash. Its operations end with `operation_aborted`,
  *  and its leases end after their time to live. Object and loop may be destroyed in any order.

@@ -55,11 +55,13 @@ template <class Source, class State, class Command, class World, class Codec,
                                      basic_durable<State, Command, World, Codec>& state,
                                      replicated_options options, Token&& token = {})
 {
-    return detail::ask<>(
+    auto const& engine = detail::durable_access::shared(state);
+    auto const founding =
         detail::make_group_founding(detail::erase_source<World>(std::forward<Source>(source)),
-                                    options, detail::durable_access::engine(state),
-                                    detail::types_of<State, Command, Codec>()),
-        [](detail::group_founding& f, auto who) { f.begin(std::move(who)); },
+                                    options, engine, detail::types_of<State, Command, Codec>());
+    founding->starts = engine->starts;
+    return detail::ask<>(
+        founding, [](detail::group_founding& f, auto who) { f.begin(std::move(who)); },
         std::forward<Token>(token));
 }
 

@@ -10,8 +10,8 @@
 #include <perdure/replicated/group/status.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
 #include <perdure/snapshot/report.hpp>
+#include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
-#include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/waiter.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -20,6 +20,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <variant>
 
 namespace perdure {
 
@@ -33,15 +34,10 @@ class group_member {
     template <class Token>
     auto request_change(detail::change_request w, Token&& token)
     {
-        return asio::async_initiate<Token, void(error_code)>(
-            detail::initiation(
-                group_,
-                [](auto handler, std::shared_ptr<detail::replicated_group> const& group,
-                   detail::change_request const& what) {
-                    group->change(what,
-                                  detail::make_arriving<>(std::move(handler), group->executor()));
-                }),
-            token, std::move(w));
+        return detail::ask_uncancellable<>(
+            group_,
+            [what = std::move(w)](detail::replicated_group& g, auto& who) { g.change(what, who); },
+            std::forward<Token>(token));
     }
 
 public:
@@ -115,14 +111,9 @@ public:
     template <asio::completion_token_for<void(error_code, snapshot_info)> Token = asio::deferred_t>
     [[nodiscard]] auto async_snapshot(Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code, snapshot_info)>(
-            detail::initiation(
-                group_,
-                [](auto handler, std::shared_ptr<detail::replicated_group> const& group) {
-                    group->snapshot(detail::make_arriving<snapshot_info>(std::move(handler),
-                                                                         group->executor()));
-                }),
-            token);
+        return detail::ask_uncancellable<snapshot_info>(
+            group_, [](detail::replicated_group& g, auto& who) { g.snapshot(who); },
+            std::forward<Token>(token));
     }
 
     /** Waits until `status().leader` differs from `known`, and completes with it; 0: there is no
@@ -138,17 +129,21 @@ public:
     template <asio::completion_token_for<void(error_code, member_id)> Token = asio::deferred_t>
     [[nodiscard]] auto async_leader_changed(member_id known, Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code, member_id)>(
-            detail::initiation(
-                group_,
-                [](auto handler, std::shared_ptr<detail::replicated_group> const& group,
-                   member_id leader) { group->leaders().wait(leader, std::move(handler)); }),
-            token, known);
+        return detail::ask_to_wait<std::monostate, member_id>(
+            group_,
+            [known](detail::replicated_group& g, auto&& who) {
+                g.leaders().wait(known, std::forward<decltype(who)>(who));
+            },
+            std::forward<Token>(token));
     }
 
     /// The leader, each member's lag, whether it is safe to stop it, and the reason if there is no
     /// leader.
-    replicated_status status() const { return group_->status(); }
+    replicated_status status() const
+    {
+        group_->start_own_calls();
+        return group_->status();
+    }
 
     /// This member's listening address, as "host:port". Use it to find a port that the system
     /// chose.
@@ -159,6 +154,7 @@ protected:
     explicit group_member(std::shared_ptr<detail::replicated_group> group)
         : group_(std::move(group))
     {
+        group_->accept_calls(group_->executor());
     }
     /// The group's engine.
     std::shared_ptr<detail::replicated_group> const& group() const noexcept { return group_; }

@@ -16,7 +16,7 @@
 #include <perdure/replicated/group/report.hpp>
 #include <perdure/replicated/group/status.hpp>
 #include <perdure/world/any_world.hpp>
-#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -58,8 +58,8 @@ namespace perdure {
  *                      attackers who can reach the ports, unless peer_link_options::security keeps
  *                      them out.
  *  @par Memory         the state, and the tail of the log, which replica_options limits.
- *  @par Thread safety  Distinct objects: safe. One object: use it from its executor; on a loop with
- *                      several threads give it a strand.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
  *
  *  To the group, destroying it looks like a crash. Its operations end with `operation_aborted`, and
  *  commands in flight may or may not take effect. Object and loop may be destroyed in any order.
@@ -105,6 +105,7 @@ public:
     /// Gives the group to other states that join it.
     friend detail::replicated_engine group_of(basic_replicated const& r)
     {
+        r.engine()->start_own_calls();
         return {r.engine(), r.group()};
     }
 
@@ -136,14 +137,10 @@ public:
         asio::completion_token_for<void(error_code, replicated_report)> Token = asio::deferred_t>
     [[nodiscard]] auto async_open(Token&& token = {})
     {
-        return asio::async_initiate<Token, void(error_code, replicated_report)>(
-            detail::initiation(this->engine(),
-                               [](auto handler, std::shared_ptr<detail::state_engine> const& e,
-                                  std::shared_ptr<detail::replicated_group> const& group) {
-                                   group->open(*e, detail::make_arriving<replicated_report>(
-                                                       std::move(handler), e->executor()));
-                               }),
-            token, group());
+        return detail::ask_uncancellable<replicated_report>(
+            this->engine(),
+            [group = group()](detail::state_engine& e, auto& who) { group->open(e, who); },
+            std::forward<Token>(token));
     }
 
 protected:
@@ -151,6 +148,7 @@ protected:
     explicit basic_replicated(detail::replicated_engine e)
         : basic_replicated::basic_kept_state(std::move(e.state)), group_member(std::move(e.group))
     {
+        this->engine()->starts = group()->starts;
     }
 };
 

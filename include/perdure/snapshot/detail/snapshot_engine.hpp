@@ -12,6 +12,7 @@
 #include <perdure/snapshot/report.hpp>
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/call_target.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <cstdint>
@@ -68,7 +69,7 @@ struct snapshot_load {
     waiter_queue<void(error_code, snapshot_info, snapshot_report)> waiting;
 };
 
-class snapshot_engine {
+class snapshot_engine : public call_target {
 public:
     virtual ~snapshot_engine() = default;
 

@@ -87,7 +87,7 @@ private:
 };
 
 /// The engine of basic_backup, whose functions have the same names and document these.
-class backup_engine {
+class backup_engine : public call_target {
 public:
     virtual ~backup_engine() = default;
 

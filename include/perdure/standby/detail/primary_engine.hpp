@@ -16,7 +16,7 @@
 namespace perdure::detail {
 
 /// The engine of basic_primary, whose functions have the same names and document these.
-class primary_engine {
+class primary_engine : public call_target {
 public:
     using opening = waiting<primary_epoch>;
 

@@ -38,7 +38,7 @@ struct transaction_access; // metrics.hpp
  *
  * Invariant: the log is closed again before a failed opening is reported.
  */
-class transaction_engine : public driver<transaction_engine, any_world> {
+class transaction_engine : public call_target, public driver<transaction_engine, any_world> {
     using phase = life_cycle::phase;
 
 public:

@@ -39,7 +39,7 @@ struct workflow_function {
 /* The engine behind basic_workflows: it keeps the journals and runs the coroutines. The functions
  *  of basic_workflows have the same names, and document these.
  */
-class workflow_engine {
+class workflow_engine : public call_target {
 public:
     virtual ~workflow_engine() = default;
     virtual asio::any_io_executor const& executor() const noexcept = 0;

@@ -8,6 +8,7 @@
 #include <perdure/time.hpp>
 #include <perdure/world/detail/alarm.hpp>
 #include <perdure/world/detail/driver.hpp>
+#include <perdure/world/detail/entry_check.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <optional>
@@ -28,13 +29,17 @@ class runner : public driver<Self, World> {
 protected:
     using driver<Self, World>::driver;
 
+    /// For inputs whose data reaches the disk: see entry_check. This object must outlive the result.
+    [[nodiscard]] entry_check::scope enter() noexcept { return entry_check::scope(entries_); }
+
     /// Call this after each input.
     void run()
     {
+        auto const self = this->shared_from_this();
+        auto const inside = enter();
         wants_step_ = true;
         if (running_)
             return;
-        auto const self = this->shared_from_this();
         turn this_turn(*this);
         while (!self->has_ended() && (wants_step_ || !calls_.empty())) {
             if (std::exchange(wants_step_, false)) {
@@ -108,6 +113,7 @@ private:
         bool is_finished_ = false;
     };
 
+    entry_check entries_;
     fifo<plain_function> calls_;
     std::optional<alarm<World>> alarm_;
     bool running_ = false;

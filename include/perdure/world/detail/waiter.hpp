@@ -254,6 +254,26 @@ arriving<Results...>& make_arriving(Handler handler, asio::any_io_executor const
     return make_waiter<arriving<Results...>>(std::move(handler), home, std::monostate());
 }
 
+struct destroy_waiter {
+    void operator()(waiting_operation* w) const noexcept { w->destroy(); }
+};
+/// Owns a waiter on its way from another thread to its engine.
+template <class Waiter>
+using queued_waiter = std::unique_ptr<Waiter, destroy_waiter>;
+
+/// Where a cancellation finds a waiter that came from another thread. Only the executor uses it.
+struct waiter_place {
+    std::weak_ptr<waiting_state> queue;
+    std::uint64_t number = 0;
+};
+
+/// Stands for a handler in waiter_queue::push: see start_wait.
+template <class Waiter>
+struct prepared_waiter {
+    queued_waiter<Waiter> waiter;
+    std::shared_ptr<waiter_place> place; ///< Null if nothing can cancel it.
+};
+
 } // namespace perdure::detail
 
 #endif

@@ -9,6 +9,7 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/clients/client_options.hpp>
 #include <perdure/replicated/link/peer_link_event.hpp>
+#include <perdure/world/detail/call_target.hpp>
 #include <perdure/world/detail/waiter.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -23,7 +24,7 @@
 namespace perdure::detail {
 
 /// The engine of basic_replicated_client, whose functions document these.
-class client_engine {
+class client_engine : public call_target {
 public:
     /// Gets the result's bytes. Must not throw.
     using answer_function = std::function<void(error_code, std::span<std::byte const>)>;

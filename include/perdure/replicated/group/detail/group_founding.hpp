@@ -17,7 +17,7 @@
 namespace perdure::detail {
 
 /// The engine of async_found_group.
-class group_founding {
+class group_founding : public call_target {
 public:
     virtual ~group_founding() = default;
     virtual asio::any_io_executor const& executor() const noexcept = 0;

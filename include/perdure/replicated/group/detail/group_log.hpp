@@ -147,6 +147,7 @@ public:
     }
     void propose(std::span<std::byte const> record, error_code& ec) override
     {
+        auto const inside = runner_->enter();
         if (core_.is_resuming() || runner_->memory().admits(record.size()))
             core_.propose(record, parts_.now(), ec);
         else

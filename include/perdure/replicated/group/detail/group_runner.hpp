@@ -70,6 +70,7 @@ public:
     memory_share& memory() noexcept { return memory_; }
     bool has_ended() const noexcept { return core_.life().is(life_cycle::phase::closed); }
     /// Inputs of one turn of the loop share a step.
+    using base::enter;
     using base::run;
     using base::run_later;
 
@@ -371,6 +372,8 @@ private:
 
     void written(error_code ec, position first, std::size_t count) override
     {
+        auto const self = this->shared_from_this();
+        auto const inside = enter();
         core_.on_written(ec, first, count, parts_.now());
         run();
     }
@@ -380,6 +383,7 @@ private:
         if (all.empty())
             return;
         auto const self = this->shared_from_this(); // A query may destroy the owner.
+        auto const inside = enter();
         auto const what = static_cast<kind>(all.front());
         if (!core_.receive(from, what, all.subspan(1), parts_.now()))
             route(from, what, all.subspan(1));

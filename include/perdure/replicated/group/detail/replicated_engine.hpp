@@ -13,6 +13,7 @@
 #include <perdure/replicated/group/report.hpp>
 #include <perdure/replicated/group/status.hpp>
 #include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/call_target.hpp>
 
 #include <concepts>
 #include <cstdint>
@@ -23,7 +24,7 @@ namespace perdure::detail {
 
 /// The group of a replicated state. The functions of basic_replicated have the same names and
 /// document these.
-class replicated_group {
+class replicated_group : public call_target {
 public:
     virtual ~replicated_group() = default;
     /// Opens the group's first state.

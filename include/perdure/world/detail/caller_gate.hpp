@@ -1,0 +1,60 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORLD_DETAIL_CALLER_GATE_HPP
+#define PERDURE_WORLD_DETAIL_CALLER_GATE_HPP
+
+#include <perdure/config.hpp>
+
+#include <boost/asio/execution_context.hpp>
+
+#include <atomic>
+#include <memory>
+#include <thread>
+
+namespace perdure::detail {
+
+/// Keeps other threads away from a loop that shuts down, because Asio forbids posts during that.
+class caller_gate {
+public:
+    /// Returns false once it is closed. Otherwise leave() must follow.
+    bool enter() noexcept
+    {
+        auto seen = word_.load();
+        while (!(seen & closed))
+            if (word_.compare_exchange_weak(seen, seen + 1))
+                return true;
+        return false;
+    }
+    void leave() noexcept { --word_; }
+
+    /// Waits for the threads that have entered. They only prepare and post a call.
+    void close() noexcept
+    {
+        word_ |= closed;
+        while (word_.load() != closed)
+            std::this_thread::yield();
+    }
+
+private:
+    static constexpr unsigned closed = 1U << 31;
+    std::atomic<unsigned> word_{0}; ///< `closed`, plus the number of threads inside.
+};
+
+/// Holds the gate of a context. Objects share it, because they may outlive the context.
+class gate_service final : public asio::execution_context::service {
+public:
+    using key_type = gate_service;
+    inline static asio::execution_context::id id;
+
+    explicit gate_service(asio::execution_context& context) : service(context) {}
+
+    std::shared_ptr<caller_gate> const gate = std::make_shared<caller_gate>();
+
+private:
+    void shutdown() override {}
+};
+
+} // namespace perdure::detail
+
+#endif
