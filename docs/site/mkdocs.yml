@@ -45,6 +45,7 @@ nav:
       - Overview: docs/index.md
       - Installing: docs/packages.md
       - Tutorial: docs/tutorial.md
+      - In your own service: docs/hosts.md
   - Components:
       - Failure detector: docs/detector.md
       - Snapshots: docs/snapshots.md

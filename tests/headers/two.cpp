@@ -11,4 +11,13 @@
 #define max(a, b) (((a) > (b)) ? (a) : (b))
 #endif
 
+// Qt's keywords. Qt defines some as nothing, but here each use must be an error.
+#define emit 1
+#define foreach 2
+#define forever 3
+#define signals 4
+#define slots 5
+
 #include "every_header.hpp"
+
+static_assert(emit + foreach + forever + signals + slots == 15, "the program keeps its macros");

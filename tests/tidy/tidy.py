@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 
+import qt_macros
 import standard_headers
 
 root = pathlib.Path(__file__).resolve().parents[2]
@@ -188,7 +189,7 @@ for path in tracked("include/*.hpp", "tests/*.hpp", "tests/*.cpp", "examples/*.h
     text = path.read_text()
     check_licence(path, text)
     check_places(path, text)
-    if path.suffix == ".hpp":
+    if path.suffix == ".hpp" and not qt_macros.is_shield(path):
         check_guard(path, text)
     if path.suffix in (".hpp", ".cpp"):
         if approx := re.search(r"\bApprox\(", text):
@@ -199,6 +200,8 @@ for path in tracked("include/*.hpp", "tests/*.hpp", "tests/*.cpp", "examples/*.h
         check_includes(path, text)
         check_decisions(path, text)
         check_forward(path, text)
+        if qt_macros.mended(text) != text:
+            breach(path, 1, "its shield against Qt's macros is missing or needless: python3 tests/tidy/qt_macros.py")
 for path in tracked("*.md"):
     text = path.read_text()
     check_markdown(path, text)

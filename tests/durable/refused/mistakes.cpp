@@ -1,0 +1,44 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// Beginners' mistakes. Each must give one error, with the words of its comment: see mistakes.sh.
+
+#include <perdure/durable/durable.hpp>
+
+#include <boost/asio/detached.hpp>
+
+#include <string>
+
+struct change {
+    std::string item;
+    int by = 0;
+    void serialize(auto& archive, unsigned) { archive& item& by; }
+};
+struct receipt {
+    explicit receipt(int) {}
+};
+struct shop {
+    int left = 0;
+    int apply(change const& c) { return left += c.by; }
+    receipt apply(int by) { return receipt(left += by); }
+    int count() const { return left; }
+    int take() { return left--; }
+    void serialize(auto& archive, unsigned) { archive& left; }
+};
+
+void call(perdure::durable<shop, change>& s, change const& c)
+{
+    // error: write async_execute(fields...)(token)
+    s.async_execute("apple", 3, boost::asio::detached);
+    // error: must take (perdure::error_code, the result of apply)
+    s.async_execute(c, [](int) {});
+    // error: must take (perdure::error_code, the result of the query)
+    s.async_query(&shop::count, [](int) {});
+    // error: make a member function const
+    static_cast<void>(s.async_query(&shop::take));
+    // error: make a member function const
+    static_cast<void>(s.async_query([](shop& v) { return v.left; }, boost::asio::detached));
+}
+
+// error: the result of apply needs a default constructor
+static_assert(sizeof(perdure::durable<shop, int>) != 0);
