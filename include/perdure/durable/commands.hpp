@@ -190,7 +190,13 @@ private:
 
         template <class Identity>
         void operator()(auto handler, std::shared_ptr<Engine> const& by, Identity identity,
-                        Command command) const
+                        Command const& command) const
+        {
+            (*this)(std::move(handler), by, std::move(identity), Command(command));
+        }
+        template <class Identity>
+        void operator()(auto handler, std::shared_ptr<Engine> const& by, Identity identity,
+                        Command&& command) const
         {
             detail::call_scope const scope(*by);
             if (!scope)

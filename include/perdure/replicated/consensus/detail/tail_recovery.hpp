@@ -180,7 +180,7 @@ public:
     /// The last one in the log of any member that it has heard.
     configuration const& newest() const
     {
-        return *std::ranges::max(lists(), {}, &configuration::index);
+        return *(std::ranges::max)(lists(), {}, &configuration::index);
     }
     /// The highest ballot that another member has promised.
     ballot highest() const noexcept { return highest_; }
