@@ -6,6 +6,7 @@
 
 #include <perdure/config.hpp>
 
+#include <boost/config.hpp>
 #include <boost/system/error_category.hpp>
 #include <boost/system/error_code.hpp>
 #include <boost/system/errc.hpp>
@@ -279,8 +280,9 @@ public:
     }
 };
 
-inline constexpr perdure_category category_instance;
-inline constexpr perdure_conditions conditions_instance;
+// One for all shared libraries, because std::error_code compares categories by address.
+BOOST_SYMBOL_VISIBLE inline constexpr perdure_category category_instance;
+BOOST_SYMBOL_VISIBLE inline constexpr perdure_conditions conditions_instance;
 
 } // namespace detail
 

@@ -20,6 +20,7 @@
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/object_catalogue.hpp>
 #include <perdure/snapshot/options.hpp>
+#include <perdure/snapshot/own_bytes.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 #include <perdure/snapshot/reader.hpp>

@@ -201,6 +201,15 @@ TEST_CASE("rehearsal: it begins with the oldest snapshot, and says what it canno
 
     std::ostringstream digests;
     error_code ec;
+    asio::io_context unused;
+    std::vector<state_use> made;
+    durable<stock, command> const hosted(unused, {.directory = directory / "stock"},
+                                         [&made](state_use use) {
+                                             made.push_back(use);
+                                             return stock();
+                                         });
+    CHECK(rehearse(hosted, digests, ec).first == 301);
+    CHECK(made == std::vector{state_use::live, state_use::trial, state_use::trial});
     report = rehearse<stock, command>({.directory = directory / "stock", .skip_commands = {301}},
                                       digests, ec);
     CHECK(report.first == 302); // As opening would.

@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETAIL_WAITING_WORD_HPP
 #define PERDURE_DETAIL_WAITING_WORD_HPP
 
+#include <boost/config.hpp>
+
 #include <atomic>
 
 // libstdc++ 12's own wait can miss a wake-up on systems without a futex, such as Windows, because
@@ -48,7 +50,7 @@ private:
         std::condition_variable changed;
     };
     // Many words share each entry. The entries are never destroyed, so they outlive every word.
-    sleepers& place() const noexcept
+    BOOST_SYMBOL_VISIBLE sleepers& place() const noexcept
     {
         static auto& all = *new std::array<sleepers, 64>;
         return all[reinterpret_cast<std::uintptr_t>(this) / 64 % all.size()];

@@ -43,10 +43,7 @@ concept command_identity = std::convertible_to<T const&, std::string_view> ||
  */
 template <class State, class Command, class World, class Codec, class Engine>
 class basic_commands {
-    static_assert(std::default_initializable<State> && std::movable<State>,
-                  "State needs a default constructor, which makes the state before the first "
-                  "command, and a move constructor");
-    static_assert(state_machine<State, Command>,
+    static_assert(detail::has_apply<State, Command>,
                   "State needs a member apply that takes a Command const&, all of it if that is a "
                   "std::variant; see perdure/durable/state_machine.hpp");
     static_assert(command_codec<Codec, Command>,

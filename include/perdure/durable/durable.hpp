@@ -88,9 +88,22 @@ public:
     /// Touches nothing. Throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
     basic_durable(Source&& source, durable_options options)
-        : basic_durable::basic_kept_state(make_engine(std::forward<Source>(source), options))
+        : basic_durable::basic_kept_state(make_engine(std::forward<Source>(source), options,
+                                                      detail::types_of<State, Command, Codec>()))
     {
     }
+
+    /// The same for a state that `make` constructs: see state_factory.
+    template <world_source<World> Source, state_factory<State> Factory>
+    basic_durable(Source&& source, durable_options options, Factory make)
+        : basic_durable::basic_kept_state(
+              make_engine(std::forward<Source>(source), options,
+                          detail::types_of<State, Command, Codec>(std::move(make))))
+    {
+    }
+
+    /// Gives the engine to rehearse().
+    friend detail::state_engine const* engine_of(basic_durable const& d) { return d.engine().get(); }
 
     /** Recovers the state. Once, before anything else.
      *
@@ -141,9 +154,9 @@ private:
     }
 
     template <class Source>
-    static std::shared_ptr<detail::state_engine> make_engine(Source&& source, durable_options& options)
+    static std::shared_ptr<detail::state_engine> make_engine(Source&& source, durable_options& options,
+                                                             detail::durable_types const& types)
     {
-        auto const types = detail::types_of<State, Command, Codec>();
         if constexpr (std::same_as<Log, basic_wal<World>> &&
                       std::same_as<Snapshots, basic_snapshot_store<World>>) {
             return detail::make_durable_engine(

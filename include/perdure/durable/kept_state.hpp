@@ -160,7 +160,7 @@ protected:
 private:
     static State const& value_of(detail::state_engine const& e) noexcept
     {
-        return static_cast<detail::state_of<State> const&>(e.state()).value;
+        return static_cast<detail::typed_state<State> const&>(e.state()).value;
     }
 };
 

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_STATE_MACHINE_HPP
 #define PERDURE_DURABLE_STATE_MACHINE_HPP
 
+#include <perdure/durable/host.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/slices.hpp>
 
@@ -14,6 +15,7 @@
 #include <span>
 #include <tuple>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 namespace perdure {
@@ -25,13 +27,15 @@ namespace perdure {
  *  | `State()`  | the state before the first command                                                   |
  *  | `s.apply(c)` | takes a command over and returns its result, or nothing. Deterministic: no clock, no randomness, no I/O, since replay must come to the same state. What it throws is not undone: by then the command is durable |
  *
+ *  Durable states, standbys and groups also accept `s.apply(c, apply_info)`, and a state that a state_factory constructs.
+ *
  *  Check a command before it is given, or let `apply` return an error. Where it throws all the same, its caller gets errc::apply_threw
  *  (or the code of a boost::system::system_error), and the state, which may be half changed, takes no more commands and questions.
  *  The next opening is refused at that command, and durable_options::skip_commands leads past it. A type whose `apply` throws
  *  only where nothing was changed yet says so with `apply_is_strong`; then only the one caller is told, and all goes on. What is
  *  thrown must follow from state and command; so std::bad_alloc, which does not, always ends it.
  *
- *  For snapshots the state must also be serializable by Boost.Serialization. A large one is saved on another thread, while `state()` and
+ *  For snapshots the state must also be serializable by Boost.Serialization or own_bytes. A large one is saved on another thread, while `state()` and
  *  questions may read it: so saving must not change it, and reading must not fill caches. It may say more:
  *
  *  | expression                         | meaning                                                        |
@@ -129,11 +133,33 @@ inline constexpr std::uint8_t apply_version_of = [] {
     }
 }();
 
-/// What applying a command gives; void if nothing.
-template <class State, class Command>
-using apply_result = decltype(std::declval<State&>().apply(std::declval<Command const&>()));
-
 namespace detail {
+
+/// The braces keep it from matching a template parameter that is meant for the version.
+template <class State, class Command>
+concept takes_apply_info =
+    requires(State& s, Command const& c, apply_info const& info) { s.apply(c, {info}); };
+
+/// Calls the form of `apply` that the state has.
+template <class State, class Command>
+    requires takes_apply_info<State, Command>
+auto call_apply(State& s, Command const& c, apply_info const& info) -> decltype(s.apply(c, info))
+{
+    return s.apply(c, info);
+}
+template <class State, class Command>
+    requires(!takes_apply_info<State, Command>)
+auto call_apply(State& s, Command const& c, [[maybe_unused]] apply_info const& info)
+    -> decltype(s.apply(c))
+{
+    if constexpr (apply_version_of<State> != 1)
+        return s.apply(c, info.version);
+    else
+        return s.apply(c);
+}
+
+template <class State, class Command>
+concept has_apply = requires(State& s, Command const& c) { detail::call_apply(s, c, {}); };
 
 /// What executing a command completes with.
 template <class Result>
@@ -148,6 +174,11 @@ struct execute_result<void> {
 };
 
 } // namespace detail
+
+/// What applying a command gives; void if nothing.
+template <class State, class Command>
+using apply_result =
+    decltype(detail::call_apply(std::declval<State&>(), std::declval<Command const&>(), {}));
 
 } // namespace perdure
 

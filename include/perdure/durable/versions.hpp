@@ -14,6 +14,12 @@
 
 namespace perdure {
 
+namespace detail {
+template <class T>
+concept upgrades_in_place =
+    requires(T& value, typename T::previous_version&& old) { value.upgrade_from(std::move(old)); };
+} // namespace detail
+
 /** A type that came after another one: it names the version before it and is made from it.
  *
  *      struct account_v1 { std::string name; ... };
@@ -25,10 +31,13 @@ namespace perdure {
  *
  *  States and commands of durable states are upgraded along this chain, step by step, when they are loaded. Where
  *  the oldest type of a chain is not the first version any more, it says `static constexpr std::uint16_t oldest_version = 3;`.
+ *
+ *  A state that a state_factory constructs has `void upgrade_from(previous_version&& old)` instead of that constructor.
  */
 template <class T>
 concept has_previous_version = requires { typename T::previous_version; } &&
-                               std::constructible_from<T, typename T::previous_version&&>;
+                               (std::constructible_from<T, typename T::previous_version&&> ||
+                                detail::upgrades_in_place<T>);
 
 /// The number of a type in its chain: 1 if it names no version before it.
 template <class T>
@@ -58,8 +67,16 @@ T read_version(std::uint16_t version, Read& read)
         return value;
     }
     if constexpr (has_previous_version<T>) {
-        if (version < version_of<T>())
-            return T(read_version<typename T::previous_version>(version, read));
+        using previous = typename T::previous_version;
+        if (version < version_of<T>()) {
+            if constexpr (std::constructible_from<T, previous&&>) {
+                return T(read_version<previous>(version, read));
+            } else {
+                T value{};
+                value.upgrade_from(read_version<previous>(version, read));
+                return value;
+            }
+        }
     }
     throw boost::system::system_error(make_error_code(errc::unsupported_version),
                                       "the version is not in the type's chain of versions");

@@ -10,6 +10,7 @@
 #include <perdure/snapshot/detail/has_serialize.hpp>
 #include <perdure/snapshot/detail/serializer_map.hpp>
 #include <perdure/snapshot/detail/std_types.hpp>
+#include <perdure/snapshot/own_bytes.hpp>
 #if PERDURE_BODIES
 #include <perdure/snapshot/detail/loaded_objects.hpp>
 #endif
@@ -27,6 +28,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -81,8 +83,7 @@ public:
     template <class T>
     boost::archive::detail::basic_pointer_iserializer const* register_type(T* = nullptr)
     {
-        auto const& s = boost::serialization::singleton<boost::archive::detail::pointer_iserializer<
-            portable_iarchive, T>>::get_const_instance();
+        auto const& s = detail::pointers_to<portable_iarchive, serializer_for<T>>::serializer();
         register_class(s);
         return &s;
     }
@@ -546,9 +547,11 @@ private:
     void get(T& v)
     {
         using object = std::remove_const_t<T>;
-        static_assert(detail::has_serialize<portable_iarchive, object>(),
+        static_assert(detail::has_own_bytes<T> ||
+                          detail::has_serialize<portable_iarchive, object>(),
                       "the type cannot be serialized: give it a member serialize(archive, version), "
-                      "or a function of that name, as Boost.Serialization wants it");
+                      "or a function of that name, as Boost.Serialization wants it, "
+                      "or specialize perdure::own_bytes");
         static_assert(!std::is_const_v<T> || boost::serialization::is_wrapper<object>::type::value,
                       "loading into a const object: it is no wrapper of Boost.Serialization");
         static_assert(detail::level_of<object> >= boost::serialization::object_serializable,
@@ -560,8 +563,35 @@ private:
         auto const* const outer = std::exchange(within_, &typeid(object));
         unsigned const version = get_class_version<object>();
         remember(const_cast<object&>(v));
-        boost::serialization::serialize_adl(*this, const_cast<object&>(v), version);
+        if constexpr (detail::has_own_bytes<T>)
+            get_own_bytes(v, version);
+        else
+            boost::serialization::serialize_adl(*this, const_cast<object&>(v), version);
         within_ = outer;
+    }
+
+    template <class T>
+    void get_own_bytes(T& v, [[maybe_unused]] unsigned version)
+    {
+        std::size_t const n = get_count();
+        std::string joined;
+        auto const* first = reinterpret_cast<char const*>(take(n));
+        if (first == nullptr) { // They lie in several segments.
+            joined.resize(n);
+            load_binary(joined.data(), n);
+            first = joined.data();
+        }
+        std::string_view const bytes(first, n);
+        if constexpr (requires { own_bytes<T>::load(bytes, v, version); }) {
+            own_bytes<T>::load(bytes, v, version);
+        } else {
+            static_assert(requires { own_bytes<T>::load(bytes, v); },
+                          "own_bytes needs a static void load(std::string_view bytes, T& value)");
+            own_bytes<T>::load(bytes, v);
+        }
+        if constexpr (detail::has_schema<T>)
+            if (holds_command_)
+                own_bytes<T>::schema::check_loaded(v);
     }
 
     void get(long double&) = delete; // Its format differs between platforms: load a double.
@@ -663,7 +693,7 @@ private:
             return nullptr;
         } else {
             static_cast<void>(&detail::pointers_to<portable_iarchive, serializer_for<T>>::noted);
-            return &boost::serialization::singleton<serializer_for<T>>::get_const_instance();
+            return &detail::pointers_to<portable_iarchive, serializer_for<T>>::serializer();
         }
     }
 
@@ -736,6 +766,7 @@ private:
     std::uint64_t size_ = remaining();
     std::uint32_t depth_ = 0;
     bool has_helpers_ = false;
+    bool holds_command_ = false; // see detail::has_schema
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
     void const* constructing_ = nullptr; // memory of a new object until its constructor has run
     detail::class_table versions_;

@@ -9,6 +9,8 @@
 #include <perdure/snapshot/detail/has_serialize.hpp>
 #include <perdure/snapshot/detail/serializer_map.hpp>
 #include <perdure/snapshot/detail/std_types.hpp>
+#include <perdure/snapshot/detail/versioned_class.hpp>
+#include <perdure/snapshot/own_bytes.hpp>
 #if PERDURE_BODIES
 #include <perdure/snapshot/detail/saved_objects.hpp>
 #endif
@@ -37,7 +39,7 @@ struct saved_pointers;
 
 /** Writes a value in perdure's portable archive format (docs/formats/archive.md).
  *
- *  Models Boost.Serialization's saving archive: a type needs its `serialize` and nothing else.
+ *  Models Boost.Serialization's saving archive: a type needs its `serialize`, or own_bytes, and nothing else.
  *  Little-endian, widths fixed by the type's name (`long` has 8 bytes everywhere), so that any platform
  *  reads what another wrote. `std::size_t` is another name of `unsigned long` on 64-bit platforms and of
  *  `unsigned int`, with 4 bytes, on 32-bit ones: name a width where both read. `long double` is refused at
@@ -96,8 +98,7 @@ public:
     template <class T>
     boost::archive::detail::basic_pointer_oserializer const* register_type(T const* = nullptr)
     {
-        auto const& s = boost::serialization::singleton<boost::archive::detail::pointer_oserializer<
-            portable_oarchive, T>>::get_const_instance();
+        auto const& s = detail::pointers_to<portable_oarchive, serializer_for<T>>::serializer();
         register_class(s);
         return &s;
     }
@@ -461,9 +462,11 @@ private:
         requires(detail::other_class<T> && !detail::only_bytes<T>)
     void put(T const& v)
     {
-        static_assert(detail::has_serialize<portable_oarchive, std::remove_const_t<T>>(),
+        static_assert(detail::has_own_bytes<T> ||
+                          detail::has_serialize<portable_oarchive, std::remove_const_t<T>>(),
                       "the type cannot be serialized: give it a member serialize(archive, version), "
-                      "or a function of that name, as Boost.Serialization wants it");
+                      "or a function of that name, as Boost.Serialization wants it, "
+                      "or specialize perdure::own_bytes");
         static_assert(detail::level_of<T> >= boost::serialization::object_serializable,
                       "the archive cannot copy a class byte by byte (implementation level "
                       "primitive_type): give it a serialize function");
@@ -471,8 +474,32 @@ private:
         auto const* const outer = std::exchange(within_, &typeid(T));
         unsigned const version = put_class_version<T>();
         remember(v);
-        boost::serialization::serialize_adl(*this, const_cast<T&>(v), version);
+        if constexpr (detail::has_own_bytes<T>)
+            put_own_bytes(v, version);
+        else
+            boost::serialization::serialize_adl(*this, const_cast<T&>(v), version);
         within_ = outer;
+    }
+
+    template <class T>
+    void put_own_bytes(T const& v, unsigned version)
+    {
+        if constexpr (detail::has_schema<T>)
+            if (holds_command_ || readers_)
+                own_bytes<T>::schema::check_saved(v, readers_);
+        auto const put_all = [this](auto const& bytes) {
+            static_assert(sizeof *bytes.data() == 1,
+                          "own_bytes::save must return a string, or a vector or span of bytes");
+            this->put_count(bytes.size());
+            this->save_binary(bytes.data(), bytes.size());
+        };
+        if constexpr (requires { own_bytes<T>::save(v, version); })
+            put_all(own_bytes<T>::save(v, version));
+        else if (version == detail::class_version_of<T>)
+            put_all(own_bytes<T>::save(v));
+        else
+            detail::throw_archive_error(errc::unsupported_version,
+                                        "own_bytes::save writes only the newest version");
     }
 
     void put(long double) = delete; // Its format differs between platforms: save a double.
@@ -558,7 +585,7 @@ private:
         if (serializer == nullptr) {
             if constexpr (!std::is_abstract_v<T>) {
                 static_cast<void>(&detail::pointers_to<portable_oarchive, serializer_for<T>>::noted);
-                serializer = &boost::serialization::singleton<serializer_for<T>>::get_const_instance();
+                serializer = &detail::pointers_to<portable_oarchive, serializer_for<T>>::serializer();
             } else {
                 throw archive_exception(archive_exception::unregistered_class);
             }
@@ -587,6 +614,7 @@ private:
     class_versions const* readers_ = nullptr; // null: they know what this program knows
     std::uint32_t depth_ = 0;
     bool has_helpers_ = false;
+    bool holds_command_ = false; // see detail::has_schema
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
     detail::class_table versions_;
     // Once there was one. Not a unique_ptr, whose destructor every program would compile.

@@ -66,6 +66,15 @@ public:
     {
     }
 
+    /// The same for a state that `make` constructs: see state_factory.
+    template <world_source<World> Source, state_factory<State> Factory>
+    basic_standby(Source&& source, standby_options options, Factory make)
+        : engine_(detail::make_standby_engine(
+              detail::erase_source<World>(source).with(detail::streams_of<World>(source)), options,
+              detail::types_of<State, Command, Codec>(std::move(make))))
+    {
+    }
+
     executor_type get_executor() const noexcept
     {
         return detail::unerased<executor_type>(engine_->executor());

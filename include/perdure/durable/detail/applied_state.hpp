@@ -50,8 +50,8 @@ namespace perdure::detail {
 template <class Types>
 class applied_state {
 public:
-    applied_state(Types const& types, session_options limits)
-        : types_(types), limits_(limits), value_(types.new_state())
+    applied_state(Types const& types, session_options limits, state_use use = state_use::live)
+        : types_(types), limits_(limits), use_(use), value_(types.new_state(use))
     {
     }
 
@@ -80,7 +80,8 @@ public:
     any_state& add(named_types const& type)
     {
         BOOST_ASSERT(reached_ == 0 && !coming_);
-        auto& added = *value_->beside.emplace(type.first, type.second.new_state()).first->second;
+        auto& added =
+            *value_->beside.emplace(type.first, type.second.new_state(use_)).first->second;
         added.host = value_.get();
         return added;
     }
@@ -88,8 +89,10 @@ public:
     /// The state before the first command.
     void clear()
     {
+        bool const has_changed = reached_ != 0 || replaced_;
         reached_ = complete_ = 0;
-        take(*new_states(types_));
+        if (has_changed)
+            take(*new_states(types_, state_use::incoming));
         coming_ = nullptr;
         sessions_ = {};
     }
@@ -171,7 +174,9 @@ public:
     {
         error_code result;
         char const* unreadable = "";
+        is_replay_ = true;
         apply_record(command, at, bytes, result, unreadable, ec);
+        is_replay_ = false;
         if (ec) {
             reason = unreadable;
         } else if (broken_) {
@@ -252,7 +257,7 @@ private:
             if ((how.from || !how.key.text.empty()) && types_for(types_, command).exactly_once)
                 apply_once(command, how, ec);
             else
-                command.apply(changed_by(command), how.apply);
+                command.apply(changed_by(command), {reached_, is_replay_, how.apply});
             return;
         } catch (std::bad_alloc const&) {
             thrown_ = std::current_exception();
@@ -275,7 +280,7 @@ private:
     {
         if (!is_new(command, how, ec))
             return;
-        command.apply(changed_by(command), how.apply);
+        command.apply(changed_by(command), {reached_, is_replay_, how.apply});
         memory_sink sink;
         // A result that cannot be encoded counts as forgotten. The command has still taken effect.
         error_code lost;
@@ -355,6 +360,7 @@ private:
 
     Types types_;
     session_options limits_;
+    state_use use_; ///< Of value_.
     /// Its address never changes, because the program may hold a reference.
     std::unique_ptr<any_state> const value_;
     position reached_ = 0;
@@ -366,6 +372,7 @@ private:
     position complete_ = 0;
     client_sessions sessions_when_complete_;
     record_decoder decode_;
+    bool is_replay_ = false;
     bool broken_ = false;
     std::exception_ptr thrown_;
 };

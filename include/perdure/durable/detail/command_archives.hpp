@@ -50,9 +50,12 @@ private:
     template <class Archive, class Bytes>
     static std::unique_ptr<Archive> borrow(std::unique_ptr<Archive>& kept, Bytes& bytes)
     {
-        if (!kept)
-            return std::make_unique<Archive>(bytes);
-        kept->attach(bytes);
+        if (kept) {
+            kept->attach(bytes);
+        } else {
+            kept = std::make_unique<Archive>(bytes);
+            kept->holds_command_ = true;
+        }
         return std::move(kept);
     }
 

@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/own_bytes.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -29,7 +30,7 @@ struct command_forms {
     /// The names of the alternatives, or of the command itself. Another program may use other names
     /// at the same indexes.
     std::vector<std::string> names{};
-    class_versions classes{}; ///< All versioned classes of the program.
+    class_versions classes{}; ///< All versioned classes of the program, and fields: see field_mark.
     std::string name{};       ///< Its name, if it is an element of `beside` or `inside`.
     /// The forms of the named states in the same log, without `classes`.
     std::vector<command_forms> beside{};
@@ -88,6 +89,8 @@ inline void restrict_to(command_forms& common, command_forms const& other)
                                         [&name](class_version const& o) { return o.name == name; });
         if (known != other.classes.end())
             c.version = (std::min)(c.version, known->version);
+        else if (name.starts_with(field_mark))
+            c.version = 0;
         return known != other.classes.end();
     };
     // A class that `other` does not know is new, or was renamed.

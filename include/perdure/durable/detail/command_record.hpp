@@ -60,7 +60,7 @@ inline record_refusal refusal_of(durable_record const& r, record_reader const* r
  *  @param readers  see any_command::append_to
  */
 template <class Types>
-void encode_command(std::vector<std::byte>& record, Types const& types, any_command const& command,
+void encode_command(std::vector<std::byte>& record, Types const& types, any_command& command,
                     durable_record& header, command_forms const* readers, error_code& ec)
 {
     ec = command.not_kept;
@@ -103,7 +103,7 @@ void encode_command(std::vector<std::byte>& record, Types const& types, any_comm
 
 /// The same into a new record, which is empty after an error.
 template <class Types>
-std::vector<std::byte> encode_command(Types const& types, any_command const& command,
+std::vector<std::byte> encode_command(Types const& types, any_command& command,
                                       std::optional<client_command> const& from,
                                       std::uint32_t clients, command_forms const* readers,
                                       error_code& ec)

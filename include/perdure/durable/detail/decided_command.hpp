@@ -15,8 +15,8 @@ namespace perdure::detail {
 /// A log's decision about one command.
 struct decided_command {
     position at = 0; ///< The same in all copies.
-    /// Its bytes. If they are empty, an awaited command is applied as it was submitted, and any
-    /// other position is skipped.
+    /// Its bytes. If they are empty, an awaited command is applied as it was read back (see
+    /// any_command::becomes_decoded), and any other position is skipped.
     std::span<std::byte const> record{};
     bool awaited = false; ///< It is the oldest undecided command that was proposed here.
     error_code ec{};      ///< Why it is not applied.

@@ -47,6 +47,7 @@ struct durable_image {
     failure_history history{};
     std::uint64_t complete = 0;
     bool sliced = false;
+    state_use use = state_use::incoming; ///< Of `loaded`. Set it before decoding.
 
     void save_state(portable_oarchive& ar) const { saved->save(ar); }
 
@@ -168,7 +169,7 @@ struct durable_codec {
             throw_archive_error(errc::unsupported_version,
                                 "the state was saved in an unknown form");
         image.sliced = form == 1;
-        image.loaded = new_states(types);
+        image.loaded = new_states(types, image.use);
         image.loaded->load(ar, version, image.sliced);
         ar >> image.complete;
         if (image.sliced)

@@ -38,7 +38,7 @@ struct durable_image_of : durable_image {
 
     durable_image_of() = default;
     durable_image_of(durable_image const& image)
-        : durable_image(image), state(&static_cast<state_of<State> const&>(*image.saved).value)
+        : durable_image(image), state(&static_cast<typed_state<State> const&>(*image.saved).value)
     {
     }
 };

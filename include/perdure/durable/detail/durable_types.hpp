@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/host.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
@@ -56,7 +57,7 @@ public:
     position changed_at = 0;
 
     virtual void save(portable_oarchive&) const = 0; ///< As a whole. May throw.
-    /// Replaces the state with the contents of an archive of this or an older version. May throw.
+    /// Fills a new state from an archive of this or an older version. May throw.
     virtual void load(portable_iarchive&, std::uint16_t version, bool sliced) = 0;
     /// Its type's own digest; 0 if it has none. See state_machine.
     virtual std::uint64_t digest() const { return 0; }
@@ -87,11 +88,11 @@ public:
     /// Encodes it for readers of these schema versions; null means this program. May throw. It also
     /// throws if the bytes cannot be decoded as `version`, because they would stop every replay.
     virtual void append_to(std::vector<std::byte>& record, command_forms const* readers,
-                           std::uint16_t version) const = 0;
+                           std::uint16_t version) = 0;
     /// Reads the command from the bytes. Returns false if they hold none. May throw.
     virtual bool decode(std::span<std::byte const>, std::uint16_t version) = 0;
-    /// Applies the command as that version of `apply` did, and keeps the result. May throw.
-    virtual void apply(any_state&, std::uint8_t version) = 0;
+    /// Applies the command and keeps the result. May throw.
+    virtual void apply(any_state&, apply_info const&) = 0;
     /// The result as clients' sessions keep it. May throw.
     virtual void save_result(byte_sink&) const = 0;
     virtual void load_result(byte_source&) = 0;
@@ -104,6 +105,9 @@ public:
     error_code not_kept;
     /// It was submitted here, so decode() gets only the bytes that append_to() has made of it.
     bool is_proposed = false;
+    /// append_to() replaces the command with the one that it has read back, which a replay will see
+    /// too. Only for a command that is encoded once, because a second time may give other bytes.
+    bool becomes_decoded = false;
     /// The named state that it changes; null for the unnamed state.
     named_types const* state = nullptr;
     /// The idempotency key, if it was submitted here with one. The submitter keeps the text alive.
@@ -121,7 +125,7 @@ struct state_slices {
 /// The erased types of a state and its commands. The caller owns the result of each function whose
 /// name begins with new_.
 struct durable_types {
-    shared_function<any_state*()> new_state{};
+    shared_function<any_state*(state_use)> new_state{};
     any_command* (*new_command)() = nullptr;
     /// Makes slices of the state, either frozen at the call or as it changes. May throw. Null if
     /// the state is saved as a whole.
@@ -156,12 +160,12 @@ struct durable_types {
 };
 
 /// Makes an initial state, with its named states.
-inline std::unique_ptr<any_state> new_states(durable_types const& types)
+inline std::unique_ptr<any_state> new_states(durable_types const& types, state_use use)
 {
-    std::unique_ptr<any_state> all(types.new_state());
+    std::unique_ptr<any_state> all(types.new_state(use));
     if (types.beside)
         for (auto const& [name, t] : *types.beside) {
-            all->beside[name].reset(t.new_state());
+            all->beside[name].reset(t.new_state(use));
             all->beside[name]->host = all.get();
         }
     return all;

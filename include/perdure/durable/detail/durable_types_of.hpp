@@ -11,6 +11,7 @@
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/listed_queries.hpp>
+#include <perdure/durable/detail/state_of.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/durable/state_machine.hpp>
 #include <perdure/durable/versions.hpp>
@@ -23,6 +24,7 @@
 
 #include <algorithm>
 #include <concepts>
+#include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <optional>
@@ -39,49 +41,6 @@
  *  state, so it is small.
  */
 namespace perdure::detail {
-
-/// 0 if its type has none. A constant is added, so that a program with a digest of 0 is not taken for one without any.
-template <class State>
-std::uint64_t digest_of([[maybe_unused]] State const& s)
-{
-    if constexpr (requires { s.state_digest(); })
-        return s.state_digest() + std::uint64_t(0x9e3779b97f4a7c15);
-    else
-        return 0;
-}
-
-template <class State>
-class state_of final : public any_state {
-public:
-    State value{};
-
-    void save(portable_oarchive& ar) const override { ar << value; }
-    void load(portable_iarchive& ar, std::uint16_t version, bool sliced) override
-    {
-        auto read = [&]<class T>(T& v) {
-            if (!sliced) {
-                ar >> v;
-                return;
-            }
-            if constexpr (loads_slices<T>)
-                v.load_slices(ar);
-            else
-                throw_archive_error(errc::unsupported_version,
-                                    "the state was saved in a form that the type does not load");
-        };
-        value = read_version<State>(version, read);
-    }
-    std::uint64_t digest() const override { return digest_of(value); }
-    bool raise_tokens([[maybe_unused]] std::uint64_t floor) override
-    {
-        constexpr bool has_tokens =
-            requires(State& s) { raise_fencing_tokens(s, std::uint64_t()); };
-        if constexpr (has_tokens)
-            raise_fencing_tokens(value, floor);
-        return has_tokens;
-    }
-    void take(any_state& other) override { std::swap(value, static_cast<state_of&>(other).value); }
-};
 
 /// The version of commands that a codec writes.
 template <class Codec>
@@ -101,7 +60,8 @@ plain_result plain_result_of(Result const& r)
         auto const number = static_cast<std::uint64_t>(r);
         return {.number = sizeof r == 1 ? number & 0xff : number};
     } else if constexpr (std::is_convertible_v<Result const&, std::string_view> &&
-                         !std::is_pointer_v<Result>) // One may be null.
+                         !std::is_pointer_v<Result> && // One may be null.
+                         !has_own_bytes<Result>)       // A JSON value may hold no text.
         return {.text = r};
     else
         return {};
@@ -124,10 +84,10 @@ public:
     typename execute_result<applied>::type result{};
 
     void append_to(std::vector<std::byte>& record, command_forms const* readers,
-                   std::uint16_t version) const override
+                   std::uint16_t version) override
     {
         auto const append = [&](std::span<std::byte const> bytes) {
-            if (!can_load(bytes, version))
+            if (!read_back(bytes, version))
                 throw boost::system::system_error(explained(
                     errc::cannot_encode, "the command's type cannot load what it has saved"));
             record.insert(record.end(), bytes.begin(), bytes.end());
@@ -142,7 +102,11 @@ public:
                 return append(sink.bytes());
             }
         }
-        append(encoded(readers));
+        auto bytes = encoded(readers);
+        append(bytes);
+        if constexpr (!is_archived)
+            if (becomes_decoded)
+                decoded_from_ = std::move(bytes);
     }
     bool decode(std::span<std::byte const> bytes, std::uint16_t version) override
     {
@@ -157,19 +121,13 @@ public:
         }
         return command.has_value();
     }
-    void apply(any_state& state, [[maybe_unused]] std::uint8_t version) override
+    void apply(any_state& state, apply_info const& info) override
     {
-        State& s = static_cast<state_of<State>&>(state).value;
-        auto const call = [&]() -> applied {
-            if constexpr (apply_version_of<State> != 1)
-                return s.apply(std::as_const(*command), version);
-            else
-                return s.apply(std::as_const(*command));
-        };
+        State& s = static_cast<typed_state<State>&>(state).value;
         if constexpr (std::is_void_v<applied>)
-            call();
+            detail::call_apply(s, *command, info);
         else
-            std::get<1>(result) = call();
+            std::get<1>(result) = detail::call_apply(s, *command, info);
     }
     void save_result([[maybe_unused]] byte_sink& sink) const override
     {
@@ -211,15 +169,17 @@ private:
         }
         return Codec::encode(*command);
     }
-    bool can_load([[maybe_unused]] std::span<std::byte const> bytes,
-                  [[maybe_unused]] std::uint16_t version) const
+    /// Returns whether the bytes hold a command.
+    bool read_back([[maybe_unused]] std::span<std::byte const> bytes,
+                   [[maybe_unused]] std::uint16_t version)
     {
         if constexpr (is_archived && is_plain_command<Command>) {
             return true;
         } else {
             std::optional<Command> trial;
-            read(bytes, version, trial);
-            return trial.has_value();
+            auto& to = becomes_decoded ? command : trial;
+            read(bytes, version, to);
+            return to.has_value();
         }
     }
     /// Leaves `to` empty if the bytes hold no command.
@@ -245,6 +205,10 @@ private:
             return Codec::decode(bytes);
         return std::nullopt;
     }
+
+    /// The program's own codec may return a command that points into the bytes.
+    [[no_unique_address]] std::conditional_t<is_archived, std::monostate, std::vector<std::byte>>
+        decoded_from_;
 };
 
 /// A command whose result a handler waits for: see make_waiter.
@@ -328,6 +292,8 @@ command_forms forms_of()
             f.classes.push_back({c->name, c->version});
         else
             same->version = (std::max)(same->version, c->version);
+        if (c->add_fields)
+            c->add_fields(f.classes);
     }
     return f;
 }
@@ -354,20 +320,26 @@ inline constexpr bool saved_in_slices =
     viewable_state<State> ||
     (fuzzy_state<State> && !(exactly_once_state<State> && strong_apply<State>));
 
-template <class State, class Command, class Codec>
-durable_types types_of()
+/// @param make  a state_factory; null stands for the default constructor
+template <class State, class Command, class Codec, class Factory = std::nullptr_t>
+durable_types types_of([[maybe_unused]] Factory make = {})
 {
     auto t = command_types_of<State, Command, Codec>();
-    t.new_state = []() -> any_state* { return new state_of<State>; };
+    if constexpr (std::is_null_pointer_v<Factory>)
+        t.new_state = [](state_use) -> any_state* { return new state_of<State>; };
+    else
+        t.new_state = [make = std::move(make)](state_use use) -> any_state* {
+            return new hosted_state<State>(make, use);
+        };
     t.new_command = []() -> any_command* { return new command_of<State, Command, Codec>; };
     if constexpr (viewable_state<State>) {
         t.slices_own_a_view = true;
         t.new_slices = [](any_state const& s) -> state_slices* {
-            return new state_slices_of(static_cast<state_of<State> const&>(s).value.view());
+            return new state_slices_of(static_cast<typed_state<State> const&>(s).value.view());
         };
     } else if constexpr (saved_in_slices<State>) {
         t.new_slices = [](any_state const& s) -> state_slices* {
-            return new state_slices_of(static_cast<state_of<State> const&>(s).value.slices());
+            return new state_slices_of(static_cast<typed_state<State> const&>(s).value.slices());
         };
     }
     t.snapshots_may_be_ahead = fuzzy_state<State> && !viewable_state<State>;
@@ -381,7 +353,7 @@ durable_types types_of()
         };
     if constexpr (has_queries<State>)
         t.query = [](any_state const& s, std::uint32_t number, byte_source& in, byte_sink& out) {
-            return answer_query(static_cast<state_of<State> const&>(s).value, number, in, out);
+            return answer_query(static_cast<typed_state<State> const&>(s).value, number, in, out);
         };
     t.state = &typeid(State);
     t.alternatives = alternatives_of<Command>::types;

@@ -60,7 +60,7 @@ std::shared_ptr<snapshot_trials> try_snapshots(durable_options& options, Codec c
             auto const bytes = source.rest();
             if (!trials->due(bytes))
                 return;
-            durable_image forgotten;
+            durable_image forgotten{.use = state_use::trial};
             codec.decode(source, forgotten);
             trials->loaded(bytes);
         };

@@ -99,14 +99,20 @@ struct state_parts {
             header.opens_session = request.opens_session = state.awaits_session(*from);
         }
         auto const* const readers = log->readers();
-        encode_command(buffer, codec.types, command, header, readers, ec);
-        if (!command.key.text.empty() && !ec && is_compared(command, readers))
+        bool const compared =
+            !command.key.text.empty() && !command.not_kept && is_compared(command, readers);
+        if (compared) // State::fingerprint gets the caller's object, as in a group.
+            translate_encode([&] { take_own_fingerprint(command); }, ec);
+        command.becomes_decoded = has_own_disk;
+        if (!ec)
+            encode_command(buffer, codec.types, command, header, readers, ec);
+        if (compared && !ec && !types_for(codec.types, command).fingerprint)
             translate_encode([&] { add_fingerprint(command, readers); }, ec);
         request.bytes = buffer.size();
         command.is_proposed = true;
         if (!ec)
             log->propose(buffer, ec);
-        else if (readers && ec == errc::unsupported_version)
+        else if (readers && ec == errc::unsupported_version && !ec.has_location()) // Unexplained.
             ec = explained(ec, "a member of the group that may have an older program, which "
                                "cannot read this command; upgrade and start all members");
         if (buffer.capacity() > buffer_bytes_max)
@@ -136,19 +142,22 @@ struct state_parts {
         return its && its->fingerprints;
     }
 
-    /// Adds it to the command, and to its record in `buffer`. May throw.
+    /// Calls State::fingerprint, if there is one. May throw.
+    void take_own_fingerprint(any_command& command) const
+    {
+        if (auto const own = types_for(codec.types, command).fingerprint)
+            command.key.fingerprint = make_fingerprint(own_scheme, as_bytes(own(command)));
+    }
+
+    /// Adds the fingerprint of its bytes to the command, and to its record in `buffer`. May throw.
     void add_fingerprint(any_command& command, command_forms const* readers)
     {
         auto record = decode_durable_record(buffer).value();
-        if (auto const own = types_for(codec.types, command).fingerprint) {
-            record.key.fingerprint = make_fingerprint(own_scheme, as_bytes(own(command)));
-        } else {
-            if (!own_versions)
-                own_versions = sum_of_versions(codec.types.forms().classes);
-            auto const classes = readers ? sum_of_versions(readers->classes) : *own_versions;
-            record.key.fingerprint =
-                make_fingerprint(scheme_of(record.version, classes), record.command);
-        }
+        if (!own_versions)
+            own_versions = sum_of_versions(codec.types.forms().classes);
+        auto const classes = readers ? sum_of_versions(readers->classes) : *own_versions;
+        record.key.fingerprint =
+            make_fingerprint(scheme_of(record.version, classes), record.command);
         command.key.fingerprint = record.key.fingerprint;
         buffer = encode_durable_record(record);
     }
@@ -167,7 +176,8 @@ struct state_parts {
 
     durable_options options;
     durable_codec codec;
-    std::shared_ptr<command_log> log; ///< Null once the owner is gone.
+    std::shared_ptr<command_log> log;           ///< Null once the owner is gone.
+    bool has_own_disk = log->disk() != nullptr; ///< Otherwise decisions come with their bytes.
     snapshot_factory make_snapshots;
     std::shared_ptr<snapshot_trials> trials;
     std::unique_ptr<durable_snapshots> snapshots; ///< Null once the owner is gone.

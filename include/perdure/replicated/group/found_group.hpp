@@ -58,7 +58,7 @@ template <class Source, class State, class Command, class World, class Codec,
     return detail::ask<>(
         detail::make_group_founding(detail::erase_source<World>(std::forward<Source>(source)),
                                     options, detail::durable_access::engine(state),
-                                    detail::types_of<State, Command, Codec>()),
+                                    detail::durable_access::engine(state)->types()),
         [](detail::group_founding& f, auto who) { f.begin(std::move(who)); },
         std::forward<Token>(token));
 }

@@ -79,7 +79,7 @@ public:
         : types_(codec.types),
           state_every_(state_every),
           limits_(options.archive),
-          state_(types_, options.sessions),
+          state_(types_, options.sessions, state_use::trial),
           recovery_(options, codec, state_),
           digests_(digests)
     {
@@ -100,6 +100,7 @@ public:
             return state_.skip(at); // It is for another state.
         bool const known = state_.whole();
         auto& command = commands_(types_, record);
+        command.archives = &archives_; // They refuse the same commands as in an opening.
         if (known)
             add_lines_before(at, command, record);
         error_code refused;
@@ -197,6 +198,7 @@ private:
     archive_limits limits_;
     applied_state<durable_types> state_;
     state_recovery<durable_types> recovery_;
+    command_archives archives_;
     other_commands<durable_types> commands_;
     std::ostream& digests_;
     rehearsal_report report_;
@@ -215,7 +217,7 @@ inline std::optional<durable_image> oldest_image(durable_codec const& codec,
         auto const content = store.read(id, ec);
         if (ec || codec.next_position(content.header().position) < first)
             continue;
-        durable_image image;
+        durable_image image{.use = state_use::trial};
         segmented_source source(content.bytes());
         translate_decode([&] { codec.decode(source, image); }, why);
         if (why)
@@ -384,8 +386,9 @@ rehearsal_report rehearse(durable_options const& how, std::ostream& digests, err
  *  writes a line about it: its result, the steps that it waits for, or why it is parked. No step
  *  runs, and no connection is made.
  *
- *  @param any  a `replicated`, `coordination`, `workflows` or `replicated_workflows`, constructed
- *              as the program does it but with the copy as its directory, and not opened
+ *  @param any  a `durable`, `replicated`, `coordination`, `workflows` or `replicated_workflows`,
+ *              constructed as the program does it but with the copy as its directory, and not
+ *              opened. A state_factory is asked for trial states.
  *  @par Errors  as above; closed.
  */
 template <class Kept>

@@ -77,6 +77,15 @@ public:
     {
     }
 
+    /// The same for a state that `make` constructs: see state_factory.
+    template <world_source<World> Source, state_factory<State> Factory>
+    basic_replicated(Source&& source, replicated_options options, Factory make)
+        : basic_replicated(detail::make_replicated_engine(
+              detail::erase_source<World>(source).with(detail::streams_of<World>(source)), options,
+              detail::types_of<State, Command, Codec>(std::move(make))))
+    {
+    }
+
     /** Makes a named state in another state's group. Both share one directory, port, log and list
      *  of members.
      *
@@ -99,6 +108,16 @@ public:
         : basic_replicated(detail::make_named_state(group_of(group).group->world(), group_of(group),
                                                     name,
                                                     detail::types_of<State, Command, Codec>()))
+    {
+    }
+
+    /// The same for a state that `make` constructs: see state_factory.
+    template <detail::in_group<typename detail::executor_of_world<World>::type> Other,
+              state_factory<State> Factory>
+    basic_replicated(Other const& group, std::string const& name, Factory make)
+        : basic_replicated(
+              detail::make_named_state(group_of(group).group->world(), group_of(group), name,
+                                       detail::types_of<State, Command, Codec>(std::move(make))))
     {
     }
 

@@ -181,22 +181,6 @@ inline constexpr bool has_class_version = level_of<T> >= boost::serialization::o
 template <class T>
 inline constexpr unsigned class_version_of = boost::serialization::version<T>::value;
 
-/* The classes that this program saves with their versions. They are known before main() begins. */
-struct versioned_class {
-    char const* name; ///< As the compiler calls it.
-    std::uint32_t version;
-    versioned_class const* next; ///< That was noted before; null: none.
-
-    versioned_class(char const* n, std::uint32_t v) noexcept : name(n), version(v), next(newest)
-    {
-        newest = this;
-    }
-    static inline constinit versioned_class const* newest = nullptr;
-};
-
-template <class T>
-inline versioned_class const noted_class{typeid(T).name(), class_version_of<T>};
-
 // A class that Boost's binary archives copy as it lies in memory, and that any platform can: it has nothing but bytes.
 // boost::uuids::uuid is one. The level is asked for last: a header that comes later may give it, as for std::string.
 template <class T>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_ENDING_STORES_HPP
 #define PERDURE_SNAPSHOT_DETAIL_ENDING_STORES_HPP
 
+#include <boost/config.hpp>
+
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -60,7 +62,7 @@ public:
     }
 
 private:
-    static ending_stores& all()
+    BOOST_SYMBOL_VISIBLE static ending_stores& all()
     {
         static auto& one = *new ending_stores; // Stores may outlive static objects.
         return one;

@@ -8,6 +8,7 @@
 #include <perdure/world/detail/http_connection.hpp>
 
 #include <boost/beast/http/status.hpp>
+#include <boost/config.hpp>
 
 #include <algorithm>
 #include <string>
@@ -44,7 +45,7 @@ public:
     }
 };
 
-inline error_code error_of_status(unsigned status)
+BOOST_SYMBOL_VISIBLE inline error_code error_of_status(unsigned status)
 {
     static http_status_category const others;
     switch (status) {

@@ -4,6 +4,8 @@
 #ifndef PERDURE_WAL_DETAIL_ENDING_LOGS_HPP
 #define PERDURE_WAL_DETAIL_ENDING_LOGS_HPP
 
+#include <boost/config.hpp>
+
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
@@ -22,7 +24,7 @@ namespace perdure::detail {
  */
 class ending_logs {
 public:
-    static ending_logs& instance()
+    BOOST_SYMBOL_VISIBLE static ending_logs& instance()
     {
         static auto& all =
             *new ending_logs; // Logs may be destroyed at the very end of the program.

@@ -44,7 +44,7 @@ consteval bool may_be_saved()
     if constexpr (left_to_archive<T>)
         return !std::is_same_v<T, char const*>;
     else
-        return only_bytes<T> || has_serialize<portable_oarchive, T>();
+        return only_bytes<T> || has_own_bytes<T> || has_serialize<portable_oarchive, T>();
 }
 
 template <class T>
@@ -56,7 +56,8 @@ struct saved {
     {
         static_assert(value,
                       "arguments, results and signals of a workflow are saved: give this type a "
-                      "member serialize(archive, version), and use std::string for text");
+                      "member serialize(archive, version), and use std::string for text; "
+                      "or specialize perdure::own_bytes");
     }
 };
 template <class... T>

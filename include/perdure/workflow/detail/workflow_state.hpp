@@ -210,7 +210,7 @@ public:
 
     /// Chooses the newest format that all members read.
     void append_to(std::vector<std::byte>& record, command_forms const* readers,
-                   std::uint16_t version) const override
+                   std::uint16_t version) override
     {
         using kind = workflow_command::kind;
         format_ = (std::max)(this->command->format, readers ? readers->apply : program->format);
@@ -228,7 +228,7 @@ public:
         auto const bytes = workflow_codec::encode(written);
         record.insert(record.end(), bytes.begin(), bytes.end());
     }
-    void apply(any_state& s, std::uint8_t /*version*/) override
+    void apply(any_state& s, apply_info const&) override
     {
         digest_ = 0;
         auto& state = static_cast<workflow_state&>(s);
@@ -249,13 +249,13 @@ private:
     }
 
     std::uint64_t digest_ = 0;
-    mutable std::uint8_t format_ = 0; ///< The format that append_to() chose; 0 if it was decoded.
+    std::uint8_t format_ = 0; ///< The format that append_to() chose; 0 if it was decoded.
 };
 
 inline durable_types types_of_workflows(std::shared_ptr<workflow_program const> const& program)
 {
     auto types = types_of<workflow_journals, workflow_command, workflow_codec>();
-    types.new_state = [program]() -> any_state* { return new workflow_state(program); };
+    types.new_state = [program](state_use) -> any_state* { return new workflow_state(program); };
     types.new_command = []() -> any_command* { return new of_workflows<journal_command>; };
     types.apply_version = program->format; // Members negotiate it, and older releases refuse it.
     types.forms = [program] {

@@ -4,6 +4,8 @@
 #ifndef PERDURE_WORLD_DETAIL_FORKS_HPP
 #define PERDURE_WORLD_DETAIL_FORKS_HPP
 
+#include <boost/config.hpp>
+
 #include <atomic>
 
 namespace perdure::detail {
@@ -13,7 +15,7 @@ namespace perdure::detail {
  *  A parent that forks a daemon never sends the second notification. Its child continues, and needs
  *  the locks that the exiting parent holds.
  */
-inline std::atomic<int>& forks_under_way() noexcept
+BOOST_SYMBOL_VISIBLE inline std::atomic<int>& forks_under_way() noexcept
 {
     static std::atomic<int> count{0};
     return count;
