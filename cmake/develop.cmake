@@ -15,6 +15,8 @@ if(PERDURE_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
     CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_PCH_EXTSUM=1 CCACHE_DEPEND=1 ${PERDURE_CCACHE})
 endif()
 
+include(${CMAKE_CURRENT_LIST_DIR}/protobuf.cmake)
+
 set(perdure_missing "")
 foreach(part IN LISTS PERDURE_PARTS PERDURE_OPTIONAL_PARTS)
   get_property(externals GLOBAL PROPERTY PERDURE_PART_${part}_EXTERNAL)

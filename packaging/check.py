@@ -41,6 +41,8 @@ externals = {
                          "Fault trees in the Open-PSA format"),
     "perdure::lz4_library": ("lz4::lz4", "with_lz4", "lz4", "lz4", "Snapshots compressed with LZ4"),
     "perdure::zstd_library": ("zstd::zstdlib", "with_zstd", "zstd", "zstd", "Snapshots compressed with Zstandard"),
+    "perdure::protobuf_library": ("protobuf::libprotobuf", "with_protobuf", "protobuf", "protobuf",
+                                  "Protocol Buffers messages as commands and in states"),
     "OpenSSL::SSL": ("openssl::ssl", "with_openssl", "openssl", "openssl", "What uses OpenSSL: the rings of ketama"),
     "OpenSSL::Crypto": ("openssl::crypto", "with_openssl", "openssl", "openssl", "What uses OpenSSL: the rings of ketama"),
     "PostgreSQL::PostgreSQL": ("libpq::pq", "with_postgresql", "libpq", "postgresql",
@@ -48,7 +50,7 @@ externals = {
 }
 # The versions that Conan's registry pins; a range is allowed there for a few packages only.
 conan_references = {"boost": "boost/1.91.0", "xxhash": "xxhash/0.8.3", "pugixml": "pugixml/1.15", "lz4": "lz4/1.10.0",
-                    "zstd": "zstd/[~1.5]", "openssl": "openssl/[>=1.1 <4]", "libpq": "libpq/17.7"}
+                    "zstd": "zstd/[~1.5]", "openssl": "openssl/[>=1.1 <4]", "libpq": "libpq/17.7", "protobuf": "protobuf/3.21.12"}
 conan_defaults = {"with_serialization": True}
 # A Boost library is the first directory under boost/, with these exceptions.
 boost_library = {"archive": "serialization", "version": "config"}

@@ -56,8 +56,21 @@ need_build_tools() {
     need_boost
 }
 
+need_protobuf() {
+    need /usr/include/google/protobuf/message.h libprotobuf-dev
+    need protoc protobuf-compiler
+}
+
+need_grpc() {
+    need_protobuf
+    need /usr/include/grpcpp/grpcpp.h libgrpc++-dev
+    need grpc_cpp_plugin protobuf-compiler-grpc
+}
+
 need_test_tools() {
     need_build_tools
+    need_protobuf
+    need /usr/include/nlohmann/json.hpp nlohmann-json3-dev
     need python3 python3
     need pgrep procps
     need openssl openssl

@@ -37,6 +37,7 @@ services snapshot | a task of MapReduce, whose processes are killed | examples/3
 services snapshot | snapshots in HDFS, whose processes are killed | examples/3_advanced/hdfs/hdfs.sh
 large | large test files, with all their seeds | PERDURE_THOROUGH=1 tests/run.sh --label large
 examples | all examples that need no server | tests/run.sh --label example --without services
+examples replicated | a gRPC service, whose leader is killed | examples/3_advanced/grpc/run.sh
 examples | the order service's files for Kubernetes and systemd | tests/system/orders/validate.sh
 examples system | system tests that need no server | tests/run.sh --label system --without services
 examples system | failover simulation, 2 000 seeds | tests/run.sh failover_simulation && build/dev/tests/system/failover/failover_simulation --seeds 2000

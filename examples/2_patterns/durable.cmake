@@ -7,3 +7,7 @@ perdure_example(durable_simulated.cpp PARTS durable simulation
                 EXPECT "seed [0-9]+: [0-9]+ deposits were acknowledged, the accounts hold [0-9]+.*each is there once.*was opened 6 times")
 perdure_example(linearizability.cpp PARTS durable simulation
                 EXPECT "not linearizable: nothing explains.*30 seeds, [0-9]+ operations, linearizable")
+find_package(nlohmann_json CONFIG QUIET)
+if(nlohmann_json_FOUND AND NOT CMAKE_PREFIX_PATH) # The system's headers must not mix with those of another toolchain.
+  perdure_example(durable_host.cpp PARTS durable LINK nlohmann_json::nlohmann_json EXPECT "^position 1[^p]*position 2.*12,.theme")
+endif()

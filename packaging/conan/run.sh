@@ -16,6 +16,7 @@ source scripts/system.sh
 checkout=$PWD place=$PWD/build/conan
 refresh_package_lists
 need_build_tools
+need_protobuf
 need python3 python3
 python3 -c 'import ensurepip' 2>/dev/null || perdure_packages+=(python3-venv)
 install_needed
@@ -63,13 +64,13 @@ tools.build:compiler_executables={"cpp": "$5", "c": "$5"}
 PROFILE
 }
 as_platform() {
-    printf '[replace_requires]\nboost/*: boost/%s\nxxhash/*: xxhash/system\npugixml/*: pugixml/system\nlz4/*: lz4/system\nzstd/*: zstd/system\nopenssl/*: openssl/system\nlibpq/*: libpq/system\n' "$boost"
-    printf '[platform_requires]\nboost/%s\nxxhash/system\npugixml/system\nlz4/system\nzstd/system\nopenssl/system\nlibpq/system\n' "$boost"
+    printf '[replace_requires]\nboost/*: boost/%s\nxxhash/*: xxhash/system\npugixml/*: pugixml/system\nlz4/*: lz4/system\nzstd/*: zstd/system\nopenssl/*: openssl/system\nlibpq/*: libpq/system\nprotobuf/*: protobuf/system\n' "$boost"
+    printf '[platform_requires]\nboost/%s\nxxhash/system\npugixml/system\nlz4/system\nzstd/system\nopenssl/system\nlibpq/system\nprotobuf/system\n' "$boost"
 }
 as_wrapped() {
-    printf '[replace_requires]\nboost/*: boost/system\nxxhash/*: xxhash/system\npugixml/*: pugixml/system\nlz4/*: lz4/system\nzstd/*: zstd/system\nopenssl/*: openssl/system\nlibpq/*: libpq/system\n'
+    printf '[replace_requires]\nboost/*: boost/system\nxxhash/*: xxhash/system\npugixml/*: pugixml/system\nlz4/*: lz4/system\nzstd/*: zstd/system\nopenssl/*: openssl/system\nlibpq/*: libpq/system\nprotobuf/*: protobuf/system\n'
 }
-for library in boost xxhash pugixml lz4 zstd openssl libpq; do
+for library in boost xxhash pugixml lz4 zstd openssl libpq protobuf; do
     step "wrapping the system's $library" conan export packaging/conan/wrappers --name "$library" --version system
 done
 

@@ -8,6 +8,9 @@ endif()
 
 file(GLOB_RECURSE headers RELATIVE ${PROJECT_SOURCE_DIR}/include CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/include/*.hpp)
 list(FILTER headers EXCLUDE REGEX "/detail/|/(src|programs)\\.hpp$") # These two belong in one source file only.
+if(NOT PERDURE_HAS_PROTOBUF)
+  list(REMOVE_ITEM headers perdure/snapshot/protobuf.hpp)
+endif()
 
 set(every "")
 foreach(header IN LISTS headers)

@@ -8,6 +8,7 @@ It copies the text of each source into its unit, because some checks ignore incl
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -44,6 +45,7 @@ UNITS = [
     Unit("library", r"include/|cmake/", ("perdure/src.hpp",)),  # That header instantiates the engines.
     Unit("tests of groups", r"tests/(evidence|replicated|standby|transaction)/"),
     Unit("tests of headers and tools", r"tests/(headers|tools)/"),
+    Unit("other libraries", r"tests/types/|examples/3_advanced/grpc/"),
     Unit("the search", r"tests/search/"),
     Unit("other tests", r"tests/(?!fuzz/|released/|system/)"),
     Unit("programs", r""),
@@ -106,6 +108,9 @@ def linux_flags(work: Path) -> list[str]:
     for name, text in REPLACED_HEADERS.items():
         (work / name).parent.mkdir()
         (work / name).write_text(text)
+    for proto in (*Path("tests").rglob("*.proto"), *Path("examples").rglob("*.proto")):
+        subprocess.run(["protoc", f"-I{proto.parent}", f"--cpp_out={work}", f"--grpc_out={work}",
+                        f"--plugin=protoc-gen-grpc={shutil.which('grpc_cpp_plugin')}", proto], check=True)
     return [*LINUX, "-include-pch", str(precompiled), f"-I{work}"]
 
 

@@ -55,6 +55,8 @@ if (( ${#cpp[@]} )); then
     need clang-format-16 clang-format-16
     if [[ -z $fix ]]; then
         need_build_tools
+        need_grpc
+        need /usr/include/nlohmann/json.hpp nlohmann-json3-dev
         need x86_64-w64-mingw32-g++-posix g++-mingw-w64-x86-64-posix # Its headers serve the code for Windows.
         need /usr/include/rocksdb/db.h librocksdb-dev
         compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null || perdure_packages+=(catch2)

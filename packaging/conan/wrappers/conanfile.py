@@ -14,6 +14,7 @@ components = {
     "zstd": {"zstdlib": ("zstd::libzstd", "zstd")},
     "openssl": {"ssl": ("OpenSSL::SSL", "ssl"), "crypto": ("OpenSSL::Crypto", "crypto")},
     "libpq": {"pq": ("PostgreSQL::PostgreSQL", "pq")},
+    "protobuf": {"libprotobuf": ("protobuf::libprotobuf", "protobuf")},
 }
 
 

@@ -28,6 +28,7 @@ class PerdureConan(ConanFile):
         "with_serialization": [True, False],
         "with_lz4": [True, False],
         "with_zstd": [True, False],
+        "with_protobuf": [True, False],
         "with_json": [True, False],
         "with_postgresql": [True, False],
     }
@@ -37,6 +38,7 @@ class PerdureConan(ConanFile):
         "with_serialization": True,
         "with_lz4": False,
         "with_zstd": False,
+        "with_protobuf": False,
         "with_json": False,
         "with_postgresql": False,
     }
@@ -66,6 +68,7 @@ class PerdureConan(ConanFile):
             "wal_aes_gcm": ("with_openssl", ["wal", "openssl::crypto"], False),
             "snapshot_lz4": ("with_lz4", ["snapshot", "lz4::lz4"], False),
             "snapshot_zstd": ("with_zstd", ["snapshot", "zstd::zstdlib"], False),
+            "snapshot_protobuf": ("with_protobuf", ["snapshot", "protobuf::libprotobuf"], False),
             "snapshot_s3": ("with_openssl", ["snapshot", "openssl::ssl", "openssl::crypto"], False),
             "durable": (None, ["wal", "snapshot", "availability"], False),
             "replicated": (None, ["durable"], False),
@@ -106,6 +109,8 @@ class PerdureConan(ConanFile):
             self.requires("lz4/1.10.0")
         if self.options.with_zstd:
             self.requires("zstd/[~1.5]")
+        if self.options.with_protobuf:
+            self.requires("protobuf/3.21.12")
         if self.options.with_postgresql:
             self.requires("libpq/17.7")
 
