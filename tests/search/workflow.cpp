@@ -123,6 +123,11 @@ private:
         std::vector<perdure::worker_options> const options(deployed_.group ? 1 : 3, drawn);
         for (auto const* const name : {"w1", "w2"})
             crews_.emplace_back(site_on(name), options);
+        if (run_.has("wrong_worker", 2)) {
+            auto wrong = site_on("w3");
+            wrong.has_changed_program = true;
+            crews_.emplace_back(std::move(wrong), options);
+        }
     }
 
     server& any_server(random_stream& random)

@@ -25,7 +25,11 @@ namespace search::workflow {
 inline constexpr char const* not_parked =
     "a workflow is not parked, although its program does not fit its journal; ";
 
+inline constexpr char const* depends_on_process =
+    "a workflow goes another way than if its process is left alone; ";
+
 inline constexpr char const* termination_reason = "by the operator";
+inline constexpr char const* drawn_failure = "the workflow fails as drawn";
 
 /// The oracle: the world that steps change. It also hears all that coroutines see, and all that callers are told.
 class outside {
@@ -109,6 +113,7 @@ public:
     void sees_result(request& r, long result)
     {
         sees(r, result);
+        require(result != unconfirmed, depends_on_process, name_of(r), " was interrupted");
         require(r.how->what == verb::change ? result == 1 : r.results.contains(result),
                 "a step has a result that no attempt returned; ", name_of(r));
     }
@@ -217,7 +222,7 @@ public:
     /// As the manual advises, the service refuses an effect that comes after its undo.
     void acts(request const& r, perdure::step_info const& info) const
     {
-        if (!r.is_undone || r.how->undo != undo_kind::even_if_failed)
+        if (!r.is_undone)
             return;
         auto const is_former = info.epoch < r.undo_epoch;
         // A process that is cut off or destroyed cannot wait for its attempts.
@@ -303,6 +308,13 @@ public:
                 j.id);
         j.has_failed_late |= result && result->failed() && !j.error;
         j.is_outcome_known |= result != nullptr;
+        if (result && is_repeatable(j))
+            require(result->error() == error_if_left_alone(j), depends_on_process, j.id, ": ",
+                    result->error());
+        // A cancellation that passes to the next round may find that one ended.
+        if (result && j.cancelled != 0 && j.program.rounds == 1 && !j.change && !may_start_again(j))
+            require(j.saw_cancellation || j.has_failed_late,
+                    "an acknowledged cancellation has no effect; ", j.id);
         if (!result)
             require(jobs.size() > results_kept, "a result is forgotten too early; ", j.id);
         else if (result->failed())
@@ -361,6 +373,23 @@ private:
     static std::string name_of(request const& r)
     {
         return text(r.of->id, " round ", r.round, " place ", r.place);
+    }
+
+    /// Whether its script alone decides its end: its steps may be repeated, and nobody intervenes.
+    bool is_repeatable(job const& j) const
+    {
+        return !j.may_be_cancelled && !j.may_be_given_up &&
+               std::ranges::none_of(j.program.instructions, [this](instruction const& i) {
+                   return i.once || i.silence_max != 0s ||
+                          i.throws >= static_cast<int>(i.attempts) ||
+                          (i.what == verb::task && (gives_tasks_up || refuses_concurrent_keys));
+               });
+    }
+    /// Empty if it succeeds.
+    static std::string error_if_left_alone(job const& j)
+    {
+        auto const& all = j.program.instructions;
+        return !all.empty() && all.back().what == verb::failure ? drawn_failure : "";
     }
 
     bool is_calm() const { return !may_cut_off && !has_died && !has_moved; }

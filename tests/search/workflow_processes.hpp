@@ -350,10 +350,14 @@ private:
         auto& worker = hands_[i].worker =
             std::make_unique<perdure::worker>(host().world(), options_[i]);
         worker->provide(site_);
-        worker->add("work", work);
+        auto const add_work = [&](std::string const& name) {
+            site_.has_changed_program ? worker->add(name, work_of_another_type)
+                                      : worker->add(name, work);
+        };
+        add_work("work");
         worker->add("twice", twice);
         for (std::size_t place = 0; place != script_writer::length_max; ++place)
-            worker->add(text("work", place), work);
+            add_work(text("work", place));
         worker->open();
     }
 

@@ -105,7 +105,13 @@ inline perdure::asio::awaitable<long> work(perdure::step_info info, long number)
             perdure::asio::disable_cancellation());
     world::timer timer(info.service<site>().host->world());
     timer.expires_after(takes);
-    co_await timer.async_wait(perdure::asio::use_awaitable);
+    try {
+        co_await timer.async_wait(perdure::asio::use_awaitable);
+    } catch (std::exception const&) {
+        if (!r.how->swallows)
+            throw;
+        co_return unconfirmed;
+    }
     co_return end_attempt(r, number, attempt, info);
 }
 
@@ -116,6 +122,7 @@ inline void undo(perdure::step_info const& info, long number)
 
 inline void undo_result(perdure::step_info const& info, long result)
 {
+    require(result != unconfirmed, depends_on_process, "an undo gets an interrupted result");
     auto const number = result / results_per_request;
     auto const& r = outside::current->at(number);
     require(r.results.contains(result), "an undo gets a result that no attempt returned; ",
@@ -217,7 +224,7 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
                 due.swap(postponed);
             } else if (auto const& i = all[place]; i.since_version <= flow.version()) {
                 if (i.what == verb::failure && round + 1 == j.program.rounds)
-                    throw std::runtime_error("the workflow fails as drawn");
+                    throw std::runtime_error(drawn_failure);
                 for (int turn = 0; turn != i.count && i.what != verb::failure; ++turn) {
                     auto const asked = out.asks(j, round, place, turn, i);
                     idle_signal.clear();

@@ -19,6 +19,9 @@ enum class verb { step, task, change, sleep, signal, failure };
 enum class awaited { at_once, at_the_end, never };
 enum class undo_kind { none, if_done, even_if_failed };
 
+/// The result of an attempt that has caught the error of its wait.
+inline constexpr long unconfirmed = -2;
+
 struct instruction {
     verb what = verb::step;
     std::string name = "clean up";
@@ -39,6 +42,7 @@ struct instruction {
     bool pauses =
         false; ///< The workflow sleeps after a wait for a signal has timed out, and then waits again.
     bool stubborn = false;  ///< An attempt does not stop when it is asked to.
+    bool swallows = false;  ///< An attempt catches its own errors, and returns `unconfirmed`.
     bool acts_last = false; ///< The effect comes at the end of an attempt, not at its start.
     std::uint64_t slow_attempts =
         0; ///< One bit for each attempt. The others take a hundredth of the time.
@@ -68,6 +72,7 @@ struct instruction {
         add(i.insists, "insists");
         add(i.pauses, "pauses");
         add(i.stubborn, "stubborn");
+        add(i.swallows, "swallows");
         add(i.acts_last, "acts_last");
         return out;
     }
@@ -164,6 +169,7 @@ private:
                                       : uses(random, 0.3, "once_steps", 2);
         i.silence_max = uses(random, 0.3, "silence_max") ? 300ms : 0ms;
         i.stubborn = uses(random, 0.5, "stubborn_steps");
+        i.swallows = uses(random, 0.5, "swallowing_steps", 4);
     }
 
     run const& run_;

@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include "workflow/shop.hpp"
+#include <perdure/workflow/detail/result_waiters.hpp>
 #include <perdure/workflow/detail/workflow_timers.hpp>
 #include <perdure/workflow/workflows.hpp>
 
@@ -588,6 +589,45 @@ TEST_CASE("workflow: no timer outlives its round", "[workflow][sim]")
     readings = 0;
     machines.run_for(1h);
     CHECK(readings == 0); // Any timer makes it read the clock once a minute.
+}
+
+TEST_CASE("workflow: cancelled waits for a result do not pile up", "[workflow][sim]")
+{
+    shop s([](sim_workflows&) {});
+    workflow_journals journals;
+    journals.apply({.what = workflow_command::kind::begin, .id = "1"});
+    detail::result_waiters waiters;
+    std::vector<detail::waiting<workflow_result>> all;
+    for (int i = 0; i != 200; ++i) {
+        all.push_back(detail::make_waiting<workflow_result>(
+            [](error_code, workflow_result const&) {}, out->here->get_executor()));
+        waiters.add(journals, "1", all.back());
+        if (i != 0)
+            all.back()->cancel_all();
+    }
+    CHECK(all[0].use_count() == 2);
+    CHECK(all[150].use_count() == 1);
+}
+
+TEST_CASE("workflow: a backlog of signals keeps its numbers and keys in the next round",
+          "[workflow]")
+{
+    using kind = workflow_command::kind;
+    workflow_journals journals;
+    journals.apply({.what = kind::begin, .id = "1", .format = 2});
+    auto const send = [&](std::uint32_t key) {
+        workflow_entry const e{
+            .what = workflow_entry::kind::signal, .name = "item", .error = std::to_string(key)};
+        return journals.apply({.id = "1", .entry = e}).place;
+    };
+    for (std::uint32_t key = 1; key <= 100; ++key)
+        CHECK(send(key) == key);
+    CHECK(send(3) == 3);
+    journals.apply({.what = kind::again, .id = "1", .heard = {{"item", 10U}}});
+    CHECK(send(3) == 0);
+    CHECK(send(50) == 40);
+    CHECK(send(101) == 91);
+    CHECK(journals.living().at("1").entries.back().number == 90);
 }
 
 TEST_CASE("workflow: a former leader frees its timers in slices", "[workflow]")

@@ -452,6 +452,22 @@ TEST_CASE("workflow: a cancellation waits for the result that its undo needs", "
     CHECK(books.paid == 0);
 }
 
+TEST_CASE("workflow: an undo waits for a dead leader only if that may still run its step",
+          "[workflow][sim]")
+{
+    site s(3);
+    bool const has_ended = GENERATE(false, true);
+    s.start(plan::paying, has_ended ? 0 : 2);
+    s.pass(1s);
+    auto const other = s.leader() % 3 + 1;
+    s.machines.kill(std::to_string(s.leader()));
+    s.pass(8s);
+    REQUIRE(s.done(s.at(other).async_cancel("1")));
+    auto const cancelled = s.machines.now();
+    CHECK(s.result(40s, "1", other).failed());
+    CHECK((s.machines.now() - cancelled < 1s) == has_ended);
+}
+
 TEST_CASE("workflow: it ends only after the steps that it has begun", "[workflow][sim]")
 {
     site s(1);
@@ -470,8 +486,10 @@ TEST_CASE("workflow: a loop that catches its cancellation gives the thread back"
     CHECK(s.at().list().at(0).parked.empty() == (format == 2));
 }
 
-TEST_CASE("workflow: a signal says true only if its coroutine can take it", "[workflow][sim]")
+TEST_CASE("workflow: a signal or cancellation says true only if its coroutine can take it",
+          "[workflow][sim]")
 {
+    bool const cancels = GENERATE(false, true);
     site s(GENERATE(1U, 3U));
     auto const sender = s.leader() % s.size + 1;
     int taken = 0;
@@ -479,8 +497,12 @@ TEST_CASE("workflow: a signal says true only if its coroutine can take it", "[wo
         auto const id = std::to_string(i);
         s.start(plan::batch, 0, id, s.leader());
         s.pass(995ms + i * 300us);
-        bool const yes = s.done(s.at(sender).async_signal(id, "item", 7));
-        CHECK(s.result(3s, id).get<std::string>() == (yes ? "7" : ""));
+        bool const yes = cancels ? s.done(s.at(sender).async_cancel(id))
+                                 : s.done(s.at(sender).async_signal(id, "item", 7));
+        if (cancels)
+            CHECK(s.result(3s, id).failed() == yes);
+        else
+            CHECK(s.result(3s, id).get<std::string>() == (yes ? "7" : ""));
         taken += yes;
     }
     CHECK((taken > 0 && taken < 30));

@@ -134,6 +134,47 @@ TEST_CASE("workflow: a change that is too large fails its step alone", "[workflo
     CHECK(s.now()->state<accounts>().all.empty());
 }
 
+namespace {
+
+struct purse {
+    static constexpr bool apply_is_strong = true;
+    long cents = 100;
+    long const& apply(long const& by)
+    {
+        if (cents + by < 0)
+            throw std::runtime_error("overdrawn");
+        return cents += by;
+    }
+    void serialize(auto& archive, unsigned) { archive& cents; }
+};
+
+workflow<void> overdraw(steps& run)
+{
+    co_await run.apply<purse>(50L).undo_by<purse>(-50L);
+    co_await run.apply<purse>(-150L);
+    co_await run.apply<purse>(-1L);
+}
+
+} // namespace
+
+TEST_CASE("workflow: a strong apply that throws fails only its step or call", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) {
+        f.add("overdraw", 1, overdraw);
+        f.keep<purse, long>("purse");
+    });
+    error_code refusal;
+    s.now()->async_apply<purse>(-500L)([&](error_code ec, long) { refusal = ec; });
+    s.now()->async_start("1", overdraw)(ignore);
+    s.machines.run_for(10s);
+    CHECK(refusal == errc::apply_threw);
+    s.crash();
+    CHECK(s.now()->list().at(0).failing.at(0).error == "overdrawn"); // The undo is repeated.
+    s.now()->async_apply<purse>(70L)([](error_code, long cents) { CHECK(cents == 70); });
+    CHECK(s.result("1", 10min).error() == "'change purse' failed: overdrawn");
+    CHECK(s.now()->state<purse>().cents == 20);
+}
+
 TEST_CASE("workflow: it waits for the program that keeps its state", "[workflow][sim]")
 {
     shop s([](sim_workflows& f) { f.add("move money", 1, move_money); });

@@ -281,10 +281,7 @@ TEST_CASE("work pool: the task of a stopped step has no effect after its undo", 
             return std::make_shared<farm::hand>(w, f.address());
         });
         f.machines.run_for(3s);
-        std::vector<std::string> expected{"refund"};
-        if (hands != 0) // A worker had started it.
-            expected.insert(expected.begin(), "charge");
-        CHECK(effects == expected);
+        CHECK(effects == std::vector<std::string>{"charge", "refund"}); // A queue is no silence.
         CHECK(f.chief.lock()->pool->tasks() == 0);
     }
 }

@@ -7,7 +7,10 @@
 #include <perdure/bytes/hash.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
+#include <perdure/error.hpp>
+#include <perdure/workflow/detail/format_rules.hpp>
 #include <perdure/workflow/detail/recent_hashes.hpp>
+#include <perdure/workflow/detail/signal_index.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -85,6 +88,8 @@ struct workflow_applied {
     std::uint64_t seed = 0;          ///< For a signal: the seed of the journal that has it.
     /// For a signal: its place in that journal, from 1. 0 if an earlier round has taken it.
     std::uint32_t place = 0;
+    error_code refusal{}; ///< For a change: a strong `apply` threw, so it had no effect.
+    std::string reason{}; ///< The text of that exception.
 };
 
 /// How a workflow ended.
@@ -210,7 +215,7 @@ struct workflow_command {
         auto tag = static_cast<std::uint8_t>(what);
         auto stored_epoch = epoch;
         auto stored_round = round;
-        if (format != 1) {
+        if (detail::rules_of(format).has_extensions) {
             tag |= format_flag;
             if (kept != 0 && !has_outcome())
                 tag |= kept_flag;
@@ -241,7 +246,7 @@ struct workflow_command {
             archive& change;
         if (what == kind::lead || what == kind::take_over)
             archive& time;
-        if (format == 1)
+        if (!detail::rules_of(format).has_extensions)
             return;
         if (has_journal)
             journal.serialize_format_2(archive);
@@ -330,8 +335,8 @@ public:
     /// @param results_kept  see workflow_options; 0: it is not known
     bool may_have_lost_ids(std::uint64_t results_kept) const noexcept
     {
-        return format_ == 1 && (order_.size() >= usual_results_kept ||
-                                (results_kept != 0 && order_.size() >= results_kept));
+        return !rules().remembers_ids && (order_.size() >= usual_results_kept ||
+                                          (results_kept != 0 && order_.size() >= results_kept));
     }
 
     /// The journals of live workflows, by id.
@@ -380,8 +385,10 @@ public:
     void serialize(auto& archive, unsigned)
     {
         archive& epoch_& rested_& alone_& revision_& living_& ended_& order_;
-        if constexpr (std::remove_reference_t<decltype(archive)>::is_loading::value)
+        if constexpr (std::remove_reference_t<decltype(archive)>::is_loading::value) {
             changes_.clear();
+            signal_indexes_.clear();
+        }
     }
     /// Saves or loads the fields that format 2 adds, after those of format 1.
     void serialize_format_2(auto& archive)
@@ -402,8 +409,15 @@ private:
 
     static constexpr std::size_t changes_kept = 65'536;
     static constexpr std::size_t deaths_kept = 16;
+    static constexpr std::size_t indexed_min = 16; ///< Shorter journals keep no signal_index.
     static constexpr std::uint64_t signal_keys_kept = 1'000'000;
     static constexpr std::size_t usual_results_kept = 10'000; ///< The default of older releases.
+
+    detail::format_rules rules() const noexcept { return detail::rules_of(format_); }
+    static bool is_extended(workflow_command const& c) noexcept
+    {
+        return detail::rules_of(c.format).has_extensions;
+    }
 
     static std::uint64_t hash(std::string const& text) { return xxh3_64(text.data(), text.size()); }
     static std::uint64_t hash_of_key(workflow_journal const& j, workflow_entry const& signal)
@@ -438,10 +452,10 @@ private:
     {
         auto j = c.journal;
         j.format = format_;
-        j.identity = format_ == 1 ? 0 : identity;
-        j.epoch = format_ == 1 ? 0 : epoch;
-        j.last_progress = format_ == 1 ? 0 : epoch_;
-        if (c.format == 1) { // Other members get the command without these fields.
+        j.identity = rules().has_identities ? identity : 0;
+        j.epoch = rules().tracks_epochs ? epoch : 0;
+        j.last_progress = rules().tracks_epochs ? epoch_ : 0;
+        if (!is_extended(c)) { // Other members get the command without these fields.
             j.arguments_type = 0;
             j.unique_keys = false;
             for (auto& e : j.entries)
@@ -449,7 +463,7 @@ private:
         } else {
             j.round = 0; // Its sender may have expected format 1.
         }
-        j.unique_keys |= needs_unique_keys && format_ != 1;
+        j.unique_keys |= needs_unique_keys && rules().has_identities;
         return j;
     }
 
@@ -464,7 +478,7 @@ private:
             return c.epoch == epoch_ && is_vacant();
         case kind::begin:
             return at == living_.end() && !ended_.contains(c.id) &&
-                   (format_ == 1 ||
+                   (!rules().remembers_ids ||
                     (c.id != detail::ended_ids_journal && !ended_ids_.contains(hash(c.id))));
         case kind::rest:
             return c.epoch == epoch_ || active_.contains(c.epoch) || dead_.contains(c.epoch);
@@ -489,7 +503,7 @@ private:
         }
         alone_.clear();
         probed_ = false;
-        if (format_ != 1)
+        if (rules().tracks_epochs)
             active_.insert(epoch_ + 1);
         return ++epoch_;
     }
@@ -498,7 +512,7 @@ private:
     /// of them that would block every member for longer than an election timeout.
     void presume_death()
     {
-        if (format_ == 1) {
+        if (!rules().tracks_epochs) {
             for (auto& [id, journal] : living_)
                 ++journal.fruitless;
             return;
@@ -522,7 +536,7 @@ private:
     void note_progress(workflow_journal& journal) const
     {
         journal.fruitless = 0;
-        journal.last_progress = format_ == 1 ? 0 : epoch_;
+        journal.last_progress = rules().tracks_epochs ? epoch_ : 0;
     }
 
     static bool by_runner(workflow_command const& c)
@@ -549,9 +563,10 @@ private:
             return add_new(journal, c, done);
         if (c.what == kind::attempt)
             return add_attempt(journal.attempts, c.entry);
+        signal_indexes_.erase(c.id);
         if (c.what == kind::again)
             return again(journal, c);
-        if (c.what == kind::end && c.format != 1 && c.received < journal.entries.size()) {
+        if (c.what == kind::end && is_extended(c) && c.received < journal.entries.size()) {
             last_ends_.emplace_back(journal.seed, c.received);
             if (last_ends_.size() > changes_kept)
                 last_ends_.pop_front();
@@ -560,14 +575,15 @@ private:
         end(c);
     }
 
-    void add_new(workflow_journal& journal, workflow_command const& c, workflow_applied& done) const
+    void add_new(workflow_journal& journal, workflow_command const& c, workflow_applied& done)
     {
         auto e = c.entry;
-        if (c.format == 1)
+        if (!is_extended(c))
             e.type = 0;
         done.seed = journal.seed;
-        if (format_ == 1 || !has_key(e) || !signal_keys_.contains(hash_of_key(journal, e)))
-            done.place = add(journal, std::move(e));
+        if (!rules().remembers_signal_keys || !has_key(e) ||
+            !signal_keys_.contains(hash_of_key(journal, e)))
+            done.place = add(c.id, journal, std::move(e));
     }
 
     void again(workflow_journal& journal, workflow_command const& c)
@@ -578,8 +594,8 @@ private:
         journal.round = old.round + 1;
         for (auto const& e : old.entries) {
             if (e.what != workflow_entry::kind::step && !has_heard(c, e))
-                add(journal, workflow_entry(e));
-            else if (format_ != 1 && has_key(e))
+                add(c.id, journal, workflow_entry(e));
+            else if (rules().remembers_signal_keys && has_key(e))
                 signal_keys_.add(hash_of_key(journal, e), signal_keys_kept);
         }
     }
@@ -587,13 +603,13 @@ private:
     void end(workflow_command const& c)
     {
         auto& outcome = ended_[c.id] = c.outcome;
-        if (c.format == 1)
+        if (!is_extended(c))
             outcome.type = 0;
         else
             ids_kept_ = c.ids_kept;
         order_.push_back(c.id);
         for (; order_.size() > c.kept; order_.pop_front()) {
-            if (format_ != 1)
+            if (rules().remembers_ids)
                 ended_ids_.add(hash(order_.front()), ids_kept_);
             ended_.erase(order_.front());
         }
@@ -620,7 +636,7 @@ private:
     }
 
     /// Returns the entry's place, from 1. A repeated signal has the place of the first one.
-    static std::uint32_t add(workflow_journal& journal, workflow_entry&& e)
+    std::uint32_t add(std::string const& id, workflow_journal& journal, workflow_entry&& e)
     {
         if (e.what == workflow_entry::kind::step && !journal.attempts.empty())
             std::erase_if(journal.attempts, [&](workflow_attempts const& a) {
@@ -628,18 +644,12 @@ private:
             });
         e.time = (std::max)(e.time, journal.begun);
         if (e.what == workflow_entry::kind::signal) {
-            e.number = 0;
-            // Backwards, so that a signal without a key needs only the last one of its name.
-            for (auto place = journal.entries.size(); place != 0; --place) {
-                auto const& other = journal.entries[place - 1];
-                if (other.what != e.what || other.name != e.name)
-                    continue;
-                e.number = (std::max)(e.number, other.number + 1);
-                if (e.error.empty())
-                    break;
-                if (other.error == e.error)
-                    return static_cast<std::uint32_t>(place);
-            }
+            detail::signal_index temporary;
+            auto& index = journal.entries.size() < indexed_min ? temporary : signal_indexes_[id];
+            index.update(journal.entries);
+            if (auto const first_place = index.place_of(e.name, e.error); first_place != 0)
+                return first_place;
+            e.number = index.next_number(e.name);
         }
         journal.entries.push_back(std::move(e));
         return static_cast<std::uint32_t>(journal.entries.size());
@@ -682,6 +692,7 @@ private:
     std::deque<std::string> order_; ///< Of those that ended.
     /// The seeds and workflow_command::received of the last ends that left entries; not stored.
     std::deque<std::pair<std::uint64_t, std::uint32_t>> last_ends_;
+    std::map<std::string, detail::signal_index> signal_indexes_; ///< By id; not stored.
 
     std::uint8_t format_ = 1;
     bool probed_ = false;

@@ -67,6 +67,7 @@ struct step_retry {
     /// The most attempts in all. The largest number means until it succeeds.
     std::uint32_t attempts = 3;
     /// The pauses between attempts. A restart of the process does not shorten them.
+    /// If you leave `longest` at its default, a longer `first` raises it.
     backoff_options backoff{.first = std::chrono::seconds(1), .longest = std::chrono::minutes(5)};
     /// The heartbeat timeout. An attempt that shows no sign of life for this long is stopped, and
     /// has failed: see step_info::alive. 0: no limit.
@@ -126,6 +127,15 @@ namespace detail {
 
 using attempt_ptr = std::shared_ptr<step_attempt>;
 
+/// A limit that the program has not set must not cut a first pause that it has set.
+inline backoff_options pauses_of(step_retry const& how)
+{
+    auto o = how.backoff;
+    if (o.longest == backoff_options().longest || o.longest == step_retry().backoff.longest)
+        o.longest = (std::max)(o.longest, o.first);
+    return o;
+}
+
 /// A step's action and options.
 struct step_work {
     std::function<void(attempt_ptr const&)> begin;
@@ -135,6 +145,8 @@ struct step_work {
     std::string undoes{}; ///< See step_info.
     /// It starts when all attempts of the step that it undoes have returned.
     bool comes_last = false;
+    /// The time of that step's result, if the epoch that wrote it had no attempt left.
+    std::optional<std::int64_t> settled_at{};
     bool has_retry = false;              ///< The program has set `retry`.
     bool is_task = false;                ///< Its attempts run on workers.
     std::uint64_t type = any_type;       ///< The fingerprint of its result.
@@ -159,7 +171,7 @@ public:
     virtual void stop() = 0;
     /// The answer to step_attempt::ready.
     virtual void proceed() = 0;
-    /// Whether it waits for a worker that is busy.
+    /// Whether it waits for a worker.
     virtual bool is_queued() const = 0;
     /// For people: why the attempt is stuck; else empty.
     virtual std::string obstacle() const = 0;
@@ -172,14 +184,16 @@ struct step_attempt {
     std::uint32_t number = 1;
     std::function<void(workflow_entry&&)> ended; ///< Empty once it has been called.
     std::function<void()> returned{}; ///< Called after `ended`, when its function has returned.
-    /// For a once() task: a worker is free. The pool then waits for remote_attempt::proceed.
+    /// If it is set, the pool calls it when a worker is free, and waits for remote_attempt::proceed.
     std::function<void()> ready{};
+    std::function<void()> requeued{}; ///< For a once() task: that worker has not begun it.
     asio::cancellation_signal stop{};
     std::unique_ptr<remote_attempt> remote{}; ///< Null if it runs in this process.
     std::atomic<std::uint64_t> signs = 0;     ///< Counts heartbeats, which any thread may send.
     std::shared_ptr<void> watcher{};          ///< The timer that checks them.
     std::string parked{};  ///< Why this program cannot do the step; empty if it can.
     bool is_final = false; ///< Another attempt would fail in the same way.
+    bool is_noted = false; ///< The journal lists it as queued: see task_note.
 
     /// Reports its outcome, although its function may still run.
     void settle(workflow_entry&& e)
@@ -238,6 +252,8 @@ struct asked_step {
     bool is_raced = false;     ///< The workflow has passed it to steps::first.
     bool is_unwanted = false;  ///< Its attempt must stop, and no other one follows.
     bool is_inherited = false; ///< A process of a former epoch may have begun it.
+    bool may_overlap = false;  ///< One attempt may succeed while another one still runs.
+    bool is_change = false;    ///< It has no attempts that could outlive it: see steps::apply.
 };
 
 /// A sleep's end in nanoseconds since 1970, and its length.
@@ -373,7 +389,7 @@ public:
      *
      *  `f` is a function, or a lambda without captures: the workflow's variables are gone by then. If it fails, perdure repeats it until it succeeds, or
      *  until basic_workflows::async_give_up, and the remaining undos wait. The pauses grow from one second to the longest pause of this step's retry(), and
-     *  to five minutes at most.
+     *  to five minutes at most. It starts when every attempt of this step has returned, even a slow copy on a worker.
      */
     template <class F>
     step undo(std::string name, F f) const
@@ -403,8 +419,8 @@ public:
      *
      *      co_await run("charge", charge, cents).undo_even_if_failed("refund", refund, cents);
      *
-     *  `f` gets no result. It finds the effect by step_info::undoes, and must succeed if there is none. It starts when every attempt of this step in this
-     *  process has returned, even one that was stopped or given up. Order and retries are as for undo(). A step has one undo: the last that you give it.
+     *  `f` gets no result. It finds the effect by step_info::undoes, and must succeed if there is none. Start, order and retries are as for undo().
+     *  A step has one undo: the last that you give it.
      */
     template <class F, class... Args>
     PERDURE_WARNING_CALL step undo_even_if_failed(std::string name, F f, Args&&... args) const
@@ -435,11 +451,13 @@ public:
     /// Sets the retry policy: a failed step is tried again, with growing pauses.
     step retry(step_retry const& how) const
     {
+        auto const pauses = detail::pauses_of(how);
         if (step_->work) {
             step_->work->retry = how;
+            step_->work->retry.backoff = pauses;
             step_->work->has_retry = true;
         }
-        step_->pause_max = how.backoff.longest;
+        step_->pause_max = pauses.longest;
         return *this;
     }
     /** Runs the step at most once. If the process dies before the result is on disk, the step has
@@ -523,7 +541,7 @@ public:
           home_(std::move(home)),
           now_(journal.begun),
           random_(journal.seed | 1),
-          in_order_(journal.format != 1)
+          in_order_(detail::rules_of(journal.format).orders_signals)
     {
     }
     steps(steps const&) = delete;
@@ -589,6 +607,7 @@ public:
         auto& s = ask("change " + change.state);
         s.work = std::make_shared<detail::step_work>();
         s.work->change = std::move(change);
+        s.is_change = true;
         s.work->type = detail::fingerprint_of<result>();
         return step<result>(*this, s);
     }
@@ -892,7 +911,8 @@ private:
         if (!is_cancelled(all))
             return;
         if (cancelled_ == detail::cancelled::next)
-            cancelled_ = journal_->format == 1 ? detail::cancelled::waits : detail::cancelled::done;
+            cancelled_ = detail::rules_of(journal_->format).cancels_once ? detail::cancelled::done
+                                                                         : detail::cancelled::waits;
         ++throws_;
         throw workflow_cancelled();
     }
@@ -986,7 +1006,8 @@ template <class T>
 template <class State, class Command>
 step<T> step<T>::undo_by(Command const& c) const
 {
-    of_->undos_[step_] = {[s = *this, c] { s.of_->template apply<State>(c); }};
+    of_->undos_[step_] = {
+        [s = *this, c] { s.of_->template apply<State>(c).retry(s.until_done()); }};
     return *this;
 }
 

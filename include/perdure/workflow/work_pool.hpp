@@ -116,9 +116,13 @@ public:
         call.number = a->number;
         call.context = a->info.context;
         call.silence_max = work.retry.silence_max.count();
-        auto function = call.function;
-        auto const number = board_->add({a->info.key, std::move(call), work.once, work.failed_on});
-        a->remote = std::make_unique<handle>(weak_from_this(), number, std::move(function));
+        auto const number = board_->add({.key = a->info.key,
+                                         .call = std::move(call),
+                                         .once = work.once,
+                                         .failed_on = work.failed_on,
+                                         .is_held = a->is_noted,
+                                         .awaits_program = work.is_task});
+        a->remote = std::make_unique<handle>(weak_from_this(), number);
         attempts_.emplace(number, a);
         hand_out();
     }
@@ -145,8 +149,8 @@ public:
 private:
     class handle final : public remote_attempt {
     public:
-        handle(std::weak_ptr<pool_core> pool, std::uint64_t number, std::string function)
-            : pool_(std::move(pool)), number_(number), function_(std::move(function))
+        handle(std::weak_ptr<pool_core> pool, std::uint64_t number)
+            : pool_(std::move(pool)), number_(number)
         {
         }
         void withdraw() override { change(&task_board::withdraw); }
@@ -160,9 +164,7 @@ private:
         std::string obstacle() const override
         {
             auto const pool = pool_.lock();
-            return !pool || !pool->board_ || pool->board_->knows(function_)
-                       ? ""
-                       : "no worker knows '" + function_ + "'";
+            return pool && pool->board_ ? pool->board_->obstacle(number_) : "";
         }
 
     private:
@@ -178,7 +180,6 @@ private:
 
         std::weak_ptr<pool_core> pool_;
         std::uint64_t number_;
-        std::string function_;
     };
 
     void hand_out()
@@ -218,6 +219,8 @@ private:
     {
         if (e.what == task_board::event::kind::ready)
             return a.ready();
+        if (e.what == task_board::event::kind::requeued)
+            return a.requeued();
         if (e.what == task_board::event::kind::returned)
             return a.end({});
         a.is_final = e.worker == 0;

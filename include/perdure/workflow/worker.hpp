@@ -262,6 +262,8 @@ private:
 
     void ended(workflow_entry e)
     {
+        if (auto const a = running_.lock(); a && !a->parked.empty()) // It may have caught that.
+            e = {.failed = true, .error = a->parked};
         busy_ = false;
         heartbeat_.cancel();
         worker_report r{.lease = lease_,
@@ -418,30 +420,28 @@ private:
     static detail::worker_core::function runner(F f)
     {
         using result = typename detail::step_result<Made>::type;
-        return
-            [f](any_world const& world, detail::attempt_ptr const& a, detail::task_attempt task) {
-                if (!detail::types_match(task.result_type, detail::fingerprint_of<result>()))
-                    return a->end(
-                        {.failed = true,
-                         .error = "the worker's '" + task.function + "' returns another type"});
-                if constexpr (std::same_as<Made, result>) {
-                    world.async_file_job(
-                        [f, info = a->info, task = std::move(task)](any_files&, error_code&) {
-                            return call<result, Value>(f, info, task);
-                        },
-                        [a](error_code, workflow_entry e) { a->end(std::move(e)); });
-                } else {
-                    try {
-                        // The attempt owns the argument, because the coroutine may take a reference.
-                        auto const v = std::make_shared<Value const>(argument_of<Value>(task));
-                        a->returned = [v] {};
-                        detail::spawn_step<result>(world.get_executor(),
-                                                   detail::call_step(a->info, f, *v), a);
-                    } catch (...) {
-                        a->end(detail::failed_entry(std::current_exception()));
-                    }
+        return [f](any_world const& world, detail::attempt_ptr const& a,
+                   detail::task_attempt task) {
+            if (!detail::types_match(task.result_type, detail::fingerprint_of<result>()))
+                return a->end({.failed = true, .error = detail::other_result_type(task.function)});
+            if constexpr (std::same_as<Made, result>) {
+                world.async_file_job(
+                    [f, info = a->info, task = std::move(task)](any_files&, error_code&) {
+                        return call<result, Value>(f, info, task);
+                    },
+                    [a](error_code, workflow_entry e) { a->end(std::move(e)); });
+            } else {
+                try {
+                    // The attempt owns the argument, because the coroutine may take a reference.
+                    auto const v = std::make_shared<Value const>(argument_of<Value>(task));
+                    a->returned = [v] {};
+                    detail::spawn_step<result>(world.get_executor(),
+                                               detail::call_step(a->info, f, *v), a);
+                } catch (...) {
+                    a->end(detail::failed_entry(std::current_exception()));
                 }
-            };
+            }
+        };
     }
 
     template <class Value>

@@ -120,7 +120,8 @@ public:
      *      struct accounts { long apply(transfer const&); void serialize(auto& archive, unsigned); };
      *      bank.keep<accounts, transfer>("accounts");
      *
-     *  @tparam State     see state_machine
+     *  @tparam State     see state_machine. With strong_apply, a command that throws fails only its
+     *                    step or its call
      *  @tparam Commands  the types of its commands; add new ones at the end
      *  @param  name      by which it is found on disk
      */
@@ -130,7 +131,7 @@ public:
         static_assert((... && state_machine<State, Commands>),
                       "State needs a member apply that takes a Command const&, all of it if that "
                       "is a std::variant; see perdure/durable/state_machine.hpp");
-        engine_->keep(detail::own_state_of<State, Commands...>::type(std::move(name)));
+        engine_->keep(detail::own_state_type_of<State, Commands...>(std::move(name)));
     }
 
     /// The state after the last change that is on disk. @throws std::logic_error if none of this type is kept.
@@ -313,9 +314,10 @@ public:
 
     /** Cancels a workflow: its steps under way are stopped, and its next `co_await` throws
      *  workflow_cancelled. If the exception leaves the workflow, its steps are undone. A workflow
-     *  that catches it can wait again, to clean up. A second call has no effect. Completes as
-     *  async_signal does.
+     *  that catches it can wait again, to clean up. A second call has no effect.
      *
+     *  @par Completion signature        void(error_code, bool): false: there is no such workflow,
+     *                                   or it was too late to cancel it
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the workflow may still be
      *                                   cancelled.

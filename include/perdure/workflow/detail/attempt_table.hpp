@@ -12,6 +12,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <map>
 #include <memory>
 #include <optional>
@@ -39,7 +40,9 @@ namespace perdure::detail {
  */
 class attempt_table {
 public:
-    enum class marker : std::uint8_t { none, writing, written };
+    enum class marker : std::uint8_t { none, writing, written, erasing };
+    /// As workflow_attempts::next: the once() task has not begun, despite its marker.
+    static constexpr std::int64_t not_begun = (std::numeric_limits<std::int64_t>::min)();
 
     struct attempt {
         attempt(step_ref&& step, attempt_ptr const& a, prepared_event&& e)
@@ -47,7 +50,8 @@ public:
               key(a->info.key),
               type(a->work->type),
               handle(a),
-              event(std::move(e))
+              event(std::move(e)),
+              is_noted(a->is_noted)
         {
         }
 
@@ -58,6 +62,8 @@ public:
         prepared_event event;
         attempt_ptr unstarted{}; ///< A local once() attempt, until its marker is written.
         marker once = marker::none;
+        bool is_noted;         ///< See step_attempt.
+        bool is_ready = false; ///< Its note is on its way, or it needs its marker again.
         bool is_stopped = false;
         bool is_abandoned = false; ///< Its step or its workflow has ended without it.
         bool has_outcome = false;
@@ -97,7 +103,10 @@ public:
     void mark(attempt_key const& key)
     {
         auto* const a = find(key);
-        if (!a || a->is_stopped || a->once != marker::none)
+        if (!a || a->is_stopped)
+            return;
+        a->is_ready = a->once == marker::erasing; // A second write could overtake that one.
+        if (a->once != marker::none)
             return;
         a->once = marker::writing;
         out_.write(workflow_command::kind::attempt,
@@ -122,6 +131,41 @@ public:
         else
             call(workflow_call::kind::proceed, key, *a);
         return false;
+    }
+
+    /// The journal says that a noted task begins.
+    void proceed(attempt_key const& key)
+    {
+        if (auto const* const a = find(key))
+            call(workflow_call::kind::proceed, key, *a);
+    }
+
+    /// A once() task waits again, because its worker has not begun it.
+    void unmark(attempt_key const& key)
+    {
+        auto* const a = find(key);
+        if (!a || a->has_outcome || a->once != marker::written || !is_awaited(*a))
+            return;
+        a->once = marker::erasing;
+        out_.write(
+                workflow_command::kind::attempt,
+                {.why = write_ticket::purpose::once_unmarker, .of = a->of, .attempt = key.serial},
+                {.time = not_begun})
+            .epoch = journals_.epoch();
+    }
+
+    /// `continues`: the marker is erased, and the attempt's epoch still runs the workflows.
+    void on_unmarked(attempt_key const& key, bool continues, time_point now)
+    {
+        auto* const a = find(key);
+        if (!a)
+            return;
+        BOOST_ASSERT(a->once == marker::erasing);
+        a->once = marker::none;
+        if (!continues)
+            stop(key, now);
+        else if (a->is_ready)
+            mark(key);
     }
 
     /// Ends the attempt only if it has not begun anywhere.
@@ -389,7 +433,7 @@ private:
     bool renew(attempt_key const& key, time_point now)
     {
         auto& a = *find(key);
-        if (a.once == marker::writing || a.is_writing)
+        if (a.once != marker::written || a.is_writing)
             return true;
         if (a.result) {
             record_again(key, a);

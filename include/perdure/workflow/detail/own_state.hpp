@@ -22,6 +22,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <tuple>
 #include <type_traits>
 #include <typeindex>
 #include <typeinfo>
@@ -30,112 +31,107 @@
 
 namespace perdure::detail {
 
-/* The program's own state, type-erased. It is kept with the journals of its workflows. */
-class own_state {
-public:
-    virtual ~own_state() = default;
-    virtual void const* value() const noexcept = 0;
-    virtual std::uint64_t digest() const = 0; ///< See any_state.
-    /// Applies a change, and returns an archive of its result. `digest` is equal for equal results;
-    /// see plain_result. May throw.
-    virtual std::vector<std::byte> apply(workflow_change const&, std::uint64_t& digest) = 0;
-    virtual void save(portable_oarchive&) const = 0;
-    virtual void load(portable_iarchive&) = 0;
-};
-
-/// A type of commands that change one.
+/// A type of commands that change a kept state.
 struct own_command_type {
     std::type_index type;
     command_forms (*forms)() = nullptr; ///< The schema versions that this program reads.
     /// Encodes a change of this program again, for programs that read these forms. Throws as archive_command_codec::encode.
     void (*write_for)(workflow_change&, command_forms const&) = nullptr;
+    std::unique_ptr<any_command> (*make)() = nullptr;
+    /// An archive of the result of such a command, after it was applied. May throw.
+    std::vector<std::byte> (*result)(any_command const&) = nullptr;
 };
 
-/// A kept state, as the program declared it.
+/// A state that the program keeps with the journals of its workflows, as the program declared it.
 struct own_state_type {
     std::string name;
     std::type_index type;
     std::vector<own_command_type> commands;
-    std::unique_ptr<own_state> (*make)() = nullptr;
+    durable_types types;
+    void const* (*value)(any_state const&) = nullptr;
 };
 
-template <class State, class... Commands>
-class own_state_of final : public own_state {
+[[noreturn]] inline void refuse_change(workflow_change const& c)
+{
+    throw boost::system::system_error(make_error_code(errc::cannot_decode),
+                                      "a change of '" + c.state +
+                                          "' has a type or version that this program does not "
+                                          "read; start the program that wrote it");
+}
+
+/// Gives a command_of that keeps no result.
+struct resultless_state {
+    void apply(auto const&) {}
+    void serialize(auto&, unsigned) {}
+};
+
+/// A command of a kept state. It holds its own result, which may be a reference into the state.
+template <class State, class Command>
+class own_command final
+    : public command_of<resultless_state, Command, archive_command_codec<Command>> {
+    using codec = archive_command_codec<Command>;
+    using returned = apply_result<State, Command>;
+    static constexpr bool has_result = !std::is_void_v<returned>;
+    static_assert(apply_version_of<State> == 1,
+                  "workflows do not note which version of `apply` a change was for");
+
 public:
-    static own_state_type type(std::string name)
+    static own_command_type type()
     {
-        return {std::move(name),
-                typeid(State),
-                {own_command_type{typeid(Commands),
-                                  &forms_of<State, Commands, archive_command_codec<Commands>>,
-                                  &write_for<Commands>}...},
-                [] { return std::unique_ptr<own_state>(new own_state_of); }};
+        return {typeid(Command), &forms_of<State, Command, codec>, &write_for,
+                [] { return std::unique_ptr<any_command>(new own_command); }, &archived_result};
     }
 
-    void const* value() const noexcept override { return &value_; }
-    std::uint64_t digest() const override { return digest_of(value_); }
-    std::vector<std::byte> apply(workflow_change const& c, std::uint64_t& digest) override
+    void apply(any_state& state, std::uint8_t /*version*/) override
     {
-        std::optional<std::vector<std::byte>> result;
-        std::uint32_t number = 0;
-        (void)(... || (number++ == c.command && (result = apply_as<Commands>(c, digest), true)));
-        if (!result)
-            refuse(c);
-        return std::move(*result);
+        State& s = static_cast<state_of<State>&>(state).value;
+        if constexpr (has_result)
+            result_.emplace(s.apply(std::as_const(*this->command)));
+        else
+            s.apply(std::as_const(*this->command));
     }
-    void save(portable_oarchive& ar) const override
+    plain_result plain() const override
     {
-        auto const version = version_of<State>();
-        ar << version << value_;
-    }
-    void load(portable_iarchive& ar) override
-    {
-        std::uint16_t version = 0;
-        ar >> version;
-        auto read = [&](auto& v) { ar >> v; };
-        value_ = read_version<State>(version, read);
+        return result_ ? plain_result_of(std::get<0>(*result_)) : plain_result();
     }
 
 private:
-    [[noreturn]] static void refuse(workflow_change const& c)
+    static std::vector<std::byte> archived_result([[maybe_unused]] any_command const& c)
     {
-        throw boost::system::system_error(make_error_code(errc::cannot_decode),
-                                          "a change of '" + c.state +
-                                              "' has a type or version that this program does not "
-                                              "read; start the program that wrote it");
+        if constexpr (has_result)
+            return archive_command_codec<std::decay_t<returned>>::encode(
+                std::get<0>(*static_cast<own_command const&>(c).result_));
+        else
+            return {};
     }
 
-    template <class Command>
     static void write_for(workflow_change& c, command_forms const& readers)
     {
-        auto const command = archive_command_codec<Command>::decode(c.bytes, c.version);
-        if (!command)
-            refuse(c);
-        c.bytes = archive_command_codec<Command>::encode(*command, readers);
+        auto const decoded_command = codec::decode(c.bytes, c.version);
+        if (!decoded_command)
+            refuse_change(c);
+        c.bytes = codec::encode(*decoded_command, readers);
         c.version = (std::min)(c.version, readers.version);
     }
 
-    template <class Command>
-    std::optional<std::vector<std::byte>> apply_as(workflow_change const& c,
-                                                   [[maybe_unused]] std::uint64_t& digest)
-    {
-        auto const command = archive_command_codec<Command>::decode(c.bytes, c.version);
-        if (!command)
-            return std::nullopt;
-        static_assert(apply_version_of<State> == 1,
-                      "workflows do not note which version of `apply` a change was for");
-        using result = std::decay_t<apply_result<State, Command>>;
-        if constexpr (std::is_void_v<result>) {
-            return value_.apply(*command), std::vector<std::byte>();
-        } else {
-            result const& r = value_.apply(*command);
-            digest = plain_result_of(r).digest();
-            return archive_command_codec<result>::encode(r);
-        }
-    }
-
-    State value_{};
+    std::optional<std::tuple<std::conditional_t<has_result, returned, int>>> result_;
 };
+
+template <class State, class... Commands>
+own_state_type own_state_type_of(std::string name)
+{
+    durable_types types;
+    types.new_state = []() -> any_state* { return new state_of<State>; };
+    types.state_version = version_of<State>();
+    types.strong_apply = strong_apply<State>;
+    return {std::move(name),
+            typeid(State),
+            {own_command<State, Commands>::type()...},
+            std::move(types),
+            [](any_state const& s) -> void const* {
+                return &static_cast<state_of<State> const&>(s).value;
+            }};
+}
 
 } // namespace perdure::detail
 

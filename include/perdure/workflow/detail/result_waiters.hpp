@@ -10,6 +10,7 @@
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/explained.hpp>
 
+#include <cstddef>
 #include <map>
 #include <string>
 #include <utility>
@@ -21,6 +22,10 @@ class result_waiters {
 public:
     void add(workflow_journals const& journals, std::string const& id, waiting<workflow_result> who)
     {
+        if (waiters_.size() >= sweep_at_) { // A cancelled caller leaves an empty queue.
+            std::erase_if(waiters_, [](auto const& w) { return w.second->empty(); });
+            sweep_at_ = 2 * waiters_.size() + 16;
+        }
         waiters_.emplace(id, std::move(who));
         check(journals, id);
     }
@@ -61,6 +66,7 @@ public:
 
 private:
     std::multimap<std::string, waiting<workflow_result>> waiters_;
+    std::size_t sweep_at_ = 0; ///< It doubles, so that sweeps cost constant time for each wait.
 };
 
 } // namespace perdure::detail

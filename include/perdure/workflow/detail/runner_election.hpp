@@ -62,10 +62,11 @@ public:
             return action::none;
         if (now - vacant_since_.value_or(now) >= patience) {
             vacant_since_ = now;
-            return journals.format() == 1 ? action::lead : action::take_over;
+            return rules_of(journals.format()).has_take_over ? action::take_over : action::lead;
         }
         vacant_since_ = vacant_since_.value_or(now);
-        if (now < probe_at_ || (journals.format() == 1 && !here.is_leader_recent))
+        if (now < probe_at_ ||
+            (!rules_of(journals.format()).has_take_over && !here.is_leader_recent))
             return action::none;
         probe_at_ = (time_point::max)();
         return action::probe;

@@ -36,13 +36,24 @@ struct loaded_workflow {
     bool is_inherited = false; ///< This epoch has not yet begun the steps that it found.
 };
 
+/// How an attempt has ended. Only the first three say something about its step.
+enum class attempt_end : std::uint8_t {
+    succeeded,
+    failed,
+    failed_for_good, ///< Another attempt would fail in the same way.
+    interrupted,     ///< perdure has stopped it, which may have caused its value or its error.
+    wrong_program,   ///< This program cannot run the step.
+};
+
 /* The part of workflow_core that takes one step through its phases: it starts attempts, retries
  * them, stops them and records their results. Steps and tasks take the same way.
  *
  * Invariants:
  *   1. a step has one current attempt at most, and then its phase is `running`;
  *   2. an unwanted step gets no retry;
- *   3. an attempt is not signalled if only its result can undo its effect.
+ *   3. an attempt is not signalled if only its result can undo its effect;
+ *   4. no coroutine sees the value of an attempt that was interrupted or had the wrong program, and
+ *      such an attempt ends its step only if the step is unwanted or once().
  */
 class step_scheduler {
 protected:
@@ -82,13 +93,15 @@ protected:
         return {run.id(), run.journal().seed, run.round(), epoch_, *s.name, s.number};
     }
 
-    /// Whether attempts of an earlier epoch may still run in another process.
-    bool former_epoch_may_run() const
+    /// Whether attempts of an epoch before this one may still run in another process.
+    bool former_epoch_may_run(std::uint64_t before) const
     {
         if (now_.steady >= former_epochs_end_)
             return false;
         auto const& active = journals_.active_epochs();
-        return journals_.format() == 1 ? epoch_ > 1 : !active.empty() && *active.begin() < epoch_;
+        return rules_of(journals_.format()).tracks_epochs
+                   ? !active.empty() && *active.begin() < before
+                   : before > 1;
     }
 
     /// Decides what an idle or held step does next. Returns when to examine it again, if it is held.
@@ -105,11 +118,7 @@ protected:
         }
         if (!s.work)
             return never;
-        if (s.work->change) {
-            write_change(run, s);
-            return never;
-        }
-        auto const* const tried = run.journal().attempts_of(*s.name, s.number);
+        auto const* const tried = attempts_of(run, s);
         if (is_held(run, p, tried)) {
             s.phase = step_phase::held;
             w.pending.push_back(p);
@@ -134,9 +143,7 @@ protected:
             out_.write(kind::add,
                        {.why = purpose::result, .of = ref(*w.run, s), .is_shortest = true},
                        {.time = now_.wall});
-        } else if (s.phase == step_phase::pausing && s.work->change) {
-            write_change(*w.run, s);
-        } else if (s.phase == step_phase::pausing && !s.is_unwanted) {
+        } else if (s.phase == step_phase::pausing && (!s.is_unwanted || s.is_change)) {
             start(*w.run, s);
         }
     }
@@ -152,10 +159,10 @@ protected:
     void stop(workflow_run& run, asked_step& s)
     {
         BOOST_ASSERT(s.is_unwanted);
-        if (s.place != 0 || s.work->change)
+        auto const* const tried = attempts_of(run, s);
+        if (s.place != 0 || (s.is_change && !tried))
             return;
         if (s.phase == step_phase::pausing) {
-            auto const* const tried = run.journal().attempts_of(*s.name, s.number);
             record_failure(run, s, tried ? tried->error : stopped);
         } else if (s.phase == step_phase::running && !run.needs_result(s)) {
             attempts_.stop({run.id(), s.attempt}, now_.steady);
@@ -164,28 +171,43 @@ protected:
         }
     }
 
-    /// The current attempt of a step has its outcome. `handle` may be null.
+    /// The current attempt of a step has its outcome.
     void conclude(workflow_run& run, asked_step& s, attempt_key const& key,
-                  attempt_table::attempt& a, step_attempt const* handle, workflow_entry&& e)
+                  attempt_table::attempt& a, attempt_end how, workflow_entry&& e)
     {
         BOOST_ASSERT(s.work && s.phase == step_phase::running);
         s.attempt = 0;
         s.phase = step_phase::recording;
-        if (handle && !handle->parked.empty())
-            return run.park("step '" + *s.name + "' cannot be done: " + handle->parked);
-        auto const& work = *s.work;
-        if (!e.failed || work.once || s.is_unwanted || (handle && handle->is_final))
-            return attempts_.record(key, a, std::move(e));
-        auto const* const tried = run.journal().attempts_of(*s.name, s.number);
-        auto const failed = 1 + (tried ? tried->begun : 0);
-        if (failed < work.retry.attempts) {
-            s.is_inherited = false;
-            auto const wait = backoff(work.retry.backoff, verdict::harmless, failed + 1, random());
-            return write_failed_attempt(a.of, std::move(e.error), now_.wall + wait.count());
+        if (how == attempt_end::wrong_program) {
+            run.park("step '" + *s.name + "' cannot be done: " + e.error);
+            if (a.once != attempt_table::marker::written)
+                return;
+        } else if (how == attempt_end::failed) {
+            if (schedule_retry(run, s, e.error))
+                return;
+            if (s.work->is_task && !s.work->has_retry && !s.work->once && !s.is_unwanted)
+                e.error = last_failure(attempt_number(run, s), e.error);
         }
-        if (work.is_task && !work.has_retry)
-            e.error = last_failure(failed, e.error);
         attempts_.record(key, a, std::move(e));
+    }
+
+    /// An attempt has failed. Returns false if it was the last one.
+    bool schedule_retry(workflow_run const& run, asked_step& s, std::string const& error)
+    {
+        auto const failed = attempt_number(run, s);
+        if (s.work->once || s.is_unwanted || failed >= s.work->retry.attempts)
+            return false;
+        s.is_inherited = false;
+        auto const wait = backoff(s.work->retry.backoff, verdict::harmless, failed + 1, random());
+        write_failed_attempt(ref(run, s), error, now_.wall + wait.count());
+        return true;
+    }
+
+    /// Lists the tasks that start() has queued since the last call.
+    void write_task_notes(workflow_run const& run)
+    {
+        for (auto const& note : std::exchange(queued_, {}))
+            out_.write_note({.of = ref(run)}, note, now_.wall);
     }
 
     void write_failed_attempt(step_ref const& of, std::string error, std::int64_t next)
@@ -213,11 +235,24 @@ protected:
     workflow_time now_;
     std::uint64_t epoch_ = 0;        ///< 0 while this process does not run the workflows.
     time_point former_epochs_end_{}; ///< From then on, their attempts count as ended.
+    std::int64_t epoch_began_ = 0;   ///< No result of this epoch has an earlier time.
     workflow_effects out_;
     workflow_timers timers_;
     attempt_table attempts_{journals_, out_, stop_timeout_};
 
 private:
+    /// Null if the journal knows of no attempt that has begun.
+    static workflow_attempts const* attempts_of(workflow_run const& run, asked_step const& s)
+    {
+        auto const* const tried = run.journal().attempts_of(*s.name, s.number);
+        return tried && tried->next != attempt_table::not_begun ? tried : nullptr;
+    }
+    static std::uint32_t attempt_number(workflow_run const& run, asked_step const& s)
+    {
+        auto const* const tried = attempts_of(run, s);
+        return tried ? tried->begun + 1 : 1;
+    }
+
     bool is_held(workflow_run const& run, loaded_workflow::pending_step& p,
                  workflow_attempts const* tried) const
     {
@@ -225,10 +260,13 @@ private:
         if (work.once && tried) {
             if (std::exchange(p.renewals, tried->begun) != tried->begun)
                 p.until = after(now_.steady, stop_timeout_);
-            return former_epoch_may_run() || now_.steady < p.until;
+            return former_epoch_may_run(epoch_) || now_.steady < p.until;
         }
+        // If the step was settled before this epoch, the last one has ended it or has not run it.
+        auto const before =
+            work.settled_at && *work.settled_at < epoch_began_ ? epoch_ - 1 : epoch_;
         return work.comes_last && (attempts_.runs(run.id(), work.undoes) ||
-                                   (run.journal().epoch < epoch_ && former_epoch_may_run()));
+                                   (run.journal().epoch < before && former_epoch_may_run(before)));
     }
 
     /// Whether an unwanted step runs all the same.
@@ -252,7 +290,8 @@ private:
     void start(workflow_run& run, asked_step& s)
     {
         BOOST_ASSERT(s.work && s.attempt == 0);
-        auto const* const tried = run.journal().attempts_of(*s.name, s.number);
+        if (s.is_change)
+            return write_change(run, s);
         auto const a = std::make_shared<step_attempt>();
         a->work = s.work;
         a->info.key = run.key_of(s);
@@ -261,17 +300,29 @@ private:
         a->info.running = a;
         a->info.undoes = s.work->undoes;
         a->info.context = run.context();
-        a->number = tried ? tried->begun + 1 : 1;
+        a->number = attempt_number(run, s);
+        // A note is a signal, so it would end the count of a suspect's deaths.
+        a->is_noted = s.work->is_task && !s.work->once && !s.is_inherited && a->number == 1 &&
+                      run.needs_result(s) && run.journal().deaths == 0;
+        if (a->is_noted)
+            note_as_queued(run, s);
         s.phase = step_phase::running;
         s.attempt = attempts_.start(ref(run, s), a, observer_.prepare(run, epoch_, s, a->number));
         if (s.is_unwanted)
             stop(run, s);
     }
 
+    void note_as_queued(workflow_run const& run, asked_step const& s)
+    {
+        if (queued_.empty() || queued_.back().name != *s.name || queued_.back().end != s.number)
+            queued_.push_back({run.journal().seed, epoch_, *s.name, s.number});
+        queued_.back().end = s.number + 1;
+    }
+
     void write_change(workflow_run const& run, asked_step& s)
     {
         s.phase = step_phase::recording;
-        auto started = observer_.prepare(run, epoch_, s, 1);
+        auto started = observer_.prepare(run, epoch_, s, attempt_number(run, s));
         out_.report(started, event::step_started);
         auto& c = out_.write(
             kind::change, {.why = purpose::change, .of = ref(run, s), .event = std::move(started)},
@@ -280,6 +331,7 @@ private:
     }
 
     std::uint64_t random_;
+    std::vector<task_note> queued_;
 };
 
 } // namespace perdure::detail

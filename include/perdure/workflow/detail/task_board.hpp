@@ -26,7 +26,8 @@
 namespace perdure::detail {
 
 /* Decides which worker runs which task. A task is one attempt of a step, so the board never repeats
- * one that has failed. It only replaces a lost worker, and copies a slow task.
+ * one that has failed. It only replaces a worker that is lost or has the wrong program, and copies a
+ * slow task. A worker gets the oldest task that it can run.
  *
  * A worker holds a task under a lease, which ends when the worker reports or is lost. Leases of two
  * processes differ, because each starts with a random number.
@@ -34,7 +35,7 @@ namespace perdure::detail {
  * Invariants:
  *   1. each lease is the one that its worker holds;
  *   2. a task knows its leases, and has at most two;
- *   3. a once() task reaches one worker at most, and only after proceed();
+ *   3. a once() task begins on one worker at most, and only after proceed();
  *   4. a task fails only when no worker runs it, and a stopped one gets no further lease.
  */
 class task_board {
@@ -44,10 +45,13 @@ public:
         task_attempt call{};
         bool once = false;
         std::set<member_id> failed_on{}; ///< These workers get it only if no other one can.
+        bool is_held = false;            ///< It waits for proceed(), as a once() task always does.
+        bool awaits_program = false;     ///< A task_misfit does not fail it.
     };
     struct event {
         enum class kind : std::uint8_t {
-            ready,    ///< A worker is reserved for a once() task.
+            ready,    ///< A worker is reserved for a task that is held.
+            requeued, ///< A once() task is held again, because its worker has not begun it.
             alive,    ///< A worker has got the task, or has sent a heartbeat.
             ended,    ///< The task has its outcome.
             returned, ///< No worker runs it any more.
@@ -68,15 +72,19 @@ public:
     {
         auto const number = ++last_task_;
         waiting_[what.call.function].insert(number);
-        bool const is_held = what.once;
+        bool const is_held = what.once || what.is_held;
         tasks_.emplace(number, task{.what = std::move(what), .is_held = is_held});
         return number;
     }
 
-    /// Stops a task only if no worker has had it.
+    /// Stops a task only if no worker has begun it, which may turn out later.
     void withdraw(std::uint64_t number)
     {
-        if (auto const t = tasks_.find(number); t != tasks_.end() && !t->second.was_sent)
+        auto const t = tasks_.find(number);
+        if (t == tasks_.end())
+            return;
+        t->second.is_withdrawn = true;
+        if (t->second.begun == 0)
             stop(number);
     }
     /// No further worker gets this task, and those that run it are told to stop.
@@ -93,11 +101,13 @@ public:
                 take_back(workers_.at(l.worker));
         reconsider(t);
     }
-    /// A once() task may reach its worker.
+    /// A held task may reach its worker.
     void proceed(std::uint64_t number)
     {
-        if (auto const t = tasks_.find(number); t != tasks_.end())
+        if (auto const t = tasks_.find(number); t != tasks_.end()) {
             t->second.is_held = false;
+            reconsider(t);
+        }
     }
 
     /// A worker has connected, has ended its task, or leaves. Returns whether it leaves.
@@ -115,7 +125,9 @@ public:
         if (w.lease != 0 && w.lease == r.lease) // Else it reported before it got its task.
             end_lease(who, w, std::move(r.outcome), now);
         if (leaves) {
-            auto const t = take_back(w); // It will not start this task.
+            if (auto const l = leases_.find(w.lease); l != leases_.end() && l->second.is_sent)
+                --tasks_.at(l->second.task).begun; // It will not start this task.
+            auto const t = take_back(w);
             workers_.erase(who);
             reconsider(t);
         }
@@ -160,7 +172,8 @@ public:
             if (auto const ec = send(id, message(w, t.what))) {
                 unsent.emplace_back(id, ec);
             } else {
-                l.is_sent = t.was_sent = true;
+                l.is_sent = true;
+                ++t.begun;
                 events_.push_back({event::kind::alive, l.task});
             }
         }
@@ -183,12 +196,26 @@ public:
         return std::any_of(workers_.begin(), workers_.end(),
                            [&](auto const& w) { return w.second.has(function); });
     }
-    /// Whether the task only waits for its turn.
+    /// Whether the task waits for a worker.
     bool is_queued(std::uint64_t number) const
     {
         auto const t = tasks_.find(number);
-        return t != tasks_.end() && (t->second.leases.empty() || t->second.is_held) &&
-               knows(t->second.what.call.function);
+        return t != tasks_.end() && (t->second.leases.empty() || t->second.is_held);
+    }
+    /// For people: why no worker can run the task; else empty.
+    std::string obstacle(std::uint64_t number) const
+    {
+        auto const t = tasks_.find(number);
+        if (t == tasks_.end())
+            return {};
+        auto const& function = t->second.what.call.function;
+        std::string why = "no worker knows '" + function + "'";
+        for (auto const& [id, w] : workers_)
+            if (auto const misfit = t->second.misfits.find(id); misfit != t->second.misfits.end())
+                why = "no worker can run '" + function + "': " + misfit->second;
+            else if (w.has(function))
+                return {};
+        return why;
     }
     work_pool_status status() const
     {
@@ -205,9 +232,11 @@ private:
     struct task {
         request what;
         bool is_held = false; ///< It waits for proceed().
-        bool was_sent = false, is_stopped = false, has_ended = false;
+        bool is_withdrawn = false, is_stopped = false, has_ended = false;
         std::set<std::uint64_t> leases{};
-        std::uint32_t losses = 0; ///< Of workers that ran it.
+        std::uint32_t losses = 0;                   ///< Of workers that ran it.
+        std::uint32_t begun = 0;                    ///< So many workers may have begun it.
+        std::map<member_id, std::string> misfits{}; ///< Workers with the wrong program, and why.
     };
     struct worker {
         std::vector<std::string> functions;
@@ -258,6 +287,14 @@ private:
     {
         auto const took = now - leases_.at(w.lease).since;
         auto const t = take_back(w);
+        auto const& what = t->second.what;
+        auto const misfit =
+            what.awaits_program ? misfit_of(outcome, what.call.function) : task_misfit::none;
+        if (misfit == task_misfit::types || (misfit == task_misfit::service && !what.once)) {
+            t->second.begun -= misfit == task_misfit::types ? 1U : 0U;
+            t->second.misfits[who] = std::move(outcome.error);
+            return reconsider(t);
+        }
         if (outcome.failed) {
             t->second.what.failed_on.insert(who);
         } else {
@@ -309,8 +346,12 @@ private:
     {
         if (t == tasks_.end() || !t->second.leases.empty())
             return;
-        if (!t->second.has_ended && !t->second.is_stopped) {
-            waiting_[t->second.what.call.function].insert(t->first);
+        auto& one = t->second;
+        if (!one.has_ended && !one.is_stopped && !(one.is_withdrawn && one.begun == 0)) {
+            BOOST_ASSERT(!one.what.once || one.begun == 0);
+            waiting_[one.what.call.function].insert(t->first);
+            if (one.what.once && !std::exchange(one.is_held, true))
+                events_.push_back({event::kind::requeued, t->first});
             return;
         }
         end(t, failure("it was stopped"));
@@ -322,23 +363,29 @@ private:
     /// 0: nothing.
     std::uint64_t next_for(member_id id, worker const& w, time_point now)
     {
+        std::uint64_t oldest = 0;
         for (auto const& function : w.functions) {
-            auto& waiting = waiting_[function];
+            auto const& waiting = waiting_[function];
             auto const at = std::find_if(waiting.begin(), waiting.end(), [&](auto number) {
-                return may_do(id, tasks_.at(number).what);
+                return may_do(id, tasks_.at(number));
             });
-            if (at != waiting.end())
-                return waiting.extract(at).value();
+            if (at != waiting.end() && (oldest == 0 || *at < oldest))
+                oldest = *at;
         }
-        return straggler_for(id, w, now);
+        if (oldest == 0)
+            return straggler_for(id, w, now);
+        waiting_[tasks_.at(oldest).what.call.function].erase(oldest);
+        return oldest;
     }
 
-    bool may_do(member_id id, request const& r) const
+    bool may_do(member_id id, task const& t) const
     {
-        return !r.failed_on.contains(id) ||
-               std::none_of(workers_.begin(), workers_.end(), [&](auto const& other) {
-                   return !r.failed_on.contains(other.first) && other.second.has(r.call.function);
-               });
+        auto const is_untried = [&](auto const& other) {
+            return !t.what.failed_on.contains(other.first) && !t.misfits.contains(other.first) &&
+                   other.second.has(t.what.call.function);
+        };
+        return !t.misfits.contains(id) &&
+               (!t.what.failed_on.contains(id) || std::ranges::none_of(workers_, is_untried));
     }
 
     /// A task that takes another worker much longer than usual.
@@ -347,8 +394,8 @@ private:
         lease const* oldest = nullptr;
         for (auto const& [number, l] : leases_) {
             auto const& t = tasks_.at(l.task);
-            if (t.leases.size() != 1 || t.is_stopped || t.what.once ||
-                t.what.failed_on.contains(id))
+            if (t.leases.size() != 1 || t.is_stopped || t.what.once || t.is_held ||
+                t.what.failed_on.contains(id) || t.misfits.contains(id))
                 continue;
             auto const usual = usual_.find(t.what.call.function);
             bool const late = usual != usual_.end() && now - l.since > 3 * usual->second;

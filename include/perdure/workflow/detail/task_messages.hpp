@@ -27,6 +27,29 @@ inline constexpr std::string_view alive_message{"\0alive", 6};
 /// function of a worker_task: the answer, whose lease is a random number of that pool.
 inline constexpr std::string_view identity_message{"\0pool", 5};
 
+/// Why a worker has the wrong program for a task.
+enum class task_misfit : std::uint8_t {
+    none,
+    types,   ///< Its function has not begun.
+    service, ///< Its function has begun, and may have had an effect.
+};
+
+inline std::string other_result_type(std::string const& function)
+{
+    return "the worker's '" + function + "' returns another type";
+}
+
+/// These errors are part of the protocol, because released workers report a misfit only by them.
+inline task_misfit misfit_of(workflow_outcome const& o, std::string const& function)
+{
+    if (!o.failed)
+        return task_misfit::none;
+    if (o.error == other_result_type(function) ||
+        o.error == "the argument has another type than when it was written")
+        return task_misfit::types;
+    return o.error.starts_with("no service of type ") ? task_misfit::service : task_misfit::none;
+}
+
 /// From the pool to a worker.
 struct worker_task {
     std::uint64_t lease = 0;

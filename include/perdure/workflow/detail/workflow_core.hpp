@@ -68,6 +68,7 @@ public:
     void set_time(workflow_time const& now)
     {
         now_ = now;
+        epoch_began_ = (std::min)(epoch_began_, now.wall);
         timers_.observe(now);
     }
 
@@ -78,6 +79,7 @@ public:
         read_changes();
         BOOST_ASSERT(epoch > last_epoch_ && epoch <= journals_.epoch());
         epoch_ = last_epoch_ = epoch;
+        epoch_began_ = now_.wall;
         former_epochs_end_ = is_alone ? now_.steady : after(now_.steady, stop_timeout_);
         awaits_former_epochs_ = true;
         unvisited_ = "";
@@ -99,7 +101,7 @@ public:
         resign();
         attempts_.close(now_.steady);
         // Other members need not wait for this one's attempts before they take over.
-        if (epoch != 0 && journals_.format() != 1 && attempts_.has_attempts())
+        if (epoch != 0 && rules_of(journals_.format()).has_take_over && attempts_.has_attempts())
             out_.write(kind::probe, {.of = {.epoch = epoch}});
     }
 
@@ -113,34 +115,54 @@ public:
         return attempts_.halt(epochs);
     }
 
-    /// Asks whether the coroutine could take a signal that its journal has accepted.
-    void check_signal(std::uint64_t number, std::string const& id, workflow_applied const& signal)
+    /// Asks whether a signal or a cancellation has come in time.
+    void check_signal(std::string const& id, accepted_signal signal)
     {
-        signals_.emplace(id, std::pair(number, signal));
+        signals_.emplace(id, std::move(signal));
         changed_.push_back(id);
     }
 
     /// Allows another slice of the backlog. Give the loop a turn before each one.
     void allow_slice() noexcept { budget_ = slice; }
 
-    void on_ready(attempt_key const& key) { attempts_.mark(key); }
+    /// A worker is free for a task that the journal must hear of first.
+    void on_ready(attempt_key const& key)
+    {
+        auto* const a = attempts_.find(key);
+        if (!a || !a->is_noted)
+            return attempts_.mark(key);
+        if (!a->is_stopped && !std::exchange(a->is_ready, true))
+            out_.write_note({.why = purpose::task_begins, .of = a->of, .attempt = key.serial},
+                            {a->of.seed, 0, a->of.name, a->of.number, a->of.number + 1}, now_.wall);
+    }
+    void on_requeued(attempt_key const& key) { attempts_.unmark(key); }
 
     void on_ended(attempt_key const& key, workflow_entry&& e)
     {
         auto* const a = attempts_.find(key);
         if (!a || std::exchange(a->has_outcome, true))
             return;
-        out_.report(a->event, e.failed ? event::step_failed : event::step_succeeded, e.error);
-        e.time = now_.wall;
-        auto const handle = a->handle.lock();
         auto* const w = loaded(a->of);
         auto* const s = w ? w->run->find(a->of.name, a->of.number) : nullptr;
-        if (s && s->attempt == key.serial)
-            return conclude(*w->run, *s, key, *a, handle.get(), std::move(e));
-        // Its epoch has ended. After a failure the next one repeats the step, if it may.
-        bool const counts = !e.failed || a->once == attempt_table::marker::written;
-        if (counts && !a->is_abandoned && (!handle || handle->parked.empty()))
-            attempts_.record(key, *a, std::move(e));
+        bool const is_current = s && s->attempt == key.serial;
+        auto const handle = a->handle.lock();
+        auto how = attempt_end::succeeded;
+        if (handle && !handle->parked.empty()) {
+            how = attempt_end::wrong_program;
+            e = {.failed = true, .error = handle->parked};
+        } else if (a->is_stopped) {
+            how = attempt_end::interrupted;
+            if (!e.failed && !(is_current && w->run->only_undo_reads(*s)))
+                e = {.failed = true, .error = stopped};
+        } else if (e.failed) {
+            how = handle && handle->is_final ? attempt_end::failed_for_good : attempt_end::failed;
+        }
+        out_.report(a->event, e.failed ? event::step_failed : event::step_succeeded, e.error);
+        e.time = now_.wall;
+        if (is_current)
+            conclude(*w->run, *s, key, *a, how, std::move(e));
+        else if (a->once == attempt_table::marker::written && !a->is_abandoned)
+            attempts_.record(key, *a, std::move(e)); // The next epoch repeats all other steps.
     }
 
     /// The attempt's function has returned, or has been destroyed.
@@ -171,6 +193,12 @@ public:
         attempt_key const key{t.of.id, t.attempt};
         if (t.why == purpose::once_marker && attempts_.on_marked(key, is_taken, now_.steady))
             on_unstarted(key, is_taken);
+        // The journal does not fence a note, so the next epoch may have missed this one.
+        bool const continues = is_taken && t.of.epoch == epoch_ && epoch_ == journals_.epoch();
+        if (t.why == purpose::task_begins && continues)
+            attempts_.proceed(key);
+        if (t.why == purpose::once_unmarker)
+            attempts_.on_unmarked(key, continues, now_.steady);
         if (t.why == purpose::change)
             out_.report(t.event, is_taken ? event::step_succeeded : event::step_failed,
                         is_taken ? ""
@@ -187,6 +215,16 @@ public:
             resign();
         if (is_taken)
             on_taken(t);
+    }
+
+    /// A kept state has thrown at the change of a step, without an effect.
+    void on_refused(write_ticket const& t, std::string const& error)
+    {
+        out_.report(t.event, event::step_failed, error);
+        auto* const w = loaded(t.of);
+        auto* const s = w ? w->run->find(t.of.name, t.of.number) : nullptr;
+        if (s && !schedule_retry(*w->run, *s, error))
+            write_failure(t.of, error);
     }
 
     // -- effects
@@ -330,7 +368,7 @@ private:
 
     void step_epoch()
     {
-        if (awaits_former_epochs_ && !former_epoch_may_run()) {
+        if (awaits_former_epochs_ && !former_epoch_may_run(epoch_)) {
             awaits_former_epochs_ = false;
             for (auto const former : journals_.active_epochs())
                 if (former < epoch_)
@@ -457,10 +495,12 @@ private:
         for (auto const& p : std::exchange(w.pending, {}))
             look_at(p);
         run.begin_steps([&](asked_step& s) {
-            s.is_inherited =
-                w.is_inherited && !(s.work && s.work->once); // Its marker would say so.
+            // The marker of a once() step says whether it has begun.
+            s.is_inherited = w.is_inherited && !(s.work && s.work->once) &&
+                             !run.notes().stayed_queued(*s.name, s.number, epoch_ - 1);
             look_at({&s});
         });
+        write_task_notes(run);
         w.is_inherited = false;
         if (auto e = run.hand_over()) {
             auto of = ref(run);
@@ -495,12 +535,23 @@ private:
             run = shadow.get();
         }
         while (auto const asked = signals_.extract(id)) {
-            auto const& [number, signal] = asked.mapped();
-            bool const is_missed = j && j->seed == signal.seed
-                                       ? run->parked().empty() && run->received() < signal.place
-                                       : journals_.has_missed(signal);
-            out_.signals.emplace_back(number, !is_missed);
+            auto const& s = asked.mapped();
+            auto const* const its_run = j && j->seed == s.applied.seed ? run : nullptr;
+            out_.signals.emplace_back(s.number, !is_missed(id, s, its_run));
         }
+    }
+
+    /// `run` is null if the signal's round is over.
+    bool is_missed(std::string const& id, accepted_signal const& s, workflow_run const* run) const
+    {
+        std::shared_ptr<workflow_run> ended;
+        if (auto const& last = *s.last; last && last->seed == s.applied.seed) {
+            ended = state_.program().replayed(id, *last);
+            run = ended.get();
+        }
+        if (!run || !run->parked().empty()) // Only the record of its end can tell.
+            return !s.is_cancellation && journals_.has_missed(s.applied);
+        return run->received() < s.applied.place && !(s.is_cancellation && run->was_cancelled());
     }
 
     void write_next_round(workflow_run& run)
@@ -580,7 +631,8 @@ private:
         auto* const w = loaded(t.of);
         if (!w || t.why == purpose::notice)
             return;
-        if (t.is_shortest || t.why == purpose::once_marker || t.why == purpose::suspect)
+        if (t.is_shortest || t.why == purpose::once_marker || t.why == purpose::task_begins ||
+            t.why == purpose::suspect)
             return w->run->park(
                 "its id and the name of a step or signal are too large for the journal");
         if (t.why == purpose::failed_attempt)
@@ -628,7 +680,7 @@ private:
     loaded_map loaded_;
     /// Replays of long journals that only answer signals, while another process runs the workflows.
     std::map<std::string, std::shared_ptr<workflow_run>> shadows_;
-    std::multimap<std::string, std::pair<std::uint64_t, workflow_applied>> signals_;
+    std::multimap<std::string, accepted_signal> signals_;
     std::deque<std::string> changed_; ///< The next step visits them.
     std::set<std::pair<time_point, std::string>> revisits_;
     std::optional<std::string> unvisited_; ///< This epoch has visited the journals before this id.

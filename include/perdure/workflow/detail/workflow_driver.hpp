@@ -145,7 +145,9 @@ public:
     void change(workflow_change what, changed_handler f) override
     {
         request({.what = kind::change, .change = std::move(what)},
-                [f](error_code ec, workflow_applied a) { f(ec, std::move(a.result)); });
+                [f](error_code ec, workflow_applied a) {
+                    f(ec ? ec : a.refusal, std::move(a.result));
+                });
     }
 
     void start(std::string id, next_round const& first, waiting<bool> who) override
@@ -156,7 +158,7 @@ public:
                                                "async_start: the workflow's function was not "
                                                "added; call add() for it before async_open"),
                                      false);
-        if (!refusal() && state().format() == 1 && old_ids_.updated(state()).contains(id))
+        if (!refusal() && !rules().remembers_ids && old_ids_.updated(state()).contains(id))
             return who->complete_all({}, false);
         if (!refusal() &&
             journals_->state().needs_unique_round()) // It leaves room for 2^30 rounds.
@@ -171,14 +173,15 @@ public:
 
     void tell(std::string id, workflow_entry what, waiting<bool> who) override
     {
-        bool const is_signal = what.what == workflow_entry::kind::signal;
+        bool const cancels = what.what == workflow_entry::kind::cancel;
+        auto const last = refusal() ? nullptr : journals_->state().ends.watch(id);
         what.time = wall_clock();
         request({.id = id, .entry = std::move(what)},
-                [this, id, who, is_signal](error_code ec, workflow_applied const& a) {
-                    if (a.taken == 0 || !is_signal || !has_core())
+                [this, id, who, cancels, last](error_code ec, workflow_applied const& a) {
+                    if (a.taken == 0 || !has_core())
                         return who->complete_all(ec, a.taken != 0);
                     signals_.emplace(++last_signal_, who);
-                    core_->check_signal(last_signal_, id, a);
+                    core_->check_signal(id, {last_signal_, a, cancels, last});
                 });
     }
 
@@ -251,6 +254,7 @@ public:
 
 private:
     workflow_journals const& state() const { return journals_->state().journals; }
+    format_rules rules() const { return rules_of(state().format()); }
     bool has_core() const noexcept { return core_ && !is_halted_; }
 
     std::int64_t wall_clock() const { return wall_time(options_).count(); }
@@ -494,7 +498,7 @@ private:
         c.kept = is_end || c.what == kind::terminate ? options_.results_kept : 0;
         c.ids_kept = options_.ids_kept;
         ending_ += is_end;
-        if (is_end && c.format == 1) // It may forget only the results whose ids are written.
+        if (is_end && !rules().remembers_ids) // It may forget only results whose ids are written.
             c.kept = state().order().size() + ending_ -
                      old_ids_.updated(state()).written(state().order());
         journals_->execute(std::move(c), [self = this->shared_from_this(), f = std::move(f),
@@ -526,6 +530,8 @@ private:
         auto& command = copy ? *copy : w->command;
         execute(std::move(command), [this, w = std::move(w)](error_code ec,
                                                              workflow_applied const& a) mutable {
+            if (a.refusal)
+                return input([&](workflow_core& c) { c.on_refused(w->ticket, a.reason); });
             if (ec != errc::overloaded || !has_core() || journals_->alone())
                 return input([&](workflow_core& c) { c.on_written(w->ticket, ec, a.taken != 0); });
             refused_.push_back(std::move(w));
@@ -539,7 +545,7 @@ private:
 
     void write_old_ids()
     {
-        if (!has_core() || !core_->runs_workflows() || state().format() != 1 || writes_ids_)
+        if (!has_core() || !core_->runs_workflows() || rules().remembers_ids || writes_ids_)
             return;
         workflow_command c{.epoch = state().epoch()};
         writes_ids_ = old_ids_.updated(state()).next(
@@ -636,8 +642,10 @@ private:
     {
         a->ended = feeder(&workflow_core::on_ended, key);
         a->returned = feeder(&workflow_core::on_returned, key);
-        if (a->work->once)
+        if (a->work->once || a->is_noted) {
             a->ready = feeder(&workflow_core::on_ready, key);
+            a->requeued = feeder(&workflow_core::on_requeued, key);
+        }
         if (a->work->retry.silence_max.count() != 0)
             watch(key, a);
         a->work->begin(a);

@@ -5,6 +5,7 @@
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_EFFECTS_HPP
 
 #include <perdure/bytes/hash.hpp>
+#include <perdure/workflow/detail/task_notes.hpp>
 #include <perdure/workflow/detail/workflow_observer.hpp>
 #include <perdure/workflow/journal.hpp>
 #include <perdure/workflow/options.hpp>
@@ -51,6 +52,8 @@ struct write_ticket {
         result,
         failed_attempt,
         once_marker,
+        once_unmarker,
+        task_begins, ///< See task_note.
         change,
         signal_hand_over,
         success,
@@ -61,7 +64,7 @@ struct write_ticket {
     };
     purpose why = purpose::notice;
     step_ref of{};
-    std::uint64_t attempt = 0; ///< The serial number of a once() attempt.
+    std::uint64_t attempt = 0; ///< The serial number of an attempt that waits for it.
     std::int64_t time = 0;     ///< For failed_attempt: when the next one begins.
     bool is_shortest = false;  ///< No shorter command could replace this one.
     prepared_event event{};
@@ -128,6 +131,15 @@ struct workflow_effects {
     {
         writes.push_back(std::make_unique<journal_write>(what, std::move(t), std::move(e)));
         return writes.back()->command;
+    }
+
+    void write_note(write_ticket&& t, task_note const& note, std::int64_t now)
+    {
+        t.of.name = task_note::signal_name;
+        write(workflow_command::kind::add, std::move(t),
+              {.what = workflow_entry::kind::signal,
+               .time = now,
+               .result = archive_command_codec<task_note>::encode(note)});
     }
 };
 

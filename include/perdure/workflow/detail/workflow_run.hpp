@@ -5,6 +5,7 @@
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_RUN_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/workflow/detail/task_notes.hpp>
 #include <perdure/workflow/workflow.hpp>
 
 #include <algorithm>
@@ -86,6 +87,8 @@ public:
     /// The number of entries that the coroutine received before it returned or threw. Later
     /// signals are refused.
     std::uint32_t received() const noexcept { return received_; }
+    /// Whether a cancellation has reached the coroutine, or has made the workflow fail after it.
+    bool was_cancelled() const noexcept { return was_cancelled_; }
 
     /// The entry that makes a workflow fail although its coroutine ended without an exception. Older programs park a workflow that has one.
     static workflow_entry failure(std::string error)
@@ -115,6 +118,12 @@ public:
         return undo != steps_.undos_.end() && !undo->second.even_if_failed &&
                (failing_ || !has_left_);
     }
+    /// Whether the coroutine has ended, and a late failure would pass this step's result to its undo.
+    bool only_undo_reads(asked_step const& s) const
+    {
+        return has_left_ && steps_.undos_.contains(&s);
+    }
+    task_notes const& notes() const noexcept { return notes_; }
     /// Whether begin_steps would begin one that does something.
     bool has_work() const
     {
@@ -309,7 +318,8 @@ private:
     {
         if (failing_)
             return;
-        if (journal().format == 1) {
+        was_cancelled_ = was_cancelled_ || !has_left_;
+        if (!rules_of(journal().format).cancels_once) {
             if (e.number == 0)
                 steps_.cancelled_ = cancelled::all;
             else if (steps_.cancelled_ == cancelled::none)
@@ -320,6 +330,7 @@ private:
                 stop_steps(false);
             else if (has_work_under_way()) // It has returned, but has not done all its steps.
                 fail(workflow_cancelled().what());
+            was_cancelled_ = was_cancelled_ || failing_;
         }
     }
 
@@ -333,6 +344,8 @@ private:
 
     void hear_end(workflow_entry const& e, std::uint32_t place, asked_step& s)
     {
+        if (s.work)
+            s.may_overlap = s.work->is_task || s.work->retry.silence_max.count() != 0;
         s.work.reset();
         if (s.attempt != 0)
             overtaken_.push_back(std::exchange(s.attempt, 0));
@@ -353,6 +366,8 @@ private:
 
     void hear_signal(workflow_entry const& e, std::uint32_t place)
     {
+        if (e.name == task_note::signal_name)
+            return notes_.read(e, seed_);
         auto const name = wait_for(e.name);
         steps_.untaken_[name].insert(place);
         if (auto* const s = steps_.find(name, e.number); !s)
@@ -442,7 +457,9 @@ private:
         undo.mapped().ask();
         undoing_ = steps_.order_.back().get();
         undoing_->work->undoes = key_of(*undo.key());
-        undoing_->work->comes_last = undo.mapped().even_if_failed;
+        undoing_->work->comes_last = !undo.key()->is_change;
+        if (auto const& e = steps_.entry(undo.key()->place); !e.failed && !undo.key()->may_overlap)
+            undoing_->work->settled_at = e.time;
     }
 
     steps steps_;
@@ -456,11 +473,13 @@ private:
     bool has_caught_up_ = false;
     bool has_left_ = false;
     bool failing_ = false;
+    bool was_cancelled_ = false;
     bool told_ = false;
     std::map<std::uint32_t, asked_step const*> to_undo_; ///< By the places of their results.
     asked_step const* undoing_ = nullptr;
     std::vector<asked_step*> unwanted_;
     std::vector<std::uint64_t> overtaken_;
+    task_notes notes_;
     std::string error_;
     std::string parked_;
     std::optional<workflow_outcome> outcome_;

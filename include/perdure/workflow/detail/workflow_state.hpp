@@ -7,7 +7,8 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
-#include <perdure/workflow/detail/own_state.hpp>
+#include <perdure/workflow/detail/applied_own_state.hpp>
+#include <perdure/workflow/detail/end_watchers.hpp>
 #include <perdure/workflow/detail/workflow_program.hpp>
 #include <perdure/workflow/journal.hpp>
 
@@ -37,14 +38,18 @@ public:
     explicit workflow_state(std::shared_ptr<workflow_program const> p) : program_(std::move(p)) {}
 
     workflow_journals journals;
+    mutable end_watchers ends; ///< Of this process; not stored.
 
-    own_state const& own(std::string const& name) const
+    applied_own_state const& own(std::string const& name) const
     {
         if (auto const found = own_.find(name); found != own_.end())
             return *found->second;
         auto found = unchanged_.find(name);
         if (found == unchanged_.end())
-            found = unchanged_.emplace(name, program_->own_state(name).make()).first;
+            found =
+                unchanged_
+                    .emplace(name, std::make_unique<applied_own_state>(program_->own_state(name)))
+                    .first;
         return *found->second;
     }
     /// How often a snapshot has replaced the journals. References to them do not survive that.
@@ -55,7 +60,7 @@ public:
     /// with older releases cannot. It may not have seen the latest ids, so it does not compare them.
     bool needs_unique_round() const
     {
-        return journals.format() == 1 &&
+        return !rules_of(journals.format()).has_identities &&
                (program_->unique_keys || journals.may_have_lost_ids(program_->results_kept) ||
                 any_other([](workflow_journals const&) { return true; }));
     }
@@ -63,13 +68,14 @@ public:
     /// `digest`: of the result, if it is a change.
     workflow_applied apply(workflow_command const& c, std::uint64_t& digest)
     {
+        ends.observe(journals, c);
         if (c.what != workflow_command::kind::change)
             return journals.apply(c, c.what == workflow_command::kind::begin && is_shared(c.id));
         bool const by_step = !c.id.empty();
         if (by_step && !journals.takes(c))
             return {};
-        workflow_applied done{1, to_change(c.change.state).apply(c.change, digest)};
-        if (by_step) {
+        auto done = to_change(c.change.state).apply(c.change, digest);
+        if (by_step && !done.refusal) {
             auto step = c;
             step.what = workflow_command::kind::add;
             step.entry.result = done.result;
@@ -80,10 +86,10 @@ public:
 
     void save(portable_oarchive& ar) const override
     {
-        auto const count =
-            static_cast<std::uint32_t>(own_.size() + (journals.format() == 1 ? 0 : 1));
+        bool const is_extended = rules_of(journals.format()).has_extensions;
+        auto const count = static_cast<std::uint32_t>(own_.size() + (is_extended ? 1 : 0));
         ar << journals << count;
-        if (journals.format() != 1) {
+        if (is_extended) {
             std::string const name = format_2;
             ar << name;
             const_cast<workflow_journals&>(journals).serialize_format_2(ar); // It only reads them.
@@ -102,7 +108,7 @@ public:
         ar >> journals >> count;
         for (std::string name; count != 0; --count) {
             ar >> name;
-            if (name == format_2 && program_->format != 1)
+            if (name == format_2 && rules_of(program_->format).has_extensions)
                 journals.serialize_format_2(ar);
             else
                 to_change(name).load(ar);
@@ -174,7 +180,7 @@ private:
                });
     }
 
-    own_state& to_change(std::string const& name)
+    applied_own_state& to_change(std::string const& name)
     {
         if (!own_.contains(name)) {
             own(name);
@@ -196,9 +202,9 @@ private:
     }
 
     std::shared_ptr<workflow_program const> program_;
-    std::map<std::string, std::unique_ptr<own_state>> own_;
+    std::map<std::string, std::unique_ptr<applied_own_state>> own_;
     /// Made when they are read. They are not saved, so a program without them can still load the snapshot.
-    mutable std::map<std::string, std::unique_ptr<own_state>> unchanged_;
+    mutable std::map<std::string, std::unique_ptr<applied_own_state>> unchanged_;
     std::uint64_t replacements_ = 0;
 };
 
@@ -214,8 +220,8 @@ public:
     {
         using kind = workflow_command::kind;
         format_ = (std::max)(this->command->format, readers ? readers->apply : program->format);
-        if (format_ == 1 &&
-            (this->command->what == kind::terminate || this->command->what == kind::take_over))
+        if ((this->command->what == kind::terminate && !rules_of(format_).has_terminate) ||
+            (this->command->what == kind::take_over && !rules_of(format_).has_take_over))
             throw boost::system::system_error(make_error_code(errc::unsupported_version),
                                               "the journals have format 1");
         bool const converts = readers && this->command->what == kind::change;

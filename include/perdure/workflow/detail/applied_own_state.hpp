@@ -1,0 +1,72 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORKFLOW_DETAIL_APPLIED_OWN_STATE_HPP
+#define PERDURE_WORKFLOW_DETAIL_APPLIED_OWN_STATE_HPP
+
+#include <perdure/durable/detail/applied_state.hpp>
+#include <perdure/workflow/detail/own_state.hpp>
+#include <perdure/workflow/journal.hpp>
+
+#include <cstdint>
+#include <exception>
+#include <optional>
+#include <utility>
+
+namespace perdure::detail {
+
+/// A state that the program keeps beside its workflows. The state engine applies its commands.
+class applied_own_state {
+public:
+    explicit applied_own_state(own_state_type type)
+        : type_(std::move(type)), state_(type_.types, {})
+    {
+    }
+
+    void const* value() const { return type_.value(state_.value()); }
+    std::uint64_t digest() const { return state_.digest(); }
+
+    /// `digest` is equal for equal results. Throws if the state may be half changed, which breaks
+    /// the journals too.
+    workflow_applied apply(workflow_change const& c, std::uint64_t& digest)
+    {
+        if (c.command >= type_.commands.size())
+            refuse_change(c);
+        auto const& type = type_.commands[c.command];
+        auto const command = type.make();
+        if (!command->decode(c.bytes, c.version))
+            refuse_change(c);
+        error_code ec;
+        state_.apply(*command, std::nullopt, state_.reached() + 1, ec);
+        if (state_.broken())
+            std::rethrow_exception(state_.thrown());
+        if (ec)
+            return {.refusal = ec, .reason = text_of(state_.thrown())};
+        digest = command->plain().digest();
+        return {.taken = 1, .result = type.result(*command)};
+    }
+
+    void save(portable_oarchive& ar) const
+    {
+        ar << type_.types.state_version;
+        state_.value().save(ar);
+    }
+    void load(portable_iarchive& ar)
+    {
+        std::uint16_t version = 0;
+        ar >> version;
+        durable_image image{};
+        image.loaded = new_states(type_.types);
+        image.loaded->load(ar, version, false);
+        state_.load(std::move(image), 1);
+        state_.release_replaced();
+    }
+
+private:
+    own_state_type type_;
+    applied_state<durable_types> state_;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,68 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WORKFLOW_DETAIL_TASK_NOTES_HPP
+#define PERDURE_WORKFLOW_DETAIL_TASK_NOTES_HPP
+
+#include <perdure/durable/archive_command_codec.hpp>
+#include <perdure/workflow/journal.hpp>
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Tells the next epoch which tasks no worker has had, so that it can still withdraw them. Only
+ * tasks with a plain undo need that, because all others can be stopped.
+ *
+ * An epoch lists the tasks that it queues. It writes a second note before one of them reaches a
+ * worker. A list holds for its own epoch only, because an older release may run the next one.
+ * Notes are signals that no workflow waits for, so every release reads them.
+ */
+struct task_note {
+    static constexpr std::string_view signal_name{"\0tasks", 6};
+
+    std::uint64_t seed = 0;  ///< Of its round. Older releases pass notes on to the next round.
+    std::uint64_t epoch = 0; ///< This epoch has queued the tasks. 0: task `first` begins.
+    std::string name{};
+    std::uint32_t first = 0, end = 0; ///< The numbers of the tasks, without `end`.
+
+    void serialize(auto& archive, unsigned) { archive& seed& epoch& name& first& end; }
+};
+
+/// The notes of one round.
+class task_notes {
+public:
+    void read(workflow_entry const& e, std::uint64_t seed)
+    {
+        auto note = archive_command_codec<task_note>::decode(e.result);
+        if (!note || note->seed != seed)
+            return;
+        if (note->epoch == 0)
+            begun_.emplace(std::move(note->name), note->first);
+        else
+            queued_.push_back(std::move(*note));
+    }
+
+    /// True only if it is certain that no worker had this task until the end of that epoch.
+    bool stayed_queued(std::string const& name, std::uint32_t number, std::uint64_t epoch) const
+    {
+        auto const lists_it = [&](task_note const& n) {
+            return n.epoch == epoch && n.first <= number && number < n.end && n.name == name;
+        };
+        return std::ranges::any_of(queued_, lists_it) && !begun_.contains({name, number});
+    }
+
+private:
+    std::vector<task_note> queued_;
+    std::set<std::pair<std::string, std::uint32_t>> begun_;
+};
+
+} // namespace perdure::detail
+
+#endif
