@@ -34,13 +34,14 @@ namespace {
 using member = basic_coordination<simulation::world>;
 using command = coordination_command;
 
-struct group final : machines_of_clients {
-    explicit group(std::uint64_t seed, bool short_log = false, std::size_t command_bytes_max = 0)
-        : machines_of_clients(seed)
+struct group final : machines_with_servers {
+    explicit group(std::uint64_t seed, bool short_log = false, std::size_t command_bytes_max = 0,
+                   unsigned size = 3)
+        : machines_with_servers(seed, size)
     {
-        for (member_id id = 1; id <= 3; ++id)
+        for (member_id id = 1; id <= size; ++id)
             listed.push_back({id, machines.address(name(id)).to_string() + ":7000"});
-        for (member_id id = 1; id <= 3; ++id)
+        for (member_id id = 1; id <= size; ++id)
             machines.add(
                 name(id), [this, id, short_log, command_bytes_max](simulation::world const& w) {
                     replicated_options o{.directory = "shared", .self = id, .members = listed};
@@ -57,7 +58,7 @@ struct group final : machines_of_clients {
                         [this](error_code ec, replicated_report const&) { opened += !ec ? 1 : 0; });
                     return m;
                 });
-        REQUIRE(machines.run_until([&] { return opened == 3; }, 10s));
+        REQUIRE(machines.run_until([&] { return opened == static_cast<int>(size); }, 10s));
     }
     std::shared_ptr<member> member_at(member_id id) { return members.at(id).lock(); }
 
@@ -67,6 +68,24 @@ struct group final : machines_of_clients {
         member_at(id)->async_close(std::move(done));
     }
 
+    /// Moves the lead to a member without a client first.
+    unsigned leader() override
+    {
+        spare = spare == 4 ? 5 : 4;
+        member_at(1)->async_hand_over(spare, [](error_code) {});
+        REQUIRE(run_until([&] { return member_at(1)->status().leader == spare; }, 10s));
+        return spare;
+    }
+    void compact(std::uint64_t revision) override
+    {
+        while (member_at(1)->state().changes_after(revision, [](std::string const&) {})) {
+            for (int i = 0; i != 256; ++i)
+                swap(1, "filler", command::any, "");
+            set(1, "filler", "");
+        }
+    }
+
+    unsigned spare = 0;
     int opened = 0;
     std::vector<member_address> listed;
     std::map<member_id, std::weak_ptr<member>> members;
@@ -241,6 +260,11 @@ TEST_CASE("coordination: does what every coordination does", "[replicated][sim]"
 {
     std::uint64_t seed = 0;
     check([&] { return std::make_unique<group>(++seed); });
+}
+
+TEST_CASE("coordination: keeps its promises while servers fail", "[replicated][sim]")
+{
+    check_faults([] { return std::make_unique<group>(1, false, 0, 5); });
 }
 
 TEST_CASE("coordination: a member that lags does not go back behind what its caller saw elsewhere",

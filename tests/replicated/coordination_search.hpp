@@ -36,6 +36,30 @@ public:
     simulation::cluster machines;
 };
 
+/// The same, with servers on the machines from d on.
+class machines_with_servers : public machines_of_clients, public servers {
+public:
+    using machines_of_clients::machines_of_clients;
+
+    void act(unsigned server, action what) override
+    {
+        switch (what) {
+        case action::kill:
+            machines.crash(name(server));
+            break;
+        case action::restart:
+            machines.restart(name(server));
+            break;
+        case action::freeze:
+            machines.freeze(name(server));
+            break;
+        case action::thaw:
+            machines.thaw(name(server));
+            break;
+        }
+    }
+};
+
 inline void a_dead_holder_is_followed(machines_of_clients& g)
 {
     auto const b = g.lock(2, "nightly");

@@ -11,6 +11,7 @@
 #include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/error.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -20,6 +21,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 /// The checks that every kind of coordination must pass.
 namespace coordination_suite {
@@ -45,6 +47,11 @@ public:
     virtual any_coordination& at(unsigned id) = 0; ///< From 1 on.
     virtual void close(unsigned id, std::function<void(error_code)> done) = 0;
     virtual bool run_until(std::function<bool()> reached, std::chrono::nanoseconds limit) = 0;
+
+    // Real servers on a busy machine need other times.
+    std::chrono::nanoseconds lease_time = 2s;
+    std::chrono::nanoseconds soon = 1s;      ///< Too short for a lease to expire.
+    std::chrono::nanoseconds hold_time = 5s; ///< How long a holder keeps others waiting.
 
     void run_for(std::chrono::nanoseconds d)
     {
@@ -83,6 +90,27 @@ public:
         return result<coordinated_value>(
             id, [&](any_coordination& m, auto done) { m.async_get(key, done); });
     }
+    std::uint64_t erase(unsigned id, std::string const& key,
+                        std::uint64_t seen = coordination_command::any)
+    {
+        return result<std::uint64_t>(
+            id, [&](any_coordination& m, auto done) { m.async_erase(key, seen, done); });
+    }
+    coordinated_value elected(unsigned id, std::string const& office)
+    {
+        return result<coordinated_value>(
+            id, [&](any_coordination& m, auto done) { m.async_elected(office, done); });
+    }
+    /// Waits until so many keys are below a lock's name.
+    void await_keys(std::string const& name, std::size_t count)
+    {
+        for (coordinated_values now; now.values.size() != count;) {
+            auto const next = watch(1, name + '/', now.revision);
+            REQUIRE(ends(next));
+            REQUIRE(!*next->ec);
+            now = next->value;
+        }
+    }
     outcome_of<std::uint64_t> swap(unsigned id, std::string const& key, std::uint64_t seen,
                                    std::string const& value)
     {
@@ -96,8 +124,12 @@ public:
         return begin<coordinated_values>(
             id, [&](any_coordination& m, auto done) { m.async_watch(prefix, after, done); });
     }
+    outcome_of<coordination_lease> lock(unsigned id, std::string const& name)
+    {
+        return lock(id, name, lease_time);
+    }
     outcome_of<coordination_lease> lock(unsigned id, std::string const& name,
-                                        std::chrono::nanoseconds time = 2s)
+                                        std::chrono::nanoseconds time)
     {
         return begin<coordination_lease>(
             id, [&](any_coordination& m, auto done) { m.async_lock(name, time, done); });
@@ -115,10 +147,7 @@ inline void values_are_changed_once(clients& g)
     CHECK((a->value == 0) != (b->value == 0));
     CHECK(g.get(1, strange).value == (a->value != 0 ? "200" : "300"));
 
-    auto const erase = [&](std::uint64_t seen) {
-        return g.result<std::uint64_t>(
-            1, [&](any_coordination& m, auto done) { m.async_erase(strange, seen, done); });
-    };
+    auto const erase = [&](std::uint64_t seen) { return g.erase(1, strange, seen); };
     CHECK(erase(revision) == 0);
     CHECK(erase(coordination_command::any) > revision);
     CHECK(erase(coordination_command::any) == 0);
@@ -153,7 +182,7 @@ inline void who_watches_misses_no_last_state(clients& g)
     g.set(2, "settings/b", "1");
     g.get(3, "settings/b");
     auto const late = g.watch(3, "settings/", now->value.revision);
-    REQUIRE(g.ends(late, 1s));
+    REQUIRE(g.ends(late, g.soon));
     CHECK(late->value.values.size() == 2);
     auto const all = g.result<coordinated_values>(
         2, [](any_coordination& m, auto done) { m.async_list("settings/", done); });
@@ -166,18 +195,18 @@ inline void a_lock_has_one_holder(clients& g)
     REQUIRE(g.ends(a));
     CHECK(a->value.held());
     auto const b = g.lock(2, "nightly");
-    g.run_for(300ms);
+    g.await_keys("nightly", 2);
     auto const c = g.lock(3, "nightly");
-    CHECK(!g.ends(b, 5s)); // It is renewed, beyond its time.
+    CHECK(!g.ends(b, g.hold_time)); // It is renewed, beyond its time.
     CHECK(a->value.held());
     auto const epoch = a->value.epoch();
     a->value = {}; // Gives it back.
-    REQUIRE(g.ends(b, 1s));
+    REQUIRE(g.ends(b, g.soon));
     CHECK(b->value.epoch() > epoch);
     CHECK(b->value.held());
     CHECK(!c->ec);
     b->value = {};
-    REQUIRE(g.ends(c, 1s));
+    REQUIRE(g.ends(c, g.soon));
     CHECK(c->value.held());
 }
 
@@ -188,26 +217,26 @@ inline void who_stops_waiting_leaves_the_queue(clients& g)
     asio::cancellation_signal stop;
     std::optional<error_code> cancelled;
     g.at(2).async_lock(
-        "weekly", 2s,
+        "weekly", g.lease_time,
         asio::bind_cancellation_slot(stop.slot(), [&](error_code ec, coordination_lease const& l) {
             cancelled = ec;
             CHECK(!l.held());
         }));
-    g.run_for(300ms);
+    g.await_keys("weekly", 2);
     auto const c = g.lock(3, "weekly");
-    g.run_for(300ms);
+    g.await_keys("weekly", 3);
     stop.emit(asio::cancellation_type::terminal);
-    REQUIRE(g.run_until([&] { return cancelled.has_value(); }, 1s));
+    REQUIRE(g.run_until([&] { return cancelled.has_value(); }, g.soon));
     CHECK(*cancelled == asio::error::operation_aborted);
     a->value = {};
-    REQUIRE(g.ends(c, 1s));
+    REQUIRE(g.ends(c, g.soon));
     CHECK(c->value.held());
 }
 
 inline void what_is_bound_goes_with_its_lease(clients& g)
 {
     auto const lease = g.begin<coordination_lease>(
-        1, [](any_coordination& m, auto done) { m.async_lease(2s, done); });
+        1, [&](any_coordination& m, auto done) { m.async_lease(g.lease_time, done); });
     REQUIRE(g.ends(lease));
     g.set(1, "services/a", "10.0.0.1", lease->value);
     g.set(1, "services/b", "10.0.0.2");
@@ -215,31 +244,51 @@ inline void what_is_bound_goes_with_its_lease(clients& g)
     auto const change = g.watch(2, "services/", g.get(2, "services/b").revision);
     g.run_for(100ms);
     lease->value = {};
-    REQUIRE(g.ends(change, 1s));
+    REQUIRE(g.ends(change, g.soon));
     CHECK(change->value.values.size() == 1);
 }
 
 inline void all_see_who_is_elected(clients& g)
 {
-    auto const elect = [&](unsigned id) {
-        return g.begin<coordination_lease>(id, [&](any_coordination& m, auto done) {
-            m.async_elect("primary", std::to_string(id), 2s, done);
-        });
-    };
-    auto const elected = [&](unsigned id) {
-        return g.result<coordinated_value>(
-            id, [](any_coordination& m, auto done) { m.async_elected("primary", done); });
-    };
-    CHECK(elected(1).revision == 0);
-    auto const b = elect(2);
-    REQUIRE(g.ends(b));
-    auto const c = elect(3);
-    g.run_for(100ms);
-    CHECK(elected(1).value == "2");
-    CHECK(elected(1).lease == b->value.epoch());
-    b->value = {};
-    REQUIRE(g.ends(c));
-    CHECK(elected(1).value == "3");
+    // Each process wins once, because the order of their keys may differ from that of their calls.
+    for (unsigned winner = 1; winner <= 3; ++winner) {
+        auto const office = "primary " + std::to_string(winner);
+        CHECK(g.elected(1, office).revision == 0);
+        std::vector<outcome_of<coordination_lease>> queue;
+        for (unsigned id = winner; queue.size() != 3; id = id % 3 + 1) {
+            queue.push_back(g.begin<coordination_lease>(id, [&](any_coordination& m, auto done) {
+                m.async_elect(office, std::to_string(queue.size()), g.lease_time, done);
+            }));
+            g.await_keys(office, queue.size());
+        }
+        for (std::size_t place = 0; place != queue.size(); ++place) {
+            REQUIRE(g.ends(queue[place]));
+            auto const leader = g.elected(1, office);
+            CHECK(leader.value == std::to_string(place));
+            CHECK(leader.lease == queue[place]->value.epoch());
+            queue[place]->value = {};
+        }
+    }
+}
+
+inline void other_keys_do_not_hold_a_lock(clients& g)
+{
+    auto const inner = g.lock(3, "shards/7");
+    REQUIRE(g.ends(inner));
+    g.set(3, "shards/count", "16");
+    CHECK(g.elected(1, "shards").revision == 0);
+    auto const a = g.lock(1, "shards");
+    REQUIRE(g.ends(a, g.soon));
+    CHECK(a->value.held());
+    g.set(3, "shards/beef", "bound to a lease", inner->value);
+    g.set(3, "shards/0", "between two places");
+    auto const b = g.lock(2, "shards");
+    g.await_keys("shards", 6);
+    CHECK(!g.ends(b, 200ms));
+    CHECK(g.elected(2, "shards").lease == a->value.epoch());
+    a->value = {};
+    REQUIRE(g.ends(b, g.soon));
+    CHECK(b->value.held());
 }
 
 inline void closing_gives_back(clients& g)
@@ -253,12 +302,12 @@ inline void closing_gives_back(clients& g)
     auto given_back = g.lock(1, "yearly", 60s);
     REQUIRE(g.ends(given_back));
     auto const next = g.lock(3, "yearly", 60s);
-    g.run_for(100ms);
+    g.await_keys("yearly", 2);
     given_back->value = {};
     g.close(1, [&](error_code ec) { closed = ec; });
-    REQUIRE(g.ends(b, 2s));
+    REQUIRE(g.ends(b, g.soon));
     CHECK(!*b->ec);
-    REQUIRE(g.ends(next, 2s));
+    REQUIRE(g.ends(next, g.soon));
     CHECK(!a->value.held());
     CHECK(g.run_until([&] { return closed && lost && waits->ec; }, 10s));
     CHECK((!*closed && !*lost));
@@ -277,6 +326,13 @@ public:
     {
         for (unsigned id = 1; id <= 3; ++id)
             read(id);
+    }
+
+    /// Waits until they have counted ten more times.
+    void await_progress()
+    {
+        auto const goal = won_.size() + 10;
+        REQUIRE(g_.run_until([&] { return won_.size() >= goal; }, 60s));
     }
 
     /// Ends it, and judges. @returns how often they counted.
@@ -336,6 +392,71 @@ private:
     bool stop_ = false;
 };
 
+/// The processes that keep the data. No client runs in one that fails.
+class servers {
+public:
+    enum class action : std::uint8_t { kill, restart, freeze, thaw };
+
+    virtual unsigned leader() = 0;
+    virtual void act(unsigned server, action what) = 0;
+    /// Discards the history, at least up to this revision.
+    virtual void compact(std::uint64_t revision) = 0;
+
+protected:
+    ~servers() = default;
+};
+
+inline void promises_outlast_leaders(clients& g, servers& s)
+{
+    using enum servers::action;
+    auto const time =
+        (std::max<std::chrono::nanoseconds>)(g.lease_time, 8s); // Outlasts an election.
+    auto const held = g.lock(1, "faults/held", time);
+    REQUIRE(g.ends(held));
+    auto const waits = g.lock(2, "faults/held", time);
+    g.await_keys("faults/held", 2);
+    auto const change = g.watch(3, "faults/seen", g.set(3, "faults/other", ""));
+    counting all(g);
+    for (auto const fault : {kill, freeze}) {
+        all.await_progress();
+        auto const leader = s.leader();
+        s.act(leader, fault);
+        all.await_progress();
+        s.act(leader, fault == kill ? restart : thaw);
+    }
+    all.await_progress();
+    all.end();
+
+    CHECK(!g.ends(waits, g.hold_time));
+    CHECK(!change->ec);
+    g.set(1, "faults/seen", "1");
+    REQUIRE(g.ends(change));
+    CHECK(change->value.values.size() == 1);
+    CHECK(held->value.held());
+    held->value = {};
+    REQUIRE(g.ends(waits));
+    CHECK(waits->value.held());
+}
+
+inline void a_watch_outlasts_compaction(clients& g, servers& s)
+{
+    auto const first = g.set(1, "compacted/a", "1");
+    auto const last = g.set(1, "compacted/b", "1");
+    s.compact(g.erase(1, "compacted/a"));
+    std::uint64_t revision = 0;
+    for (auto const seen : {first, last}) {
+        auto const now = g.watch(1, "compacted/", seen);
+        REQUIRE(g.ends(now, g.soon));
+        CHECK(now->value.values.size() == 1);
+        revision = now->value.revision;
+    }
+    auto const next = g.watch(1, "compacted/", revision);
+    CHECK(!g.ends(next, 300ms));
+    g.set(2, "compacted/a", "2");
+    REQUIRE(g.ends(next, g.soon));
+    CHECK(next->value.values.size() == 2);
+}
+
 /// All of it, each as a section of the test that calls this; `make` gives clients that nobody has used.
 template <class Make>
 void check(Make make)
@@ -350,6 +471,7 @@ void check(Make make)
         {"who stops waiting for a lock leaves its queue", who_stops_waiting_leaves_the_queue},
         {"what is bound to a lease goes with it", what_is_bound_goes_with_its_lease},
         {"all see who is elected", all_see_who_is_elected},
+        {"other keys below its name do not hold a lock", other_keys_do_not_hold_a_lock},
         {"closing gives back what the process holds", closing_gives_back},
     };
     for (auto const& one : all)
@@ -358,6 +480,21 @@ void check(Make make)
             auto const g = make();
             one.run(*g);
         }
+}
+
+/// The same for faults of the servers. `make` gives clients that are `servers` too.
+template <class Make>
+void check_faults(Make make)
+{
+    auto const g = make();
+    SECTION("a leader is killed, and the next one frozen")
+    {
+        promises_outlast_leaders(*g, *g);
+    }
+    SECTION("the history is compacted")
+    {
+        a_watch_outlasts_compaction(*g, *g);
+    }
 }
 
 } // namespace coordination_suite

@@ -14,6 +14,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -33,9 +34,9 @@ namespace {
 using client = basic_etcd<simulation::world>;
 
 /// Three clients of an etcd whose members are d, e and f.
-struct group final : machines_of_clients {
+struct group final : machines_with_servers {
     explicit group(std::uint64_t seed, etcd_options o = {})
-        : machines_of_clients(seed, 6), stored([this] { return machines.now(); })
+        : machines_with_servers(seed, 6), stored([this] { return machines.now(); })
     {
         o.members.clear();
         for (unsigned id = 4; id <= 6; ++id)
@@ -62,12 +63,17 @@ struct group final : machines_of_clients {
         clients_.at(id).lock()->async_close(std::move(done));
     }
 
+    /// The stand-in has none, so this is the member that the clients use.
+    unsigned leader() override { return next_leader_++; }
+    void compact(std::uint64_t revision) override { stored.compact(revision); }
+
     std::function<mishap(unsigned member)> draw = [](unsigned) { return mishap::none; };
     etcd_stand_in::store stored;
     etcd_stand_in::store other{[this] { return machines.now(); }};
     std::set<unsigned> of_other_cluster; ///< These members serve `other` from their next start on.
 
 private:
+    unsigned next_leader_ = 4;
     std::map<unsigned, std::weak_ptr<client>> clients_;
 };
 
@@ -126,6 +132,8 @@ TEST_CASE("etcd_text: bytes, prefixes and errors are those of the gateway", "[re
           boost::system::errc::permission_denied);
     CHECK(means(401, R"({"message":"etcdserver: invalid auth token","code":16})") ==
           boost::system::errc::permission_denied);
+    CHECK(means(503, R"({"message":"transport: authentication handshake failed","code":14})") ==
+          errc::unavailable);
     CHECK(means(404, R"({"code":5,"message":"Not Found"})") == boost::system::errc::protocol_error);
     CHECK(means(400, R"({"code":"x","message":7,"error":[]})") ==
           boost::system::errc::protocol_error);
@@ -179,6 +187,11 @@ TEST_CASE("etcd: does what every coordination does", "[replicated][sim]")
 {
     std::uint64_t seed = 0;
     check([&] { return std::make_unique<group>(++seed); });
+}
+
+TEST_CASE("etcd: keeps its promises while servers fail", "[replicated][sim]")
+{
+    check_faults([] { return std::make_unique<group>(1); });
 }
 
 TEST_CASE("etcd: whoever holds a lock stops, freezes or is cut off", "[replicated][sim]")
@@ -300,16 +313,58 @@ TEST_CASE("etcd: an erase whose response is lost still reports whether it erased
 {
     group g(10);
     auto const erase = [&](mishap first) {
-        g.get(1, "other"); // Leaves an idle connection, so the next request is the erase.
+        g.set(1, "other", ""); // After a write, the next request is the erase.
         g.draw = [first](unsigned) mutable { return std::exchange(first, mishap::none); };
         return g.result<std::uint64_t>(1, [](any_coordination& c, auto done) {
             c.async_erase("job", coordination_command::any, done);
         });
     };
     auto const written = g.set(2, "job", "1");
-    CHECK(erase(mishap::lost) == written + 1);
+    CHECK(erase(mishap::lost) == written + 2);
     CHECK(erase(mishap::lost) == 0);
     CHECK(g.get(2, "job").revision == 0);
+}
+
+TEST_CASE("etcd: a write without an answer does not return after an erasure", "[replicated][sim]")
+{
+    auto const first = GENERATE(mishap::lost, mishap::late);
+    auto const seen = GENERATE(std::uint64_t(0), std::uint64_t(coordination_command::any));
+    bool const compacts = GENERATE(false, true);
+    CAPTURE(first, seen, compacts);
+    group g(11);
+    g.set(1, "other", "");
+    g.draw = [next = first](unsigned) mutable { return std::exchange(next, mishap::none); };
+    auto const changes = [&] {
+        return std::ranges::count(g.stored.changes, "job", &etcd_stand_in::store::change::key);
+    };
+    auto const write = g.swap(1, "job", seen, "1");
+    REQUIRE(g.run_until([&] { return changes() == 1; }, 1s));
+    auto const revision = g.stored.revision;
+    g.machines.freeze("a");
+    g.erase(2, "job");
+    if (compacts)
+        g.compact(g.set(2, "other", ""));
+    g.machines.thaw("a");
+    REQUIRE(g.ends(write));
+    g.run_for(1s);
+    CHECK(changes() == 2);
+    if (compacts && first == mishap::lost)
+        CHECK(*write->ec == errc::timed_out);
+    else
+        CHECK(write->value == revision);
+}
+
+TEST_CASE("etcd: authentication may be turned on and off at any time", "[replicated][sim]")
+{
+    group g(12, {.user = "app"});
+    auto revision = g.set(1, "a", "1");
+    for (auto const* const token : {"", "token", ""}) {
+        g.stored.token = token;
+        auto const change = g.watch(2, "a", revision);
+        revision = g.set(1, "a", token);
+        REQUIRE(g.ends(change));
+        CHECK(!*change->ec);
+    }
 }
 
 TEST_CASE("etcd: whoever needs a token signs in once for all", "[replicated][sim]")
@@ -375,6 +430,7 @@ TEST_CASE("etcd: whatever happens, a lock has one holder, and epochs grow", "[re
                 return mishap::stale;
             return random.chance(0.05) ? static_cast<mishap>(random.between(1, 2)) : mishap::none;
         };
+        g.stored.ttl_min = 1;
         // Etcd counts whole seconds, so that nothing is left over.
         taken += a_lock_has_one_holder_whatever_happens(g, seed, 990ms);
     }

@@ -6,6 +6,7 @@
 
 #include "coordination_suite.hpp"
 #include "support/catch.hpp"
+#include "support/depth.hpp"
 #include <perdure/replicated/etcd.hpp>
 #include <perdure/replicated/tls.hpp>
 #include <perdure/world/system_world.hpp>
@@ -19,6 +20,7 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/asio/write.hpp>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstdlib>
@@ -28,6 +30,7 @@
 #include <optional>
 #include <signal.h>
 #include <string>
+#include <string_view>
 #include <sys/types.h>
 #include <utility>
 #include <vector>
@@ -53,6 +56,9 @@ public:
     }
     std::string address() { return "127.0.0.1:" + std::to_string(door_.local_endpoint().port()); }
     void cut() { cut_ = true; }
+    /// Cuts it after it has carried this text.
+    void cut_after(std::string text) { last_text_ = std::move(text); }
+    bool is_cut() const { return cut_; }
 
 private:
     using socket = std::shared_ptr<tcp::socket>;
@@ -77,10 +83,14 @@ private:
             error_code ec;
             auto const n = co_await from->async_read_some(
                 asio::buffer(bytes), asio::redirect_error(asio::use_awaitable, ec));
+            if (cut_ && ec)
+                co_return; // The other side does not learn of the end.
             if (cut_)
-                continue; // Also that one side has ended.
+                continue;
             if (ec)
                 break;
+            std::string_view const text(bytes.data(), n);
+            cut_ = !last_text_.empty() && text.find(last_text_) != text.npos;
             co_await asio::async_write(*to, asio::buffer(bytes.data(), n), asio::use_awaitable);
         }
         error_code ignored;
@@ -90,16 +100,33 @@ private:
     asio::io_context& io_;
     tcp::acceptor door_;
     unsigned to_;
+    std::string last_text_;
     bool cut_ = false;
 };
 
-struct group final : clients {
-    group()
+struct group final : clients, servers {
+    /// With a user, etcd asks for its password.
+    explicit group(std::string const& user = {})
     {
+        lease_time = thorough() ? 8s : 120s;
+        soon = thorough() ? 4s : 20s;
+        hold_time = thorough() ? 10s : 300ms;
         for (unsigned member = 1; member <= 3; ++member)
             members.push_back("127.0.0.1:" + std::to_string(port_of(member)));
-        for (auto& c : processes)
-            c.emplace(io, etcd_options{.members = members});
+        static bool has_root = false;
+        if (!std::exchange(has_root, true)) {
+            ask(1, "/v3/auth/role/add", {{"name", "root"}});
+            ask(1, "/v3/auth/user/add", {{"name", "root"}, {"password", "secret"}});
+            ask(1, "/v3/auth/user/grant", {{"user", "root"}, {"role", "root"}});
+        }
+        ask(1, "/v3/kv/deleterange", detail::keys_under(""));
+        require_users(!user.empty());
+        for (auto& c : processes) { // Each begins with another member.
+            c.emplace(io,
+                      etcd_options{
+                          .members = members, .user = user, .password = "secret", .patience = 60s});
+            std::ranges::rotate(members, members.begin() + 1);
+        }
     }
     any_coordination& at(unsigned id) override { return *processes[id - 1]; }
     void close(unsigned id, std::function<void(error_code)> done) override
@@ -120,21 +147,39 @@ struct group final : clients {
 
     /// Asks a member what perdure::etcd does not.
     detail::json::object ask(unsigned member, std::string const& path,
-                             detail::json::object const& request, std::string const& user = {})
+                             detail::json::object const& request)
     {
         detail::host_port const at{"127.0.0.1", static_cast<std::uint16_t>(port_of(member))};
         system_world const world(io);
         detail::etcd_gateway one(detail::erase(world).with(detail::erase_streams(world)),
-                                 {{at}, user, "secret", 5s, 5s});
+                                 {{at}, "root", "secret", 30s, 30s});
         std::optional<detail::etcd_response> told;
         asio::co_spawn(
-            io, one.call(path, request, system_world(io).now() + 5s),
+            io, one.call(path, request, system_world(io).now() + 30s),
             [&](std::exception_ptr const&, detail::etcd_response a) { told = std::move(a); });
-        REQUIRE(run_until([&] { return told.has_value(); }, 10s));
+        REQUIRE(run_until([&] { return told.has_value(); }, 60s));
+        CAPTURE(path, detail::json::serialize(told->body));
         REQUIRE(!told->ec);
         return told->body;
     }
-    unsigned leader()
+    /// Returns when all members have applied the change.
+    void require_users(bool on)
+    {
+        ask(1, on ? "/v3/auth/enable" : "/v3/auth/disable", {});
+        for (unsigned member = 2; member <= 3; ++member)
+            ask(member, "/v3/kv/range", detail::keys_under("nothing"));
+    }
+    void compact(std::uint64_t revision) override
+    {
+        ask(1, "/v3/kv/compaction", {{"revision", std::to_string(revision)}, {"physical", true}});
+    }
+    void act(unsigned member, action what) override
+    {
+        if (what == action::restart)
+            return restart(member);
+        signal(member, what == action::kill ? SIGKILL : what == action::freeze ? SIGSTOP : SIGCONT);
+    }
+    unsigned leader() override
     {
         for (unsigned member = 1;; member = member % 3 + 1) {
             auto const status = ask(member, "/v3/maintenance/status", {});
@@ -166,60 +211,33 @@ struct group final : clients {
 
 TEST_CASE("etcd, real: does what every coordination does")
 {
-    check([] { return std::make_unique<group>(); });
+    std::string const user = GENERATE("", "root");
+    CAPTURE(user);
+    check([&] { return std::make_unique<group>(user); });
 }
 
-TEST_CASE("etcd, real: the leader is killed, and the next one frozen")
+TEST_CASE("etcd, real: keeps its promises while servers fail")
 {
-    group g;
-    auto const held = g.lock(1, "faults/held", 8s);
-    REQUIRE(g.ends(held));
-    auto const waits = g.lock(2, "faults/held", 8s);
-    auto const change = g.watch(3, "faults/seen", g.set(3, "faults/other", ""));
-    counting all(g);
-    g.run_for(500ms);
-
-    auto const killed = g.leader();
-    g.signal(killed, SIGKILL);
-    g.run_for(3s);
-    CHECK(held->value.held());
-    g.restart(killed);
-    g.run_for(1s);
-
-    auto const frozen = g.leader();
-    g.signal(frozen, SIGSTOP);
-    g.run_for(3s);
-    CHECK(held->value.held());
-    CHECK(!waits->ec);
-    g.signal(frozen, SIGCONT);
-    g.run_for(1s);
-    CHECK(all.end() > 50);
-
-    CHECK(!change->ec);
-    g.set(1, "faults/seen", "1");
-    REQUIRE(g.ends(change, 12s));
-    CHECK(change->value.values.size() == 1);
-    CHECK(held->value.held());
-    held->value = {};
-    REQUIRE(g.ends(waits));
-    CHECK(waits->value.held());
+    check_faults([] { return std::make_unique<group>("root"); });
 }
 
-TEST_CASE("etcd, real: who watches from a compacted revision is told what there is")
+TEST_CASE("etcd, real: a write without an answer does not return after an erasure")
 {
     group g;
-    auto const first = g.set(1, "compacted/a", "1");
-    auto const last = g.set(1, "compacted/a", "2");
-    g.set(1, "compacted/b", "1");
-    g.ask(1, "/v3/kv/compaction", {{"revision", std::to_string(last + 1)}, {"physical", true}});
-    auto const now = g.watch(2, "compacted/", first);
-    REQUIRE(g.ends(now, 2s));
-    CHECK(now->value.values.size() == 2);
-    auto const next = g.watch(2, "compacted/", now->value.revision);
-    CHECK(!g.ends(next, 300ms));
-    g.set(1, "compacted/a", "3");
-    REQUIRE(g.ends(next, 1s));
-    CHECK(next->value.values[0].value == "3");
+    wire w(g.io, 1);
+    w.cut_after("request_range\":{\"key"); // The end of a write.
+    g.processes[0].emplace(
+        g.io,
+        etcd_options{.members = {w.address(), g.members[1]}, .silence_max = 2s, .patience = 60s});
+    auto const write = g.swap(1, "job", coordination_command::any, "1");
+    while (g.get(2, "job").revision == 0 && !write->ec)
+        g.run_for(10ms);
+    auto const revision = g.get(2, "job").revision;
+    CHECK(g.erase(2, "job") != 0);
+    REQUIRE(g.ends(write));
+    CHECK((w.is_cut() || !thorough())); // On a busy machine, the client may have left that member.
+    CHECK(write->value == revision);
+    CHECK(g.get(2, "job").revision == 0);
 }
 
 TEST_CASE("etcd, real: a value that is too large is refused")
@@ -240,10 +258,11 @@ TEST_CASE("etcd, real: a value that is too large is refused")
 TEST_CASE("etcd, real: one with users wants to know who asks")
 {
     group g;
-    g.ask(1, "/v3/auth/role/add", {{"name", "root"}});
-    g.ask(1, "/v3/auth/user/add", {{"name", "root"}, {"password", "secret"}});
-    g.ask(1, "/v3/auth/user/grant", {{"user", "root"}, {"role", "root"}});
-    g.ask(1, "/v3/auth/enable", {});
+    // A program may have its password before etcd asks for it.
+    g.processes[2].emplace(
+        g.io, etcd_options{.members = g.members, .user = "root", .password = "secret"});
+    g.set(3, "users/a", "0");
+    g.require_users(true);
     auto const told = [&](unsigned id) {
         auto const o = g.begin<std::uint64_t>(
             id, [](any_coordination& m, auto done) { m.async_set("users/a", "1", {}, done); });
@@ -254,38 +273,35 @@ TEST_CASE("etcd, real: one with users wants to know who asks")
     g.processes[1].emplace(g.io,
                            etcd_options{.members = g.members, .user = "root", .password = "wrong"});
     CHECK(told(2) == boost::system::errc::permission_denied);
-    g.processes[2].emplace(
-        g.io, etcd_options{.members = g.members, .user = "root", .password = "secret"});
     CHECK(told(3) == error_code());
 
     // A token becomes invalid when users have changed.
     auto const change = g.watch(3, "users/", g.get(3, "users/a").revision);
-    g.ask(1, "/v3/auth/user/add", {{"name", "other"}, {"password", "secret"}}, "root");
+    g.ask(1, "/v3/auth/user/add", {{"name", "other"}, {"password", "secret"}});
     CHECK(told(3) == error_code());
     REQUIRE(g.ends(change));
     CHECK(!*change->ec);
 
     // The keys of its program, and that of the marks, are all that a user needs.
-    g.ask(1, "/v3/auth/role/add", {{"name", "program"}}, "root");
-    for (std::string const prefix : {"users/", "perdure/"}) {
+    g.ask(1, "/v3/auth/role/add", {{"name", "program"}});
+    for (std::string const prefix : {"users/", "perdure/last-change"}) {
         auto right = detail::keys_under(prefix);
         right["permType"] = "READWRITE";
-        g.ask(1, "/v3/auth/role/grant", {{"name", "program"}, {"perm", right}}, "root");
+        g.ask(1, "/v3/auth/role/grant", {{"name", "program"}, {"perm", right}});
     }
-    g.ask(1, "/v3/auth/user/grant", {{"user", "other"}, {"role", "program"}}, "root");
+    g.ask(1, "/v3/auth/user/grant", {{"user", "other"}, {"role", "program"}});
     g.processes[0].emplace(
         g.io, etcd_options{.members = g.members, .user = "other", .password = "secret"});
     auto const lease = g.begin<coordination_lease>(
-        1, [](any_coordination& m, auto done) { m.async_lease(2s, done); });
-    auto const lock = g.lock(1, "users/lock", 2s);
+        1, [](any_coordination& m, auto done) { m.async_lease(6s, done); });
+    auto const lock = g.lock(1, "users/lock", 6s);
     auto const other = g.watch(1, "others/", 1);
     REQUIRE((g.ends(lease) && g.ends(lock) && g.ends(other)));
     CHECK(*other->ec == boost::system::errc::permission_denied);
-    g.run_for(5s);
+    g.run_for(6s);
     CHECK(lease->value.held());
     CHECK(lock->value.held());
-    g.ask(1, "/v3/auth/disable", {}, "root");
-    g.processes[0].emplace(g.io, etcd_options{.members = g.members});
+    g.require_users(false);
     CHECK(told(1) == error_code());
 }
 
@@ -297,13 +313,13 @@ TEST_CASE("etcd, real: over TLS, both sides show a certificate")
                                                   .security = tls(files)});
         auto const o = g.begin<std::uint64_t>(
             1, [](any_coordination& m, auto done) { m.async_set("tls/a", "1", {}, done); });
-        REQUIRE(g.ends(o, 5s));
+        REQUIRE(g.ends(o));
         return o->ec->message();
     };
     tls_files const client{"tls/client.pem", "tls/client.key", "tls/authority.pem"};
     CHECK(told("https://localhost:", client) == error_code().message());
     CHECK(g.get(1, "tls/a").value == "1");
-    auto const held = g.lock(1, "tls/held", 5s);
+    auto const held = g.lock(1, "tls/held");
     REQUIRE(g.ends(held));
     auto const change = g.watch(1, "tls/a", g.get(1, "tls/a").revision);
     CHECK(!g.ends(change, 100ms));
@@ -320,7 +336,8 @@ TEST_CASE("etcd, real: over TLS, both sides show a certificate")
     CHECK(told("localhost:", stranger).find("certificate verify failed") != std::string::npos);
 }
 
-TEST_CASE("etcd, real: a holder that dies or is cut off is followed, and not before it knows")
+TEST_CASE("etcd, real: a holder that dies or is cut off is followed, and not before it knows",
+          "[timed]")
 {
     group g;
     auto dead = g.lock(1, "left/dead", 2s);

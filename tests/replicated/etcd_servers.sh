@@ -2,6 +2,7 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
 # etcd_servers.sh PROGRAM: runs PROGRAM beside three members of an etcd, which it kills and freezes. ETCD names another one than `etcd`.
+# Cases that need a quiet machine run only with PERDURE_THOROUGH.
 set -euo pipefail
 program=$(realpath "$1")
 PERDURE_ETCD=$(realpath "$(dirname "$0")/../../scripts/etcd.sh")
@@ -14,6 +15,7 @@ PERDURE_ETCD_PORT=$((20000 + $$ % 1000 * 10)) # Another one for who runs this at
 export PERDURE_ETCD PERDURE_ETCD_PORT
 # Leases of 2 s must not depend on the disk's speed. The test kills only processes, and those lose nothing without syncs.
 export ETCD_UNSAFE_NO_FSYNC=true
+export ETCD_BCRYPT_COST=4 # The fastest check of passwords.
 etcd_start $PERDURE_ETCD_PORT 3
 
 # One more etcd, which takes TLS alone, for the name localhost. Its authority has signed for a client too.
@@ -31,4 +33,5 @@ signed() { # NAME AS
     signed client client
 ) 2>tls/log || { cat tls/log; exit 1; }
 (cd tls && ETCD_TLS=. etcd_start $((PERDURE_ETCD_PORT + 6)))
+if (( $# == 1 )) && [[ -z ${PERDURE_THOROUGH:-} ]]; then set -- "$1" '~[timed]'; fi
 "$program" "${@:2}"

@@ -68,6 +68,16 @@ public:
     std::vector<change> changes{};
     std::string token{}; ///< That its user gets by signing in. Empty: it has no users.
     unsigned sign_ins = 0;
+    std::uint64_t ttl_min = 2; ///< In seconds, as with etcd's default election timeout.
+
+    /// Like etcd 3.4.23, it also drops an erasure at that very revision.
+    void compact(std::uint64_t up_to)
+    {
+        compacted = up_to;
+        for (auto& c : changes)
+            if (c.revision == up_to && text_in(c.event, "type") == "DELETE")
+                c.key.clear(); // No range has the empty key.
+    }
 
     json::object header() const
     {
@@ -101,8 +111,8 @@ public:
             out["responses"] = std::move(responses);
             out["header"] = header();
         } else if (path == "/v3/lease/grant") {
-            auto const id = 1'000'000 + ++granted_;
-            auto const ttl = std::max<std::uint64_t>(number_in(q, "TTL"), 1);
+            auto const id = 1'000'000 - ++granted_; // Real ids do not grow across members.
+            auto const ttl = std::max<std::uint64_t>(number_in(q, "TTL"), ttl_min);
             leases_[id] = {std::chrono::seconds(ttl), now_() + std::chrono::seconds(ttl)};
             out["ID"] = std::to_string(id);
             out["TTL"] = std::to_string(ttl);
@@ -174,25 +184,20 @@ private:
 
     void range(json::object const& q, json::object& out) const
     {
-        if (auto const then = number_in(q, "revision"); then != 0) { // Of one key.
-            auto const key = from_base64(text_in(q, "key"));
-            auto const last = std::find_if(changes.rbegin(), changes.rend(), [&](auto const& c) {
-                return c.revision <= then && c.key == key;
-            });
-            if (last != changes.rend() && text_in(last->event, "type") != "DELETE")
-                out["kvs"] = json::array{object_in(last->event, "kv")};
-            return;
-        }
         std::vector<std::pair<std::string, entry>> found;
         auto const newest = number_in(q, "max_create_revision");
         for (auto const& [key, e] : entries_)
             if (is_in(key, q) && (newest == 0 || e.created <= newest))
                 found.emplace_back(key, e);
+        auto const limit = number_in(q, "limit");
+        // Without an order or a filter, etcd reads one key more than the limit, and sorts only those.
+        if (!q.contains("sort_order") && newest == 0 && limit != 0 && found.size() > limit)
+            found.resize(limit + 1);
         if (text_in(q, "sort_target") == "CREATE")
             std::ranges::sort(found, {}, [](auto const& f) { return f.second.created; });
         if (text_in(q, "sort_order") == "DESCEND")
             std::ranges::reverse(found);
-        if (auto const limit = number_in(q, "limit"); limit != 0 && found.size() > limit)
+        if (limit != 0 && found.size() > limit)
             found.resize(limit);
         json::array kvs;
         for (auto const& [key, e] : found)
@@ -204,9 +209,11 @@ private:
     bool compare(json::object const& c) const
     {
         auto const at = entries_.find(from_base64(text_in(c, "key")));
-        auto const modified = at == entries_.end() ? 0 : at->second.modified;
-        auto const than = number_in(c, "mod_revision");
-        return text_in(c, "result") == "LESS" ? modified < than : modified == than;
+        auto const e = at == entries_.end() ? entry() : at->second;
+        bool const creation = text_in(c, "target") == "CREATE";
+        auto const has = creation ? e.created : e.modified;
+        auto const than = number_in(c, creation ? "create_revision" : "mod_revision");
+        return text_in(c, "result") == "GREATER" ? has > than : has == than;
     }
 
     /// Precondition: what needs a lease comes first.
@@ -310,12 +317,16 @@ private:
             store::answer a;
             if (wrong == mishap::learns) {
                 a = {400, {{"message", "etcdserver: rpc not supported for learner"}, {"code", 9}}};
+            } else if (path == "/v3/auth/authenticate" && store_.token.empty()) {
+                a = {412, {{"message", "etcdserver: authentication is not enabled"}, {"code", 9}}};
             } else if (path == "/v3/auth/authenticate") {
                 ++store_.sign_ins;
                 co_await rest(100ms); // A password is slow to check.
                 a.body["token"] = store_.token;
             } else if (!known && !q.empty()) { // An empty transaction needs no rights.
                 a = {401, {{"message", "etcdserver: invalid auth token"}, {"code", 16}}};
+                if (request["Authorization"].empty())
+                    a = {400, {{"message", "etcdserver: user name is empty"}, {"code", 3}}};
             } else if (wrong == mishap::late) {
                 a = {503, {{"message", "etcdserver: request timed out"}, {"code", 14}}};
             } else if (wrong == mishap::stale && path == "/v3/lease/keepalive") {
@@ -357,7 +368,7 @@ private:
         co_await tell(client, first);
         if (!known)
             co_await rest(24h); // The stream stays open.
-        if (start <= store_.compacted) {
+        if (start < store_.compacted) {
             json::object const gone{{"canceled", true},
                                     {"compact_revision", std::to_string(store_.compacted)}};
             co_await tell(client, gone);

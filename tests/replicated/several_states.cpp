@@ -339,6 +339,13 @@ TEST_CASE("replicated: coordination beside another state does all that it does a
     run([](auto& g) { values_are_changed_once(g); });
     run([](auto& g) { who_watches_misses_no_last_state(g); });
     run([](auto& g) { a_dead_holder_is_followed(g); });
+    run([](auto& g) { // The leader has closed its locks, and keeps the group.
+        g.process_at(1)->first.async_hand_over(1, [](error_code) {});
+        g.run_for(1s);
+        g.process_at(1)->locks->async_close([](error_code) {});
+        a_dead_holder_is_followed(g);
+        CHECK(g.process_at(3)->first.status().leader == 1);
+    });
     run([](auto& g) { who_is_cut_off_knows_it_first(g); });
     std::size_t taken = 0;
     for (std::uint64_t seed = 1; seed != 6; ++seed) {

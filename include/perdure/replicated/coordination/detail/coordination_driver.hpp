@@ -42,6 +42,9 @@ namespace perdure::detail {
  *  and frozen processes. The expiring command names the renewals that the leader saw, and has no
  *  effect if another one has arrived.
  *
+ *  The same holds on every member. The leader may have closed this state and kept the group, so
+ *  the others expire a lease too, half a time to live later.
+ *
  *  Invariants:
  *  1. A holder trusts a lease for at most one time to live after it requested the last renewal.
  *  2. Only leases of this process are renewed.
@@ -186,7 +189,7 @@ private:
 
     using watch_map = std::multimap<std::string, watch_entry, std::less<>>;
 
-    /// The leader has seen this number of a lease's renewals since this time.
+    /// This member has seen this number of a lease's renewals since this time.
     struct observed_renewals {
         std::uint64_t renewals;
         time_point since;
@@ -429,10 +432,10 @@ private:
     {
         coordination_command c;
         c.what = kind::expire;
-        bool const is_leader = group_.group->status().leader == self_;
+        auto const leader = group_.group->status().leader;
         while (auto const id = expiry_checks_.take(at))
             if (auto const l = state().leases().find(id); l != state().leases().end())
-                check_expiry(id, l->second, at, is_leader, c);
+                check_expiry(id, l->second, at, leader, c);
             else
                 observed_.erase(id);
         if (!c.leases.empty())
@@ -446,9 +449,9 @@ private:
         if (l == all.end())
             return;
         coordination_command none;
-        bool const is_leader = group_.group->status().leader == self_;
+        auto const leader = group_.group->status().leader;
         for (auto const at = now(); l != all.end(); ++l) {
-            check_expiry(l->first, l->second, at, is_leader, none);
+            check_expiry(l->first, l->second, at, leader, none);
             newest_lease_ = l->first;
         }
         if (expiry_checks_.size() > 2 * all.size() + 64) { // Drops leases that ended early.
@@ -458,18 +461,20 @@ private:
         }
     }
 
-    /// On the leader, measures the time since a lease was last renewed, and adds the lease to `c`
-    /// once it has expired.
+    /// While there is a leader, measures the time since a lease was last renewed, and adds the lease
+    /// to `c` once it has expired.
     void check_expiry(std::uint64_t id, coordination_state::lease const& l, time_point at,
-                      bool is_leader, coordination_command& c)
+                      member_id leader, coordination_command& c)
     {
         std::chrono::nanoseconds const ttl(l.ttl);
         auto next = at + ttl / 4;
-        if (is_leader) {
+        if (leader != 0) {
             auto& seen = observed_.try_emplace(id, observed_renewals{l.renewals, at}).first->second;
             if (seen.renewals != l.renewals)
                 seen = {l.renewals, at};
-            auto const timeout = std::chrono::ceil<std::chrono::nanoseconds>(ttl * drift_factor_);
+            auto timeout = std::chrono::ceil<std::chrono::nanoseconds>(ttl * drift_factor_);
+            if (leader != self_)
+                timeout += ttl / 2;
             if (at >= seen.since + timeout) {
                 c.leases[id] = l.renewals;
                 seen.since = at; // Repeats the command later if it has no effect.
@@ -482,7 +487,7 @@ private:
     }
 
     member_id self_;
-    double drift_factor_; ///< Stretches a time to live on the leader, whose clock may be fast.
+    double drift_factor_; ///< Stretches a time to live, because this clock may be fast.
     replicated_engine group_;
     alarm<World> timer_;
     time_point timer_at_ = (time_point::max)();
@@ -501,7 +506,7 @@ private:
 
     std::uint64_t newest_lease_ = 0;                      ///< The highest id that expiry has seen.
     due_times expiry_checks_;                             ///< When to check each lease next.
-    std::map<std::uint64_t, observed_renewals> observed_; ///< Only on the leader.
+    std::map<std::uint64_t, observed_renewals> observed_; ///< By the id of the lease.
 };
 
 template <class World>

@@ -28,8 +28,8 @@
 #include <boost/system/system_error.hpp>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <list>
@@ -46,6 +46,11 @@ namespace perdure::detail {
  *
  *  Locks and elections use the keys of etcd's own clients: "name/" and the lease's id in
  *  hexadecimal. The key that was created first holds the lock. That revision is the epoch.
+ *
+ *  A write takes effect at most once. A condition on its own key cannot ensure that, because an
+ *  erased key looks like one that never existed. So each write requires a generation of the mark
+ *  key, which is the revision that created it. If an answer is lost, the client erases that key.
+ *  This fences off the attempt, and the key's history shows whether it took effect before.
  */
 class etcd_engine final : public coordination_service,
                           public std::enable_shared_from_this<etcd_engine> {
@@ -62,6 +67,13 @@ class etcd_engine final : public coordination_service,
         std::uint64_t etcd_id; ///< The lease's id in etcd.
         std::string key;       ///< Its key in a lock's queue; empty: it has none.
         any_world::timer timer;
+    };
+
+    /// The mark key, as it was last seen.
+    struct mark_state {
+        std::uint64_t generation = 0; ///< 0: unknown, or the key is absent.
+        std::uint64_t revision = 0;   ///< The generation was current at this revision.
+        time_point seen_at{};
     };
 
 public:
@@ -82,7 +94,7 @@ public:
     }
     void elected(std::string office, waiting<coordinated_value> caller) override
     {
-        run(caller, read_leader(office + '/'));
+        run(caller, read_leader(std::move(office)));
     }
     void change(coordination_command c, waiting<std::uint64_t> caller) override
     {
@@ -118,9 +130,6 @@ public:
         start(revoke(to_revoke_),
               [caller](std::exception_ptr const&) { caller->complete_all({}); });
     }
-
-    /// Every write also stores a unique mark (a request id) under this key.
-    static constexpr std::string_view mark_key = "perdure/last-change";
 
 private:
     // -- running operations
@@ -195,10 +204,10 @@ private:
      *  watches would miss changes, until it has reached the newest revision again.
      */
     asio::awaitable<etcd_response> call(std::string_view path, json::object const& request,
-                                        time_point deadline)
+                                        time_point deadline, etcd_gateway::retry_rule rule = {})
     {
         auto const newest = newest_revision_;
-        auto reply = co_await etcd_.call(path, request, deadline);
+        auto reply = co_await etcd_.call(path, request, deadline, rule);
         if (!reply.ec && reply.revision() < newest)
             reply.ec = errc::acknowledged_data_lost;
         newest_revision_ = (std::max)(newest_revision_, reply.revision());
@@ -222,22 +231,48 @@ private:
                             found.empty() ? coordinated_value{key} : value_of(first_in(found)));
     }
 
-    async_outcome<coordinated_value> read_leader(std::string prefix)
+    async_outcome<coordinated_value> read_leader(std::string office)
     {
-        auto request = keys_under(prefix);
+        auto const [ec, first] = co_await read_queue(office, 0);
+        co_return std::pair(ec, first.values.empty() ? coordinated_value() : first.values[0]);
+    }
+
+    /** Reads the place with this epoch in a lock's queue, and the one before it. With 0, it reads
+     *  the first place. The `lease` of each value is its epoch.
+     *
+     *  Settings and other locks may have keys below the same name, and are skipped.
+     */
+    async_outcome<coordinated_values> read_queue(std::string const& queue, std::uint64_t epoch)
+    {
+        std::size_t const wanted = epoch == 0 ? 1 : 2;
+        auto request = keys_under(queue + '/');
+        request["max_create_revision"] = std::to_string(epoch);
         request["sort_target"] = "CREATE";
-        request["limit"] = 1;
-        auto const reply = co_await call("/v3/kv/range", request);
-        auto const& first = first_in(array_in(reply.body, "kvs"));
-        auto found = value_of(first);
-        found.lease = number_in(first, "create_revision");
-        co_return std::pair(reply.ec, found);
+        // Without an order, etcd applies the limit before it sorts.
+        request["sort_order"] = epoch == 0 ? "ASCEND" : "DESCEND";
+        for (auto limit = wanted;; limit *= 16) {
+            request["limit"] = limit;
+            auto const reply = co_await call("/v3/kv/range", request);
+            auto const& found = array_in(reply.body, "kvs");
+            coordinated_values places{reply.revision(), {}};
+            for (auto const& kv : found) {
+                auto v = value_of(kv.as_object());
+                if (v.lease == 0 || v.key != etcd_queue_key(queue, v.lease))
+                    continue;
+                v.lease = number_in(kv.as_object(), "create_revision");
+                if (places.values.size() != wanted)
+                    places.values.push_back(std::move(v));
+            }
+            if (reply.ec || places.values.size() == wanted || found.size() < limit)
+                co_return std::pair(reply.ec, places);
+        }
     }
 
     async_outcome<coordinated_values> watch_prefix(std::string prefix, std::uint64_t after,
                                                    waiting<coordinated_values> caller)
     {
         auto const keys = keys_under(prefix);
+        auto const is_new = changed_after(after);
         if (after > newest_revision_) { // Another process has seen that revision.
             auto const ec = co_await probe(keys);
             if (ec || after > newest_revision_)
@@ -246,31 +281,40 @@ private:
         }
         for (;;) {
             if (after != 0) {
+                // Older etcds silently drop an erasure at the very revision of a compaction (their
+                // issue 18089). A watch that starts one revision early reports that compaction.
                 auto const event =
-                    co_await next_event(keys, after + 1, [&] { return caller->empty(); });
+                    co_await next_event(keys, after, is_new, [&] { return caller->empty(); });
                 if (event.ec)
                     co_return std::pair(event.ec, coordinated_values());
             }
             auto const reply = co_await call("/v3/kv/range", keys);
             coordinated_values now{reply.revision(), {}};
             for (auto const& kv : array_in(reply.body, "kvs"))
-                if (auto v = value_of(kv.as_object()); v.key != mark_key)
+                if (auto v = value_of(kv.as_object()); v.key != etcd_marks::key)
                     now.values.push_back(std::move(v));
             if (after == 0 || (reply.ec ? reply.ec != condition::transient : now.revision > after))
                 co_return std::pair(reply.ec, now);
         }
     }
 
+    static etcd_gateway::event_filter changed_after(std::uint64_t revision)
+    {
+        return
+            [revision](json::object const& kv) { return number_in(kv, "mod_revision") > revision; };
+    }
+
     /// As etcd_gateway::next_event, but retries transient errors until `give_up` returns true.
     template <class GiveUp>
     asio::awaitable<etcd_response> next_event(json::object const& keys, std::uint64_t from,
+                                              etcd_gateway::event_filter const& wanted,
                                               GiveUp give_up)
     {
         for (bool refused = false;;) {
-            auto event = co_await etcd_.next_event(keys, from);
+            auto event = co_await etcd_.next_event(keys, from, wanted);
             bool const was_refused =
                 std::exchange(refused, event.ec == boost::system::errc::permission_denied);
-            if ((event.ec != condition::transient && (!refused || was_refused)) || give_up())
+            if (event.ec == condition::transient ? give_up() : !refused || was_refused)
                 co_return event;
             // The member may be partitioned, or the token may have expired. The probe finds a
             // connected member, and renews the token.
@@ -292,95 +336,95 @@ private:
         co_return co_await write(c, held->second->etcd_id);
     }
 
-    /** Writes conditionally on the key's revision, so that the request can be repeated if its
-     *  outcome is unknown.
-     *
-     *  An unconditional command uses the newest known revision, and retries with a newer one if
-     *  that fails. Each change also writes a mark, by which find_change() recognises it.
-     */
+    /// Repeats an attempt only after proof that it has no effect.
     async_outcome<std::uint64_t> write(coordination_command const& c, std::uint64_t lease)
     {
-        bool const any = c.seen == coordination_command::any;
-        bool const erase = c.what == coordination_command::kind::erase;
-        auto const key = to_base64(c.key);
+        auto const deadline = world_.now() + etcd_.timeout();
         auto const mark = to_base64(std::to_string(self_) + '-' + std::to_string(++changes_));
-        json::object const put_mark{
-            {"request_put", {{"key", to_base64(mark_key)}, {"value", mark}}}};
-        for (auto seen = any ? newest_revision_ : c.seen;;) {
-            json::object condition_on_key{
-                {"key", key}, {"target", "MOD"}, {"mod_revision", std::to_string(seen + any)}};
-            if (any)
-                condition_on_key["result"] = "LESS";
-            json::object change{{"key", key}};
-            if (!erase) {
-                change["value"] = to_base64(c.value);
-                if (lease != 0)
-                    change["lease"] = std::to_string(lease);
+        etcd_gateway::retry_rule rule{.at_most_once = true, .doublings = 0};
+        while (world_.now() < deadline) {
+            // The history after an old revision would be long, or compacted.
+            if (marks_.generation == 0 || now() - marks_.seen_at > std::chrono::seconds(1)) {
+                auto const ec = co_await read_marks(deadline);
+                if (ec)
+                    co_return std::pair(ec, std::uint64_t(0));
+                continue;
             }
-            json::object const operation{
-                {erase ? "request_delete_range" : "request_put", std::move(change)}};
-            json::object const read_key{{"request_range", {{"key", key}}}};
-            json::object const request{{"compare", json::array{condition_on_key}},
-                                       {"success", json::array{operation, put_mark}},
-                                       {"failure", json::array{read_key}}};
-            auto const reply = co_await call("/v3/kv/txn", request);
-            if (reply.ec)
-                co_return std::pair(reply.ec == errc::unavailable && reply.may_have_applied
-                                        ? error_code(errc::timed_out)
-                                        : reply.ec,
-                                    std::uint64_t(0));
-            auto const& response = first_in(array_in(reply.body, "responses"));
-            if (reply.body.contains("succeeded")) {
-                auto const& erased = object_in(response, "response_delete_range");
-                bool const erased_nothing = erase && number_in(erased, "deleted") == 0;
-                if (erased_nothing && reply.may_have_applied && seen != 0)
-                    co_return co_await find_erase(key, seen, mark);
-                co_return std::pair(error_code(), erased_nothing ? 0 : reply.revision());
-            }
-            if (reply.may_have_applied) { // An earlier attempt may have changed the key.
-                auto const& now = first_in(array_in(object_in(response, "response_range"), "kvs"));
-                auto const from = seen == 0 ? number_in(now, "create_revision") : seen + 1;
-                auto const [ec, revision] = co_await find_change(key, from, mark);
+            auto const before = marks_;
+            auto const request = etcd_marks::write_request(c, lease, mark, before.generation);
+            auto const reply = co_await call("/v3/kv/txn", request, deadline, rule);
+            if (reply.may_have_applied) {
+                auto const [ec, revision] = co_await fence_and_find(mark, before, deadline);
                 if (ec || revision != 0)
                     co_return std::pair(ec, revision);
+                ++rule.doublings;
+                continue;
             }
-            if (!any)
-                co_return std::pair(error_code(), std::uint64_t(0));
-            seen = reply.revision();
+            if (reply.ec)
+                co_return std::pair(reply.ec, std::uint64_t(0));
+            bool const succeeded = reply.body.contains("succeeded");
+            auto const& read = first_in(array_in(reply.body, "responses"));
+            auto const generation =
+                succeeded ? before.generation
+                          : etcd_marks::generation_in(object_in(read, "response_range"));
+            saw_marks(generation, reply.revision());
+            if (generation == before.generation)
+                co_return std::pair(error_code(), succeeded ? reply.revision() : 0);
         }
+        co_return std::pair(error_code(errc::unavailable), std::uint64_t(0));
     }
 
-    /// The revision of a key's first change from `from` on, if it has this mark; else 0. timed_out:
-    /// the history is not available.
-    async_outcome<std::uint64_t> find_change(std::string_view key, std::uint64_t from,
-                                             std::string_view mark)
+    // -- marks
+
+    void saw_marks(std::uint64_t generation, std::uint64_t revision)
     {
-        json::object const changed{{"key", key}};
-        auto const limit = now() + etcd_.timeout();
-        auto const event = co_await next_event(changed, from, [&] { return now() >= limit; });
-        auto const revision = number_in(object_in(event.body, "kv"), "mod_revision");
-        json::object const then{{"key", to_base64(mark_key)},
-                                {"revision", std::to_string(revision)}};
-        auto const marks = co_await call("/v3/kv/range", then);
-        if (event.ec || revision == 0 || marks.ec) // It may have been compacted.
-            co_return std::pair(error_code(errc::timed_out), std::uint64_t(0));
-        bool const ours = text_in(first_in(array_in(marks.body, "kvs")), "value") == mark;
-        co_return std::pair(error_code(), ours ? revision : 0);
+        if (revision >= marks_.revision) // Responses may overtake each other.
+            marks_ = {generation, revision, now()};
     }
 
-    /// The revision at which an earlier attempt erased a key that is now absent; 0: none did. An
-    /// absent key passes the condition too, so a retry succeeds without erasing anything.
-    async_outcome<std::uint64_t> find_erase(std::string_view key, std::uint64_t seen,
-                                            std::string_view mark)
+    /// Reads the mark key, and creates it if it is absent.
+    asio::awaitable<error_code> read_marks(time_point deadline)
     {
-        json::object const request{{"key", key}, {"revision", std::to_string(seen)}};
-        auto const before = co_await call("/v3/kv/range", request);
-        if (before.ec)
-            co_return std::pair(error_code(errc::timed_out), std::uint64_t(0));
-        // The condition protects values that are newer than `seen`.
-        if (array_in(before.body, "kvs").empty())
-            co_return std::pair(error_code(), std::uint64_t(0));
-        co_return co_await find_change(key, seen + 1, mark);
+        auto const key = etcd_marks::range();
+        auto const read = co_await call("/v3/kv/range", key, deadline);
+        if (read.ec)
+            co_return read.ec;
+        saw_marks(etcd_marks::generation_in(read.body), read.revision());
+        if (marks_.generation != 0)
+            co_return error_code();
+        json::object const create{{"compare", json::array{etcd_marks::has_generation(0)}},
+                                  {"success", json::array{etcd_marks::operation("request_put")}}};
+        auto const created = co_await call("/v3/kv/txn", create, deadline);
+        if (!created.ec && created.body.contains("succeeded"))
+            saw_marks(created.revision(), created.revision());
+        co_return created.ec;
+    }
+
+    /// Ends a generation. Returns the revision at which it got this mark, or 0 if it never did.
+    /// timed_out: etcd is silent, or has compacted that history.
+    async_outcome<std::uint64_t> fence_and_find(std::string const& mark, mark_state before,
+                                                time_point deadline)
+    {
+        auto const unknown = std::pair(error_code(errc::timed_out), std::uint64_t(0));
+        json::object const fence{
+            {"compare", json::array{etcd_marks::has_generation(before.generation)}},
+            {"success", json::array{etcd_marks::operation("request_delete_range")}}};
+        auto const fenced = co_await call("/v3/kv/txn", fence, deadline);
+        if (fenced.ec)
+            co_return unknown;
+        if (marks_.generation == before.generation)
+            saw_marks(0, fenced.revision());
+        etcd_gateway::event_filter const is_proof = [&](json::object const& kv) {
+            return text_in(kv, "value") == mark ||
+                   number_in(kv, "create_revision") != before.generation;
+        };
+        auto const key = etcd_marks::range();
+        auto const event = co_await next_event(key, before.revision + 1, is_proof,
+                                               [&] { return world_.now() >= deadline; });
+        if (event.ec || event.body.empty())
+            co_return unknown;
+        bool const applied = text_in(event.body, "value") == mark;
+        co_return std::pair(error_code(), applied ? number_in(event.body, "mod_revision") : 0);
     }
 
     // -- leases
@@ -410,7 +454,7 @@ private:
             auto const etcd_id = l->id = number_in(granted.body, "ID");
             coordination_command queue_entry;
             if (!queue.empty() && !ec) {
-                queue_entry.key = queue + '/' + hexadecimal(etcd_id);
+                queue_entry.key = etcd_queue_key(queue, etcd_id);
                 queue_entry.value = value;
                 queue_entry.seen = 0;
                 auto const [failed, created] = co_await write(queue_entry, etcd_id);
@@ -432,34 +476,25 @@ private:
         }
     }
 
-    static std::string hexadecimal(std::uint64_t n)
-    {
-        char text[16];
-        auto const end = std::to_chars(text, text + sizeof text, n, 16).ptr;
-        return {text, end};
-    }
-
     /// Waits until a lease is first in its queue. lease_expired: it is no longer in the queue.
     asio::awaitable<error_code> wait_for_lock(std::shared_ptr<kept_lease> l,
                                               waiting<coordination_lease> caller)
     {
-        auto request = keys_under(l->queue + '/');
-        request["max_create_revision"] = std::to_string(l->id);
-        request["sort_target"] = "CREATE";
-        request["sort_order"] = "DESCEND";
-        request["limit"] = 2;
-        for (;;) {
-            auto const reply = co_await call("/v3/kv/range", request);
-            if (reply.ec)
-                co_return reply.ec;
-            auto const& last = array_in(reply.body, "kvs");
-            if (!l->held() || number_in(first_in(last), "create_revision") != l->id)
+        for (bool has_waited = false;; has_waited = true) {
+            auto const [ec, places] = co_await read_queue(l->queue, l->id);
+            if (ec == condition::transient && has_waited && l->held() && !caller->empty())
+                continue;
+            if (ec)
+                co_return ec;
+            if (!l->held() || places.values.empty() || places.values[0].lease != l->id)
                 co_return errc::lease_expired;
-            if (last.size() == 1)
+            if (places.values.size() == 1)
                 co_return error_code();
-            json::object const before{{"key", text_in(last[1].as_object(), "key")}};
-            auto const event = co_await next_event(before, reply.revision() + 1,
-                                                   [&] { return caller->empty() || !l->held(); });
+            json::object const before{{"key", to_base64(places.values[1].key)}};
+            auto const is_new = changed_after(places.revision);
+            // A watch can miss an erasure, so the queue is read again whenever one times out.
+            auto const event =
+                co_await next_event(before, places.revision + 1, is_new, [] { return true; });
             if (caller->empty())
                 co_return asio::error::operation_aborted;
             if (event.ec && event.ec != condition::transient)
@@ -507,7 +542,7 @@ private:
     asio::awaitable<error_code> renew(held_lease const& h, time_point deadline)
     {
         json::object const lease{{"ID", std::to_string(h.etcd_id)}};
-        json::object const read_key{{"key", to_base64(h.key.empty() ? mark_key : h.key)}};
+        json::object const read_key{{"key", to_base64(h.key.empty() ? etcd_marks::key : h.key)}};
         for (;;) {
             auto const renewed = co_await etcd_.call("/v3/lease/keepalive", lease, deadline);
             if (renewed.ec)
@@ -554,6 +589,7 @@ private:
     std::uint64_t self_;                ///< Identifies this process in marks.
     std::uint64_t changes_ = 0;         ///< Numbers its changes in marks.
     std::uint64_t newest_revision_ = 0; ///< The highest revision seen.
+    mark_state marks_;
     std::map<std::uint64_t, std::shared_ptr<held_lease>> held_; ///< By epoch.
     std::set<std::uint64_t> to_revoke_; ///< Ids of ended leases that are not revoked yet.
     error_code stopped_by_;

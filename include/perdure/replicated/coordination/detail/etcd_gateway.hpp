@@ -21,6 +21,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -34,7 +35,7 @@ namespace perdure::detail {
 struct etcd_response {
     error_code ec{};
     json::object body{};
-    /// An earlier attempt of the same request may have taken effect.
+    /// An attempt got no usable answer. It may have taken effect, or may still do so.
     bool may_have_applied = false;
 
     std::uint64_t revision() const { return number_in(object_in(body, "header"), "revision"); }
@@ -43,7 +44,7 @@ struct etcd_response {
 /* A client of etcd's JSON gateway. It sends POST requests over HTTP/1.1 keep-alive connections.
  *
  *  If a member times out or fails, the client fails over to the next one. So a request may take
- *  effect late, and more than once. Every write must therefore be conditional.
+ *  effect late, and more than once, unless it is sent with retry_rule::at_most_once.
  *
  *  The client stays with the cluster that answers first, because another etcd may get the address
  *  of a member. Its locks and revisions would have nothing to do with ours.
@@ -57,6 +58,12 @@ public:
         std::chrono::nanoseconds call_timeout;
     };
 
+    struct retry_rule {
+        bool at_most_once;     ///< The call ends as soon as an attempt may have taken effect.
+        std::size_t doublings; ///< How often the timeout of the first attempt is doubled.
+    };
+    using event_filter = std::function<bool(json::object const& kv)>;
+
     etcd_gateway(any_world world, settings s) : world_(std::move(world)), settings_(std::move(s)) {}
 
     /// The timeout of a call, including its retries.
@@ -65,7 +72,7 @@ public:
     /// Retries until there is a response, or until the deadline. unavailable: there was none.
     /// wrong_cluster: only another cluster answered.
     asio::awaitable<etcd_response> call(std::string_view path, json::object const& request,
-                                        time_point deadline)
+                                        time_point deadline, retry_rule rule = {})
     {
         auto const text = json::serialize(request);
         auto const last_member = settings_.members.size() - 1;
@@ -73,7 +80,8 @@ public:
         bool only_other_clusters = true;
         for (std::size_t attempt = 0;; ++attempt) {
             auto const member = member_;
-            auto const round = (std::min)(attempt / settings_.members.size(), std::size_t(8));
+            auto const round =
+                (std::min)(rule.doublings + attempt / settings_.members.size(), std::size_t(8));
             bool const is_reused = !idle_.empty();
             auto const c = is_reused ? take_idle() : connection_to(member);
             // A machine may be slow, so later rounds get more time.
@@ -93,12 +101,13 @@ public:
                 only_other_clusters = false;
             if (c->stream().is_open() && member == member_ && idle_.size() < idle_max)
                 idle_.push_back(c);
-            bool const refused = is_member_specific(reply.ec);
-            if (reply.ec != condition::transient && !(refused && attempt < last_member)) {
-                if (refused && reply.may_have_applied) // Another member may have applied it.
-                    reply.ec = errc::unavailable;
+            if (rule.at_most_once && reply.may_have_applied) {
+                fail_over(member);
                 co_return reply;
             }
+            if (reply.ec != condition::transient &&
+                !(is_member_specific(reply.ec) && attempt < last_member))
+                co_return reply;
             if (is_reused && !c->is_late() && !c->stream().is_open()) {
                 idle_.clear(); // Members close idle connections, and all when they restart.
                 continue;
@@ -114,13 +123,14 @@ public:
         }
     }
 
-    /** Watches keys, and returns their first change from a revision on, as an "Event". The event is
+    /** Watches keys, and returns their first wanted change from a revision on, as a "KeyValue". It is
      *  empty if that revision was compacted.
      *
      *  After a transient error, call it again; it then uses the next member. permission_denied may
      *  mean that the token has expired, which call() repairs.
      */
-    asio::awaitable<etcd_response> next_event(json::object const& keys, std::uint64_t from)
+    asio::awaitable<etcd_response> next_event(json::object const& keys, std::uint64_t from,
+                                              event_filter const& wanted)
     {
         json::object request{{"create_request", keys}};
         request["create_request"].get_object()["start_revision"] = std::to_string(from);
@@ -133,13 +143,13 @@ public:
         if (!reply.ec)
             co_await check_cluster(*c, reply.ec);
         if (!reply.ec)
-            co_await authenticate(*c, {}, reply);
+            co_await authenticate(*c, 0, reply);
         if (!reply.ec)
             co_await send(*c, "/v3/watch", text, std::uint64_t(-1), reply.ec);
         bool const reached = !reply.ec;
         // A connection can die silently, so a watch times out, and the caller starts another.
         c->allow({.end = world_.now() + (std::min)(settings_.call_timeout, watch_timeout_max)});
-        while (!reply.ec && !find_event(c->answer(), reply)) {
+        while (!reply.ec && !find_event(c->answer(), wanted, reply)) {
             if (c->is_done())
                 on_stream_end(c->answer(), reply);
             else
@@ -278,27 +288,29 @@ private:
     {
         co_await check_cluster(c, reply.ec);
         if (!reply.ec)
-            co_await authenticate(c, {}, reply);
+            co_await authenticate(c, 0, reply);
         if (reply.ec)
             co_return;
-        auto const token = token_;
+        auto const sign_ins = sign_ins_;
+        bool const had_token = !token_.empty();
         co_await post(c, path, body, reply);
-        if (token.empty() || reply.ec != boost::system::errc::permission_denied ||
-            lacks_rights(reply.body))
+        if (settings_.user.empty() || reply.ec != boost::system::errc::permission_denied ||
+            (had_token && lacks_rights(reply.body)))
             co_return;
-        co_await authenticate(c, token, reply); // The token has expired.
+        // The token has expired, or authentication was turned on or off.
+        co_await authenticate(c, sign_ins, reply);
         if (!reply.ec)
             co_await post(c, path, body, reply);
     }
 
-    /// Gets a new token if the present one is `old`. Checking a password is deliberately slow, so
-    /// concurrent requests share one authentication.
-    asio::awaitable<void> authenticate(connection& c, std::string_view old, etcd_response& reply)
+    /// Signs in, unless that has happened more than `sign_ins` times. Checking a password is
+    /// deliberately slow, so concurrent requests share one authentication.
+    asio::awaitable<void> authenticate(connection& c, std::uint64_t sign_ins, etcd_response& reply)
     {
         while (!authenticating_.expired() && !c.is_late())
             co_await sleep_for(std::chrono::milliseconds(5));
         reply.ec = {};
-        if (settings_.user.empty() || token_ != old)
+        if (settings_.user.empty() || sign_ins_ != sign_ins)
             co_return;
         auto const authenticating = std::make_shared<bool>();
         authenticating_ = authenticating;
@@ -307,7 +319,9 @@ private:
             json::object{{"name", settings_.user}, {"password", settings_.password}});
         etcd_response issued;
         co_await post(c, "/v3/auth/authenticate", text, issued);
-        reply.ec = issued.ec;
+        reply.ec = is_authentication_off(issued.body) ? error_code() : issued.ec;
+        if (!reply.ec)
+            ++sign_ins_;
         token_ = text_in(issued.body, "token");
     }
 
@@ -326,9 +340,9 @@ private:
             c.is_ours = true;
         c.answer() = {}; // An idle connection keeps no large body.
         // Any other status means that the request was refused without effect.
-        bool const began = lost || status >= 500 || status == 408;
-        reply.may_have_applied =
-            reply.may_have_applied || (began && reply.ec == condition::transient);
+        if (lost || (status == 200 && reply.ec) ||
+            ((status >= 500 || status == 408) && reply.ec == condition::transient))
+            reply.may_have_applied = true;
     }
 
     /// The cluster id of a response; 0: it has none. Streaming endpoints wrap each response.
@@ -358,17 +372,21 @@ private:
     }
 
     /// Consumes the stream's complete lines. Returns true if they hold an event, or end the watch.
-    bool find_event(http_answer& watch, etcd_response& reply)
+    bool find_event(http_answer& watch, event_filter const& wanted, etcd_response& reply)
     {
         auto& text = watch.body();
         for (std::size_t end; (end = body_of(watch).find('\n')) != std::string_view::npos;) {
             parse(body_of(watch).substr(0, end), watch.result_int(), reply);
             text.erase(text.begin(), text.begin() + static_cast<std::ptrdiff_t>(end + 1));
             auto const result = object_in(reply.body, "result");
-            auto const& events = array_in(result, "events");
-            reply.body = first_in(events);
-            if (reply.ec || !events.empty())
+            reply.body.clear();
+            if (reply.ec)
                 return true;
+            for (auto const& event : array_in(result, "events"))
+                if (event.is_object() && wanted(object_in(event.get_object(), "kv"))) {
+                    reply.body = object_in(event.get_object(), "kv");
+                    return true;
+                }
             // etcd may cancel a watch and keep its stream open.
             auto const* const canceled = result.if_contains("canceled");
             if (!canceled || *canceled != true)
@@ -397,6 +415,7 @@ private:
     std::vector<connection_ptr> idle_; ///< Idle connections to that member.
     std::uint64_t cluster_ = 0;        ///< The cluster_id of the first response.
     std::string token_;
+    std::uint64_t sign_ins_ = 0;         ///< Includes those that etcd did not need.
     std::weak_ptr<bool> authenticating_; ///< Alive while a request authenticates.
 };
 

@@ -21,8 +21,9 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
-// The responses of etcd's JSON gateway, and its encoding of bytes and numbers:
+// The messages of etcd's JSON gateway, and its encoding of bytes and numbers:
 // https://etcd.io/docs/v3.5/dev-guide/api_grpc_gateway/
 
 namespace perdure::detail {
@@ -111,12 +112,80 @@ inline json::object keys_under(std::string_view prefix)
             {"range_end", to_base64(end.empty() ? zero : end)}};
 }
 
+/// The key of a lease in a lock's queue, as etcd's own clients name it.
+inline std::string etcd_queue_key(std::string const& queue, std::uint64_t lease)
+{
+    char digits[16];
+    auto* const end = std::to_chars(digits, digits + sizeof digits, lease, 16).ptr;
+    return queue + '/' + std::string(digits, end);
+}
+
+/// The requests that let a write take effect at most once. etcd_engine explains them.
+namespace etcd_marks {
+
+/// Every write also stores a unique mark (a request id) under this key.
+inline constexpr std::string_view key = "perdure/last-change";
+
+inline json::object range()
+{
+    return {{"key", to_base64(key)}};
+}
+inline json::object operation(char const* name)
+{
+    return {{name, range()}};
+}
+inline json::object has_generation(std::uint64_t generation)
+{
+    return {{"key", to_base64(key)},
+            {"target", "CREATE"},
+            {"create_revision", std::to_string(generation)}};
+}
+inline std::uint64_t generation_in(json::object const& range)
+{
+    return number_in(first_in(array_in(range, "kvs")), "create_revision");
+}
+
+inline json::object write_request(coordination_command const& c, std::uint64_t lease,
+                                  std::string const& mark, std::uint64_t generation)
+{
+    bool const erase = c.what == coordination_command::kind::erase;
+    auto const changed = to_base64(c.key);
+    json::array conditions;
+    conditions.push_back(has_generation(generation));
+    if (c.seen != coordination_command::any)
+        conditions.push_back(json::object{
+            {"key", changed}, {"target", "MOD"}, {"mod_revision", std::to_string(c.seen)}});
+    json::object change{{"key", changed}};
+    if (erase) // So a mark always means that something was erased.
+        conditions.push_back(json::object{
+            {"key", changed}, {"target", "MOD"}, {"result", "GREATER"}, {"mod_revision", "0"}});
+    else
+        change["value"] = to_base64(c.value);
+    if (lease != 0)
+        change["lease"] = std::to_string(lease);
+    json::object const make_change{
+        {erase ? "request_delete_range" : "request_put", std::move(change)}};
+    auto put_mark = operation("request_put");
+    put_mark["request_put"].get_object()["value"] = mark;
+    return {{"compare", std::move(conditions)},
+            {"success", json::array{make_change, put_mark}},
+            {"failure", json::array{operation("request_range")}}};
+}
+
+} // namespace etcd_marks
+
 // -- errors
 
 /// Whether a refusal concerns a recognised user, so that another token would not help.
 inline bool lacks_rights(json::object const& body)
 {
     return number_in(body, "code") == 7;
+}
+
+/// Whether a sign-in failed only because etcd does not ask for one.
+inline bool is_authentication_off(json::object const& body)
+{
+    return text_in(body, "message").ends_with("authentication is not enabled");
 }
 
 /// The error code for a status other than 200. With condition::transient, another try or another
@@ -137,7 +206,8 @@ inline error_code error_of_etcd(unsigned status, json::object const& body)
         return errc::no_space;
     // The gateway refuses a client certificate with a common name, because etcd takes that for the
     // user's name.
-    if (mentions("auth") || mentions("user name") || mentions("permission") ||
+    if (mentions("auth: ") || mentions("auth token") || mentions("auth store") ||
+        mentions("authentication failed") || mentions("user name") || mentions("permission") ||
         mentions("CommonName"))
         return make_error_code(errors::permission_denied);
     switch (code) { // A gRPC status code.
