@@ -1,7 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* Run by postgresql.sh, which has started a PostgreSQL; PERDURE_POSTGRESQL says how libpq reaches it.
+/* Run by postgresql.sh, which has started a PostgreSQL; PERDURE_POSTGRESQL says how libpq reaches it:
+ * directly, or through PgBouncer.
  */
 
 #include "support/catch.hpp"
@@ -40,13 +41,22 @@ std::string where()
 /// What an operator sees: the first field of the answer.
 std::string ask(std::string const& statement)
 {
-    std::unique_ptr<PGconn, void (*)(PGconn*)> const pg(PQconnectdb(where().c_str()), PQfinish);
+    auto const direct = where() + " dbname=postgres port=" + std::getenv("PERDURE_POSTGRESQL_PORT");
+    std::unique_ptr<PGconn, void (*)(PGconn*)> const pg(PQconnectdb(direct.c_str()), PQfinish);
     std::unique_ptr<PGresult, void (*)(PGresult*)> const r(PQexec(pg.get(), statement.c_str()),
                                                            PQclear);
     INFO(statement << ": " << PQresultErrorMessage(r.get()));
     REQUIRE((PQresultStatus(r.get()) == PGRES_TUPLES_OK ||
              PQresultStatus(r.get()) == PGRES_COMMAND_OK));
     return PQntuples(r.get()) == 0 ? "" : PQgetvalue(r.get(), 0, 0);
+}
+
+/// "kill" or "start".
+void servers(std::string const& action)
+{
+    auto const command =
+        '"' + std::string(std::getenv("PERDURE_POSTGRESQL_SCRIPT")) + "\" " + action;
+    REQUIRE(std::system(command.c_str()) == 0);
 }
 
 /// Votes when the test says so.
@@ -78,7 +88,7 @@ struct program {
           }())
     {
         ask("DROP TABLE IF EXISTS account; CREATE TABLE account (name text, cents bigint); "
-            "INSERT INTO account VALUES ('ann', 100)");
+            "INSERT INTO account VALUES ('ann', 100); GRANT ALL ON account TO tenant");
         money.add("bank", bank);
         money.add("slow", slow);
         std::optional<error_code> opened;
@@ -124,6 +134,26 @@ struct program {
     transaction_result change(std::string statement, Values const&... values)
     {
         return commit(bank.change(std::move(statement), values...));
+    }
+
+    transaction_report settle()
+    {
+        std::optional<transaction_report> report;
+        money.async_settle()([&](error_code ec, transaction_report r) {
+            CHECK(!ec);
+            report = std::move(r);
+        });
+        until([&] { return report.has_value(); });
+        return *report;
+    }
+    /// Begins a withdrawal, and waits for the database's vote. The other vote is missing.
+    std::shared_ptr<std::optional<transaction_result>> promise()
+    {
+        auto result =
+            begin(bank.change("UPDATE account SET cents = cents - 1"), transaction_part(slow, {}));
+        until([&] { return ask("SELECT count(*) FROM pg_prepared_xacts") == "1"; });
+        settle(); // With one connection, its answer follows the vote.
+        return result;
     }
 
     asio::io_context io{};
@@ -187,19 +217,13 @@ TEST_CASE("postgresql: values arrive as they are, or are refused")
 
 TEST_CASE("postgresql: what an operator decided otherwise is reported")
 {
-    program p;
+    program p({.connection = where(), .connections = 1});
     for (bool const decision : {true, false})
         for (std::string const by_hand : {"COMMIT", "ROLLBACK"}) {
             CAPTURE(decision, by_hand);
-            auto const result = p.begin(p.bank.change("UPDATE account SET cents = cents - 1"),
-                                        transaction_part(p.slow, {}));
-            std::string promise;
-            p.until([&] {
-                promise = ask("SELECT gid FROM pg_prepared_xacts");
-                return !promise.empty() && p.slow.answer;
-            });
-            p.rest(50ms); // The vote is on the way.
-            ask(by_hand + " PREPARED '" + promise + "'");
+            auto const result = p.promise();
+            ask(by_hand + " PREPARED '" + ask("SELECT gid FROM pg_prepared_xacts") + "'");
+            CHECK(p.settle().contradicted.empty()); // Nothing is decided yet.
             p.slow.answer({}, decision ? vote::yes : vote::no);
             p.until([&] { return result->has_value(); });
             CHECK((*result)->committed == decision);
@@ -245,13 +269,7 @@ TEST_CASE("postgresql: a standby cannot report that nothing is in doubt")
 {
     auto const silent = [](std::string const& connection) {
         program p({.connection = connection});
-        std::optional<transaction_report> report;
-        p.money.async_settle()([&](error_code ec, transaction_report r) {
-            CHECK(!ec);
-            report = std::move(r);
-        });
-        p.until([&] { return report.has_value(); });
-        return report->silent.size();
+        return p.settle().silent.size();
     };
     CHECK(silent(where()) == 0);
     // perdure keeps the decisions that a silent participant may not know.
@@ -261,8 +279,6 @@ TEST_CASE("postgresql: a standby cannot report that nothing is in doubt")
 TEST_CASE("postgresql: another database under the same name is refused")
 {
     program p;
-    ask("CREATE USER teller");
-    ask("CREATE DATABASE empty");
     auto const silent = [&](std::string const& connection) {
         postgresql_database bank(p.io, {.connection = where() + connection});
         transactions money(p.io, {.directory = std::string(p.directory.path()) + "/other"});
@@ -289,7 +305,7 @@ TEST_CASE("postgresql: sessions that ended at rest are replaced")
         auto const a = pay(), b = pay(), c = pay(); // On a connection each.
         p.until([&] { return a->has_value() && b->has_value() && c->has_value(); });
         CHECK((**a && **b && **c));
-        ask("SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity "
+        ask("SELECT count(pg_terminate_backend(pid, 10000)) FROM pg_stat_activity "
             "WHERE pid <> pg_backend_pid() AND backend_type = 'client backend'");
         p.rest(300ms);
     }
@@ -303,7 +319,7 @@ TEST_CASE("postgresql: a silent host is left for the next one")
     auto const port = std::string(std::getenv("PERDURE_POSTGRESQL_PORT"));
     auto const both = "hostaddr=127.0.0.1,127.0.0.1 user=postgres dbname=postgres port=" +
                       std::to_string(door.local_endpoint().port()) + ',' + port;
-    for (std::string const limit : {"", " connect_timeout=1"}) {
+    for (std::string const limit : {"", " connect_timeout=2"}) {
         program p({.connection = both + limit, .silence_max = limit.empty() ? 4s : 8s});
         CAPTURE(limit, p.refusal);
         CHECK(p.change("UPDATE account SET cents = 0"));
@@ -336,4 +352,105 @@ TEST_CASE("postgresql: both sides send at the same time")
     large.resize(20'000'000, 'y');
     CHECK(p.commit(p.bank.change("SELECT repeat('x', 20000000)"),
                    p.bank.change("INSERT INTO account VALUES (left($1, 3), 0)", large)));
+}
+
+TEST_CASE("postgresql: a decision outlasts a crash of the servers")
+{
+    program p({.connection = where(), .connections = 1});
+    for (bool const decision : {true, false})
+        for (bool const by_hand : {false, true}) {
+            CAPTURE(decision, by_hand);
+            ask("UPDATE account SET cents = 100");
+            auto const result = p.promise();
+            servers("kill");
+            p.slow.answer({}, decision ? vote::yes : vote::no);
+            p.until([&] { return result->has_value(); });
+            servers("start");
+            CHECK((*result)->committed == decision);
+            CHECK((*result)->late.size() == 1);
+            if (by_hand) // The wrong way.
+                ask((decision ? "ROLLBACK PREPARED '" : "COMMIT PREPARED '") +
+                    ask("SELECT gid FROM pg_prepared_xacts") + "'");
+            auto const report = p.settle();
+            CAPTURE(report);
+            CHECK(report.contradicted.size() == (by_hand ? 1U : 0U));
+            CHECK(ask("SELECT cents FROM account") == (decision != by_hand ? "99" : "100"));
+            REQUIRE(ask("SELECT count(*) FROM pg_prepared_xacts") == "0");
+        }
+}
+
+TEST_CASE("postgresql: an older release's promise under an alias is never presumed aborted")
+{
+    program p;
+    ask("BEGIN; UPDATE account SET cents = 1; PREPARE TRANSACTION 'ann@example@alias'");
+    std::optional<std::vector<std::string>> keys;
+    p.bank.in_doubt([&](error_code, std::vector<std::string> k) { keys = std::move(k); });
+    p.until([&] { return keys.has_value(); });
+    CHECK(*keys == std::vector<std::string>{"ann@example"});
+    for (bool const commit : {false, true}) {
+        std::optional<error_code> told;
+        p.bank.decide("ann@example", commit, [&](error_code ec, bool) { told = ec; });
+        p.until([&] { return told.has_value(); });
+        CHECK(told->failed() == !commit);
+    }
+    CHECK(ask("SELECT cents FROM account") == "1");
+}
+
+TEST_CASE("postgresql: no statement harms later transactions")
+{
+    program p({.connection = where() + " user=teller client_encoding=LATIN1", .connections = 1});
+    auto const run = [&](char const* statement, bool commits) {
+        CAPTURE(statement);
+        ask("UPDATE account SET cents = 100, name = ''");
+        auto const result = p.commit(p.bank.change("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE"),
+                                     p.bank.change("UPDATE account SET cents = 1"),
+                                     p.bank.change("SAVEPOINT s"), p.bank.change(statement));
+        CAPTURE(result, p.refusal);
+        CHECK(result.committed == commits);
+        REQUIRE(result.late.empty());
+        CHECK(p.change("UPDATE account SET name = $1 || current_user || "
+                       "coalesce(current_setting('app.tenant', true), '')",
+                       "\xe4 "));
+        CHECK(ask("SELECT cents || ' ' || ascii(name) || substr(name, 2) || ' ' || "
+                  "(SELECT count(*) FROM pg_locks WHERE locktype = 'advisory') FROM account") ==
+              (commits ? "1 228 teller 0" : "100 228 teller 0"));
+    };
+    for (auto const* const valid :
+         {"", "SELECT FROM account FOR KEY SHARE", "SET LOCAL ROLE tenant", "SET ROLE tenant",
+          "SET search_path = nowhere", "SET default_transaction_read_only = on",
+          "SET client_encoding = 'UTF8'", "SELECT set_config('app.tenant', '7', false)",
+          "SELECT pg_advisory_lock(1)", "COPY (SELECT generate_series(1, 20000)) TO STDOUT",
+          "ROLLBACK TO s", "rollback work to savepoint s", "/* COMMIT */ SELECT 1"})
+        run(valid, true);
+    for (auto const* const refused :
+         {"COMMIT", "; /* a /* b */ */ -- c\r\n\tEnd", "ROLLBACK AND CHAIN", "abort",
+          "PREPARE TRANSACTION 'mine'", "SELECT 1; COMMIT", "DO 'BEGIN COMMIT; END'",
+          "DO $$BEGIN PERFORM pg_advisory_lock(1); RAISE ''; END$$", "COPY account FROM STDIN",
+          "LISTEN news", "SELECT pg_terminate_backend(pg_backend_pid())"})
+        run(refused, false);
+}
+
+TEST_CASE("postgresql: the backlog of aborted transactions does not run")
+{
+    program p({.connection = where(), .connections = 2});
+    ask("DROP SEQUENCE IF EXISTS runs; CREATE SEQUENCE runs"); // A rollback does not reset it.
+    ask("BEGIN; UPDATE account SET cents = 0; PREPARE TRANSACTION 'obstacle'");
+    auto const blocked = p.begin(p.bank.change("UPDATE account SET cents = 1"));
+    std::vector<std::shared_ptr<std::optional<transaction_result>>> backlog(200);
+    std::vector<std::function<void(error_code, vote)>> votes;
+    for (auto& result : backlog) {
+        result = p.begin(p.bank.change("SELECT nextval('runs')"), transaction_part(p.slow, {}));
+        p.until([&] { return bool(p.slow.answer); });
+        votes.push_back(std::exchange(p.slow.answer, nullptr));
+    }
+    for (auto const& answer : votes)
+        answer(errc::timed_out, vote::no);
+    for (auto const& result : backlog) {
+        p.until([&] { return result->has_value(); });
+        CHECK((*result)->aborted);
+    }
+    ask("ROLLBACK PREPARED 'obstacle'");
+    p.until([&] { return blocked->has_value(); });
+    CHECK(p.change("UPDATE account SET cents = nextval('runs')"));
+    CHECK(ask("SELECT cents FROM account") == "1");
 }

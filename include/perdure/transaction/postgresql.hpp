@@ -9,6 +9,7 @@
 #include <perdure/bytes/hash.hpp>
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/transaction/detail/postgresql_connections.hpp>
+#include <perdure/transaction/detail/postgresql_statements.hpp>
 #include <perdure/transaction/participant.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/world_edge.hpp>
@@ -22,6 +23,7 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <limits>
 #include <map>
@@ -74,7 +76,7 @@ public:
     /// On an execution context or an executor. Connects when it is needed. @throws std::invalid_argument naming field, value and rule.
     template <detail::real_source Source>
     postgresql_database(Source&& where, postgresql_options options)
-        : give_up_("SET LOCAL lock_timeout = " + std::to_string(lock_timeout(options.silence_max))),
+        : silence_max_(options.silence_max),
           on_refusal_(std::move(options.on_refusal)),
           connections_(std::make_shared<detail::postgresql_connections>(
               detail::executor_of_source(std::forward<Source>(where)), options.connection,
@@ -87,57 +89,129 @@ public:
      *
      *  Values are texts, numbers, `bool`, and std::optional of these, of which an empty one is
      *  NULL, as `nullptr` is. A text with a NUL refuses the transaction, since PostgreSQL has none.
+     *  So do COPY FROM STDIN, and statements that would end it, such as COMMIT. Settings, roles and
+     *  a session's advisory locks last until the transaction is prepared.
      */
     template <class... Values>
     transaction_part change(std::string statement, Values const&... values)
     {
-        return {*this, detail::sql_statement{std::move(statement), {text(values)...}}};
+        return {*this, detail::sql_statement{std::move(statement), {text(values)...}, true}};
     }
 
     /// @cond
     void prepare(std::string const& key, std::vector<std::any> changes,
                  std::function<void(error_code, vote)> voted) override
     {
-        std::vector<detail::sql_statement> all{{"BEGIN"}, {give_up_}};
-        for (auto& c : changes)
-            all.push_back(std::any_cast<detail::sql_statement>(std::move(c)));
-        all.push_back({which_database});
-        // From version 10 on, a transaction's outcome can be queried by its number.
-        all.push_back({"SELECT CASE WHEN current_setting('server_version_num')::int >= 100000 "
-                       "THEN txid_current() END"});
-        all.push_back({.text = "PREPARE TRANSACTION ", .key = key});
-        connections_->change(std::move(all), [this, key, voted = std::move(voted)](
-                                                 error_code ec, detail::sql_answer const& a) {
-            auto const refuse = [&](std::string const& why) {
-                if (on_refusal_)
-                    on_refusal_(why);
-            };
-            if (!a.error.empty())
-                refuse(a.error);
-            identity_ = 0; // A refusal promises nothing.
-            if (ec || !a.error.empty())
-                return voted(!ec && is_passing(a.state) ? errc::unavailable : ec, vote::no);
-            if (a.last != "PREPARE TRANSACTION") {
-                refuse("a statement ended the transaction");
-                return voted({}, vote::no);
-            }
-            if (a.idle == 0) {
-                if (!a.rows.back().empty())
-                    promised_[key] = a.rows.back();
-                identify(a.rows[a.rows.size() - 2]);
-                return voted({}, vote::yes);
-            }
-            refuse("a statement found nothing to change");
-            decide(key, false, [voted](error_code failed, bool) { voted(failed, vote::no); });
-        });
+        auto statements = [this, key, changes = std::move(changes)](session const& s) mutable {
+            return transaction(s, key, std::move(changes));
+        };
+        connections_->change(
+            key, std::move(statements),
+            [this, key, voted = std::move(voted)](error_code ec, detail::sql_answer const& a) {
+                auto const refuse = [&](std::string const& why) {
+                    if (on_refusal_)
+                        on_refusal_(why);
+                };
+                if (!a.error.empty())
+                    refuse(a.error);
+                identity_ = 0; // A refusal promises nothing.
+                if (ec || !a.error.empty())
+                    return voted(!ec && is_passing(a.state) ? errc::unavailable : ec, vote::no);
+                if (a.last != "PREPARE TRANSACTION") // It was withdrawn.
+                    return voted({}, vote::no);
+                if (a.idle == 0) {
+                    if (!a.rows.back().empty())
+                        promised_[key].number = a.rows.back();
+                    identify(a.rows[a.rows.size() - 2]);
+                    return voted({}, vote::yes);
+                }
+                refuse("a statement found nothing to change");
+                decide(key, false, [voted](error_code failed, bool) { voted(failed, vote::no); });
+            });
     }
     void decide(std::string const& key, bool commit,
                 std::function<void(error_code, bool)> done) override
     {
-        std::vector<detail::sql_statement> const all{
-            {.text = commit ? "COMMIT PREPARED " : "ROLLBACK PREPARED ", .key = key}};
-        connections_->ask(all, [this, key, commit, done = std::move(done)](
-                                   error_code ec, detail::sql_answer const& a) {
+        auto const withdrawn = [this, done] {
+            identity_ = 0;
+            done({}, true);
+        };
+        if (!commit && connections_->withdraw(key, withdrawn))
+            return;
+        if (auto const p = promised_.find(key); p != promised_.end() && !p->second.commit)
+            p->second.commit = commit;
+        finish(key, {}, commit, std::move(done));
+    }
+    void in_doubt(std::function<void(error_code, std::vector<std::string>)> told) override
+    {
+        detail::sql_batch all{{fails_on_a_standby}, {which_database}};
+        std::vector<std::string> promised;
+        for (auto const& [key, p] : promised_) {
+            all.push_back({fate, {p.number}});
+            promised.push_back(key);
+        }
+        all.push_back({std::string("SELECT key FROM ") + prepared});
+        ask(std::move(all), [this, promised, told = std::move(told)](error_code ec,
+                                                                     detail::sql_answer const& a) {
+            if (ec || !a.error.empty())
+                return told(ec ? ec : error_of(a), {});
+            auto const listed = a.rows.begin() + static_cast<std::ptrdiff_t>(1 + promised.size());
+            std::vector<std::string> keys(listed, a.rows.end());
+            for (std::size_t i = 0; i != promised.size(); ++i)
+                if (a.rows[1 + i] != "in progress" && stays_in_doubt(promised[i], a.rows[1 + i]))
+                    keys.push_back(promised[i]);
+            identify(a.rows[0]);
+            told({}, keys);
+        });
+    }
+    std::uint64_t identity() const override { return identity_; }
+    /// @endcond
+
+private:
+    using session = detail::sql_session;
+    using decided = std::function<void(error_code, bool)>;
+
+    struct promise {
+        std::string number{}; ///< The database's number for the transaction.
+        /// The first decision. Once a coordinator has forgotten a commit, it presumes an abort.
+        std::optional<bool> commit{};
+    };
+
+    void ask(detail::sql_batch all, detail::postgresql_connections::handler f)
+    {
+        connections_->ask([all = std::move(all)](session const&) { return all; }, std::move(f));
+    }
+
+    /// One batch, so that a pooler runs all of it on one connection to the server.
+    detail::sql_batch transaction(session const& s, std::string const& key,
+                                  std::vector<std::any> changes) const
+    {
+        // With these timeouts, a statement does not run on for long after we have given up.
+        detail::sql_batch all{{"BEGIN"}, {"SET LOCAL lock_timeout = " + timeout(silence_max_ / 2)}};
+        if (s.statement_timeout == "0")
+            all.push_back({"SET LOCAL statement_timeout = " + timeout(silence_max_)});
+        for (auto& c : changes)
+            all.push_back(std::any_cast<detail::sql_statement>(std::move(c)));
+        // Deferred triggers must still see the program's role and settings.
+        all.push_back({"SET CONSTRAINTS ALL IMMEDIATE"});
+        s.append_reset(all);
+        all.push_back({which_database});
+        // From version 10 on, a transaction's outcome can be queried by its number.
+        all.push_back({"SELECT CASE WHEN current_setting('server_version_num')::int >= 100000 "
+                       "THEN txid_current() END"});
+        all.push_back({"PREPARE TRANSACTION " + detail::sql_literal(s.name_of(key))});
+        return all;
+    }
+
+    /// Sends a decision. `name` is that of the prepared transaction; empty: the usual one.
+    void finish(std::string const& key, std::string const& name, bool commit, decided done)
+    {
+        auto const statement = [key, name, commit](session const& s) {
+            return detail::sql_batch{{(commit ? "COMMIT PREPARED " : "ROLLBACK PREPARED ") +
+                                      detail::sql_literal(name.empty() ? s.name_of(key) : name)}};
+        };
+        connections_->ask(statement, [this, key, commit, done = std::move(done)](
+                                         error_code ec, detail::sql_answer const& a) {
             bool const gone = a.state == "42704"; // It was told before, or an operator has decided.
             if (ec || (!a.error.empty() && !gone))
                 return done(ec ? ec : error_of(a), true);
@@ -148,43 +222,35 @@ public:
             done({}, true);
         });
     }
-    void in_doubt(std::function<void(error_code, std::vector<std::string>)> told) override
-    {
-        std::vector<detail::sql_statement> all;
-        all.push_back({fails_on_a_standby});
-        all.push_back({which_database});
-        // A prepared change that an operator has rolled back stays in doubt until its decision
-        // arrives.
-        std::vector<std::string> promised;
-        for (auto const& [key, number] : promised_) {
-            all.push_back({fate, {number}});
-            promised.push_back(key);
-        }
-        // These names are shared by all databases of a server, so each ends with its database's
-        // name.
-        all.push_back({"SELECT left(gid, -length(mark)) FROM pg_prepared_xacts, (SELECT '@' || "
-                       "current_database()) AS own(mark) WHERE right(gid, length(mark)) = mark "
-                       "AND database = current_database()"});
-        connections_->ask(std::move(all), [this, promised, told = std::move(told)](
-                                              error_code ec, detail::sql_answer const& a) {
-            if (ec || !a.error.empty())
-                return told(ec ? ec : error_of(a), {});
-            auto const listed = a.rows.begin() + static_cast<std::ptrdiff_t>(1 + promised.size());
-            std::vector<std::string> keys(listed, a.rows.end());
-            for (std::size_t i = 0; i != promised.size(); ++i) {
-                if (a.rows[1 + i] == "aborted")
-                    keys.push_back(promised[i]);
-                else if (a.rows[1 + i] != "in progress")
-                    promised_.erase(promised[i]);
-            }
-            identify(a.rows[0]);
-            told({}, keys);
-        });
-    }
-    std::uint64_t identity() const override { return identity_; }
-    /// @endcond
 
-private:
+    /// Handles a promise that somebody else has ended. It stays in doubt if its decision may differ,
+    /// so that decide() can report that.
+    bool stays_in_doubt(std::string const& key, std::string const& outcome)
+    {
+        auto const p = promised_.find(key);
+        if (p == promised_.end())
+            return false;
+        if (outcome == "aborted" || (outcome == "committed" && !p->second.commit.value_or(true)))
+            return true;
+        // Another member may have committed it and forgotten that, so it must not be listed.
+        if (outcome == "committed" && !p->second.commit) {
+            committed_early_.push_back(key);
+            if (committed_early_.size() > committed_early_max)
+                committed_early_.pop_front();
+        }
+        promised_.erase(p);
+        return false;
+    }
+
+    /// This database's prepared transactions. Older releases ended their names with the client's
+    /// name for the database, which may be a pooler's alias.
+    static constexpr char const* prepared =
+        "(SELECT gid, gid <> key || own AS has_alias, key FROM pg_prepared_xacts, "
+        "concat('@', current_database()) AS own, LATERAL (SELECT CASE "
+        "WHEN right(gid, length(own)) = own THEN left(gid, -length(own)) "
+        "ELSE substring(gid FROM '^(.*)@') END AS key) AS k "
+        "WHERE database = current_database() AND key IS NOT NULL) AS p";
+
     /// The server's identifier is drawn by initdb, and its physical standbys share it.
     static constexpr char const* which_database =
         "SELECT system_identifier || '/' || current_database() FROM pg_control_system()";
@@ -195,20 +261,34 @@ private:
     }
 
     /// The database does not know a key. Finds out which database that is, and how the change ended.
-    void look_back(std::string const& key, bool commit, std::function<void(error_code, bool)> done)
+    void look_back(std::string const& key, bool commit, decided done)
     {
-        std::vector<detail::sql_statement> all;
-        all.push_back({fails_on_a_standby});
-        all.push_back({which_database});
-        if (auto const promised = promised_.find(key); promised != promised_.end())
-            all.push_back({fate, {promised->second}});
-        connections_->ask(std::move(all), [this, key, commit, done = std::move(done)](
-                                              error_code ec, detail::sql_answer const& a) {
+        auto const p = promised_.find(key);
+        bool const is_known = p != promised_.end();
+        bool const expected = is_known ? p->second.commit.value_or(commit) : commit;
+        detail::sql_batch all{{fails_on_a_standby}, {which_database}};
+        all.push_back(is_known ? detail::sql_statement{fate, {p->second.number}}
+                               : detail::sql_statement{"SELECT NULL"});
+        all.push_back(
+            {std::string("SELECT gid FROM ") + prepared + " WHERE has_alias AND key = $1", {key}});
+        ask(std::move(all), [this, key, commit, expected,
+                             done = std::move(done)](error_code ec, detail::sql_answer const& a) {
             if (ec || !a.error.empty())
                 return done(ec ? ec : error_of(a), true);
+            bool const has_alias = a.rows.size() > 2;
+            if (has_alias && commit)
+                return finish(key, a.rows[2], true, done);
+            if (has_alias)
+                return done(detail::explained(
+                                errc::acknowledged_data_lost,
+                                "an older perdure prepared a transaction under an alias of the "
+                                "database, and may have "
+                                "forgotten its commit; decide it by hand, see pg_prepared_xacts"),
+                            true);
             promised_.erase(key);
+            auto const outcome = std::erase(committed_early_, key) != 0 ? "committed" : a.rows[1];
             identify(a.rows[0]);
-            done({}, a.rows.size() == 1 || a.rows[1] != (commit ? "aborted" : "committed"));
+            done({}, outcome != (expected ? "aborted" : "committed"));
         });
     }
 
@@ -246,10 +326,10 @@ private:
     }
 
     /// In milliseconds; 0: none.
-    static std::int64_t lock_timeout(std::chrono::nanoseconds silence_max)
+    static std::string timeout(std::chrono::nanoseconds time)
     {
-        auto const half = silence_max / std::chrono::milliseconds(2) + 1;
-        return half > (std::numeric_limits<std::int32_t>::max)() ? 0 : half;
+        auto const ms = time / std::chrono::milliseconds(1) + 1;
+        return std::to_string(ms > (std::numeric_limits<std::int32_t>::max)() ? 0 : ms);
     }
 
     static postgresql_options const& checked(postgresql_options const& o)
@@ -290,12 +370,14 @@ private:
         return std::string(digits, std::to_chars(digits, digits + sizeof digits, exact).ptr);
     }
 
-    /// Sets a lock timeout below ours, so that the database cannot prepare after we have given up.
-    std::string give_up_;
+    static constexpr std::size_t committed_early_max = 1000;
+
+    std::chrono::nanoseconds silence_max_;
     std::function<void(std::string const&)> on_refusal_;
-    /// The database's transaction numbers, by the keys of prepared changes whose end this object
-    /// has not seen.
-    std::map<std::string, std::string> promised_;
+    /// The prepared changes whose end this object has not seen, by their keys.
+    std::map<std::string, promise> promised_;
+    /// The keys of changes that somebody committed before this object heard a decision.
+    std::deque<std::string> committed_early_;
     std::uint64_t identity_ = 0; ///< Of the last answer; 0 if that needs no check.
     std::shared_ptr<detail::postgresql_connections> connections_;
 };

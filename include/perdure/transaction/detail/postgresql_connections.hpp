@@ -5,13 +5,14 @@
 #define PERDURE_TRANSACTION_DETAIL_POSTGRESQL_CONNECTIONS_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/transaction/detail/postgresql_statements.hpp>
 #include <perdure/world/detail/explained.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <boost/asio/posix/stream_descriptor.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -22,11 +23,11 @@
 #include <chrono>
 #include <cstddef>
 #include <deque>
+#include <exception>
 #include <functional>
 #include <libpq-fe.h>
 #include <map>
 #include <memory>
-#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -34,22 +35,6 @@
 #include <vector>
 
 namespace perdure::detail {
-
-/// A statement, with a value for each $1, $2 in it.
-struct sql_statement {
-    std::string text;
-    std::vector<std::optional<std::string>> values{}; ///< None: NULL.
-    std::string key{}; ///< The key of a prepared transaction, whose name is appended to the text.
-};
-
-/// A database's response to a batch of statements.
-struct sql_answer {
-    std::vector<std::string> rows{}; ///< Their first column.
-    std::size_t idle = 0;            ///< Statements that found nothing to change.
-    std::string last{};              ///< The command tag of the last one: "PREPARE TRANSACTION".
-    std::string state{}; ///< The SQLSTATE of the one that failed; the others had no effect either.
-    std::string error{}; ///< Its error message.
-};
 
 /// The SQLSTATE of a server that takes no changes: it is a standby, or became one.
 inline constexpr std::string_view read_only = "25006";
@@ -128,25 +113,28 @@ public:
             pg_, [](void*, PGresult const*) {}, nullptr);
         PQsetnonblocking(pg_, 1);
         PQenterPipelineMode(pg_);
+        auto const questions = sql_session::questions();
+        sql_answer found;
+        ec = co_await ask(questions, found);
+        why = found.error;
+        if (ec || found.rows.size() != questions.size())
+            co_return explained(ec ? ec : make_error_code(errc::unavailable),
+                                "cannot read the settings of a new PostgreSQL session. " + why);
+        session_ = {found.rows[0], found.rows[1], found.rows[2]};
         co_return error_code();
     }
+    sql_session const& session() const noexcept { return session_; }
 
     /// Sends the statements as one batch. After an error their outcome is unknown.
-    asio::awaitable<error_code> ask(std::vector<sql_statement> const& all, sql_answer& answer)
+    asio::awaitable<error_code> ask(sql_batch const& all, sql_answer& answer)
     {
-        for (auto const& s : all)
-            if (has_nul(s)) { // Libpq would cut the text at the NUL.
-                answer.state = "22021";
-                answer.error = "a text has a NUL, which PostgreSQL cannot store: in '" +
-                               s.text.substr(0, s.text.find('\0')) + "' or its values";
-                co_return error_code();
-            }
+        if (refuse(all, answer))
+            co_return error_code();
         for (auto const& s : all) {
             std::vector<char const*> values(s.values.size());
             std::ranges::transform(s.values, values.begin(),
                                    [](auto const& v) { return v ? v->c_str() : nullptr; });
-            auto const text = s.key.empty() ? s.text : s.text + quoted(s.key + '@' + PQdb(pg_));
-            if (PQsendQueryParams(pg_, text.c_str(), static_cast<int>(values.size()), nullptr,
+            if (PQsendQueryParams(pg_, s.text.c_str(), static_cast<int>(values.size()), nullptr,
                                   values.data(), nullptr, nullptr, 0) == 0)
                 co_return asio::error::connection_reset;
         }
@@ -157,8 +145,8 @@ public:
             if (auto const ec = co_await wait_to_send())
                 co_return ec;
         }
-        for (bool ended = false; !ended;) {
-            while (PQisBusy(pg_) != 0) {
+        for (std::size_t answered = 0;;) {
+            while (skip_copied_rows() || PQisBusy(pg_) != 0) {
                 if (auto const ec = co_await wait(wait_type::wait_read))
                     co_return ec;
                 if (PQconsumeInput(pg_) == 0)
@@ -167,14 +155,26 @@ public:
             if (PQstatus(pg_) == CONNECTION_BAD)
                 co_return asio::error::connection_reset;
             std::unique_ptr<PGresult, void (*)(PGresult*)> const r(PQgetResult(pg_), PQclear);
-            ended = r && PQresultStatus(r.get()) == PGRES_PIPELINE_SYNC;
-            if (r)
-                note(*r, answer);
+            if (!r)
+                continue;
+            auto const status = PQresultStatus(r.get());
+            if (status == PGRES_PIPELINE_SYNC)
+                co_return error_code();
+            if (status == PGRES_COPY_IN) { // The server fails it at the next statement.
+                answer.error = "COPY FROM STDIN has no input here; use INSERT";
+                close();
+                co_return error_code();
+            }
+            // An error of libpq itself proves nothing about the statement.
+            if (status == PGRES_FATAL_ERROR && !PQresultErrorField(r.get(), PG_DIAG_SQLSTATE))
+                co_return asio::error::connection_reset;
+            copies_ = status == PGRES_COPY_OUT;
+            if (!copies_)
+                note(*r, answered < all.size() && all[answered++].is_users, answer);
         }
-        co_return error_code();
     }
     /// Whether a transaction is left that failed.
-    bool is_within() const { return PQtransactionStatus(pg_) != PQTRANS_IDLE; }
+    bool is_within() const { return pg_ && PQtransactionStatus(pg_) != PQTRANS_IDLE; }
 
 private:
     using clock = std::chrono::steady_clock;
@@ -184,6 +184,7 @@ private:
         if (socket_.is_open())
             socket_.release(); // It is libpq's.
         PQfinish(std::exchange(pg_, pg));
+        copies_ = false;
     }
 
     void limit_until(clock::time_point end)
@@ -271,19 +272,53 @@ private:
     static bool has_nul(sql_statement const& s)
     {
         auto const in = [](std::string const& t) { return t.find('\0') != t.npos; };
-        return in(s.text) || in(s.key) ||
+        return in(s.text) ||
                std::ranges::any_of(s.values, [&](auto const& v) { return v && in(*v); });
     }
 
-    static void note(PGresult& r, sql_answer& answer)
+    /// Whether a batch must not be sent. The answer then has the reason.
+    static bool refuse(sql_batch const& all, sql_answer& answer)
+    {
+        for (auto const& s : all) {
+            if (has_nul(s)) { // Libpq would cut the text at the NUL.
+                answer.state = "22021";
+                answer.error = "a text has a NUL, which PostgreSQL cannot store: in '" +
+                               s.text.substr(0, s.text.find('\0')) + "' or its values";
+                return true;
+            }
+            if (s.is_users && ends_transaction(s.text)) {
+                answer.error = "a statement ended the transaction";
+                return true;
+            }
+        }
+        return false;
+    }
+
+    /// Discards the output of COPY TO STDOUT. Returns true if more must be received.
+    bool skip_copied_rows()
+    {
+        while (copies_) {
+            char* row = nullptr;
+            int const size = PQgetCopyData(pg_, &row, 1);
+            PQfreemem(row);
+            if (size == 0)
+                return true;
+            copies_ = size > 0;
+        }
+        return false;
+    }
+
+    static void note(PGresult& r, bool is_users, sql_answer& answer)
     {
         switch (PQresultStatus(&r)) {
         case PGRES_FATAL_ERROR:
             answer.state = text(PQresultErrorField(&r, PG_DIAG_SQLSTATE));
             answer.error = text(PQresultErrorField(&r, PG_DIAG_MESSAGE_PRIMARY));
+            if (answer.error.empty())
+                answer.error = "SQLSTATE " + answer.state;
             break;
         case PGRES_TUPLES_OK:
-            for (int row = 0; row != PQntuples(&r); ++row)
+            for (int row = 0; !is_users && row != PQntuples(&r); ++row)
                 answer.rows.emplace_back(PQgetvalue(&r, row, 0));
             [[fallthrough]]; // A change with RETURNING answers by rows, too.
         case PGRES_COMMAND_OK:
@@ -296,18 +331,6 @@ private:
         }
     }
     static std::string text(char const* t) { return t ? t : ""; }
-
-    /// Right whatever `standard_conforming_strings` is.
-    static std::string quoted(std::string const& text)
-    {
-        std::string q = "E'";
-        for (char const c : text) {
-            if (c == '\'' || c == '\\')
-                q += c;
-            q += c;
-        }
-        return q + "'";
-    }
 
     asio::awaitable<error_code> wait(wait_type what)
     {
@@ -343,12 +366,16 @@ private:
     clock::time_point rests_since_{};
     bool late_ = false;
     bool sends_ = false;
+    bool copies_ = false; ///< COPY TO STDOUT is running.
+    sql_session session_;
 };
 
 /// A pool of connections to one database, and the jobs that wait for it.
 class postgresql_connections : public std::enable_shared_from_this<postgresql_connections> {
 public:
     using handler = std::function<void(error_code, sql_answer const&)>;
+    /// Makes the statements, once their connection is known.
+    using script = std::function<sql_batch(sql_session const&)>;
 
     postgresql_connections(asio::any_io_executor e, std::string where, std::size_t most,
                            std::chrono::nanoseconds silence_max)
@@ -357,17 +384,33 @@ public:
     }
 
     /// Calls f later, unless it is stopped before.
-    void ask(std::vector<sql_statement> statements, handler f)
+    void ask(script statements, handler f)
     {
-        jobs_.push_back({std::move(statements), std::move(f)});
+        jobs_.push_back(std::make_shared<job>(job{std::move(statements), std::move(f)}));
         start_work();
     }
-    /// The same for statements that may wait for locks. They leave one of several connections free, because only a decision releases those locks.
-    void change(std::vector<sql_statement> statements, handler f)
+    /// The same for statements that may wait for locks. They leave one of several connections free,
+    /// because only a decision releases those locks.
+    void change(std::string const& key, script statements, handler f)
     {
-        changes_.push_back({std::move(statements), std::move(f)});
-        if (may_change())
-            start_work();
+        changes_.push_back(std::make_shared<job>(job{std::move(statements), std::move(f), key}));
+        start_work();
+    }
+    /// If a change has not started, ends it with an empty answer, calls f after that, and returns true.
+    bool withdraw(std::string const& key, std::function<void()> f)
+    {
+        auto const at =
+            std::ranges::find_if(changes_, [&](auto const& j) { return j->key == key; });
+        if (at == changes_.end())
+            return false;
+        asio::post(executor_, [self = shared_from_this(), j = *at, f = std::move(f)] {
+            if (!self->stopped_)
+                j->done({}, j->answer);
+            if (!self->stopped_)
+                f();
+        });
+        changes_.erase(at);
+        return true;
     }
     void stop()
     {
@@ -382,9 +425,12 @@ public:
 private:
     using connection_ptr = std::shared_ptr<postgresql_connection>;
     struct job {
-        std::vector<sql_statement> statements;
+        script statements;
         handler done;
+        std::string key{}; ///< Of a change.
+        sql_answer answer{};
     };
+    using job_ptr = std::shared_ptr<job>;
 
     bool may_change() const
     {
@@ -393,69 +439,78 @@ private:
 
     void start_work()
     {
-        if (busy_.size() == most_)
-            return;
-        connection_ptr c;
-        if (idle_.empty()) {
-            c = std::make_shared<postgresql_connection>(executor_);
-        } else {
-            c = idle_.back();
+        while (busy_.size() < most_ && (!jobs_.empty() || may_change())) {
+            if (idle_.empty())
+                idle_.push_back(std::make_shared<postgresql_connection>(executor_));
+            auto const c = idle_.back();
             idle_.pop_back();
-        }
-        busy_.insert(c);
-        asio::co_spawn(executor_, work(shared_from_this(), c), asio::detached);
-    }
-
-    static asio::awaitable<void> work(std::shared_ptr<postgresql_connections> self,
-                                      connection_ptr c)
-    {
-        while (!self->jobs_.empty() || self->may_change()) {
-            bool const is_change = self->jobs_.empty();
-            auto& queue = is_change ? self->changes_ : self->jobs_;
-            auto const j = std::move(queue.front());
+            busy_.insert(c);
+            bool const is_change = jobs_.empty();
+            auto& queue = is_change ? changes_ : jobs_;
+            auto const j = queue.front();
             queue.pop_front();
             if (is_change)
-                ++self->changing_;
-            static std::vector<sql_statement> const nothing, rollback{{"ROLLBACK"}};
-            sql_answer answer, ignored;
-            if (c->has_rested()) { // Checks that the connection is still alive.
-                c->limit(self->silence_max_ / 4);
-                if (co_await c->ask(nothing, ignored))
-                    c->close();
-            }
-            c->limit(self->silence_max_);
-            error_code ec;
-            if (!c->is_open() && !self->stopped_)
-                ec = co_await c->open(self->where_, answer.error);
-            if (!ec && !self->stopped_)
-                ec = co_await c->ask(j.statements, answer);
-            if (self->stopped_)
-                co_return;
-            if (!ec && c->is_within()) {
-                if (co_await c->ask(rollback, ignored))
-                    c->close();
-                if (self->stopped_)
-                    co_return;
-            }
-            c->rest();
-            if (ec || answer.state == read_only) // Another host may take changes.
-                c->close();
-            if (is_change)
-                --self->changing_;
-            j.done(ec, answer);
+                ++changing_;
+            asio::co_spawn(executor_, run(*c, *j),
+                           [self = shared_from_this(), c, j, is_change](std::exception_ptr const& e,
+                                                                        error_code ec) {
+                               if (is_change)
+                                   --self->changing_;
+                               self->finish(c, *j, e ? make_error_code(errc::unavailable) : ec);
+                           });
         }
-        self->busy_.erase(c);
-        if (c->is_open() && !self->stopped_)
-            self->idle_.push_back(c);
+    }
+
+    asio::awaitable<error_code> run(postgresql_connection& c, job& j)
+    {
+        sql_batch batch;
+        sql_answer ignored;
+        if (c.has_rested()) { // Checks that the connection is still alive.
+            c.limit(silence_max_ / 4);
+            if (co_await c.ask(batch, ignored))
+                c.close();
+        }
+        c.limit(silence_max_);
+        error_code ec;
+        if (!c.is_open() && !stopped_)
+            ec = co_await c.open(where_, j.answer.error);
+        if (ec || stopped_)
+            co_return ec;
+        batch = j.statements(c.session());
+        ec = co_await c.ask(batch, j.answer);
+        if (!ec && c.is_within()) {
+            batch.assign(1, sql_statement{"ROLLBACK"});
+            c.session().append_reset(batch); // A rollback keeps the session's locks.
+            auto const failed = co_await c.ask(batch, ignored);
+            if (failed || !ignored.error.empty())
+                c.close();
+        }
+        co_return ec;
+    }
+
+    /// Returns the connection first, because the handler may throw.
+    void finish(connection_ptr const& c, job const& j, error_code ec)
+    {
+        busy_.erase(c);
+        c->rest();
+        if (stopped_)
+            return;
+        if (ec || j.answer.state == read_only) // Another host may take changes.
+            c->close();
+        if (c->is_open())
+            idle_.push_back(c);
+        // Later, so that a decision which the handler sends can overtake the waiting changes.
+        asio::post(executor_, [self = shared_from_this()] { self->start_work(); });
+        j.done(ec, j.answer);
     }
 
     asio::any_io_executor executor_;
     std::string where_;
     std::size_t most_;
     std::chrono::nanoseconds silence_max_;
-    std::deque<job> jobs_;
-    std::deque<job> changes_;  ///< They start after all of jobs_.
-    std::size_t changing_ = 0; ///< Connections that run one of those.
+    std::deque<job_ptr> jobs_;
+    std::deque<job_ptr> changes_; ///< They start after all of jobs_.
+    std::size_t changing_ = 0;    ///< Connections that run one of those.
     std::vector<connection_ptr> idle_;
     std::set<connection_ptr> busy_;
     bool stopped_ = false;
