@@ -168,3 +168,39 @@ TEST_CASE("transaction group: tries of one id do not refuse another transaction"
         CHECK(all.at(1)->a.state().cents == 0);
     }
 }
+
+TEST_CASE("transaction group: a contradiction that is found in the background is reported",
+          "[transaction][sim]")
+{
+    using money = basic_replicated_transactions<world>;
+    std::vector<std::string> heard;
+    transaction_options options{.silence_max = 2s};
+    options.on_contradiction = [&](std::string const& participant, std::string const& id) {
+        heard.push_back(participant + ' ' + id);
+    };
+    branches<money> all(1, [&](auto& c, world const& w, member_id id) {
+        return std::make_shared<branch<money>>(w, c.group(id, "a", 7000), c.group(id, "b", 7001),
+                                               c.group(id, "money", 7002), options);
+    });
+    all.until_open();
+    all.at(1)->a.async_hand_over(2, [](error_code) {});
+    all.machines.run_for(1s);
+    all.at(1)->money.async_commit("order", all.at(1)->a.change(5), all.at(1)->b.change(5))(
+        [](error_code, transaction_result const&) {});
+    auto& a = all.at(2)->a;
+    all.until([&] { return !a.in_doubt().empty(); });
+    all.machines.crash(all.name(1));
+    a.async_force(a.in_doubt().begin()->first, true)([](error_code, bool) {});
+    all.machines.run_for(10s);
+    REQUIRE(!heard.empty()); // Both members may have found it.
+    CHECK(heard.front() == "a order");
+    CHECK(all.at(2)->money.counters().contradicted + all.at(3)->money.counters().contradicted ==
+          heard.size());
+    std::size_t reported = 0;
+    for (member_id const id : {2U, 3U, 2U, 3U}) {
+        all.at(id)->money.async_settle(
+            [&](error_code, transaction_report const& r) { reported += r.contradicted.size(); });
+        all.machines.run_for(1s);
+    }
+    CHECK(reported == heard.size());
+}

@@ -9,6 +9,7 @@
 #include <boost/asio/error.hpp>
 
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <sstream>
 #include <stdexcept>
@@ -453,6 +454,52 @@ TEST_CASE("transaction: a decision waits for the disk that promised", "[transact
     CHECK(deposit().second == "committed");
     CHECK(city.now()->b.state().cents == (city.directory_of_b == "b" ? 106 : 1));
     city.until([&] { return city.now()->money.untold().empty(); });
+}
+
+TEST_CASE("transaction: decisions from a backup abort no promise that is newer",
+          "[transaction][sim]")
+{
+    int const starts_after_backup = GENERATE(0, 1, 2);
+    CAPTURE(starts_after_backup);
+    bank city;
+    auto& disk = city.machines.disk("bank");
+    auto const files = [&] {
+        std::map<std::string, std::vector<std::byte>> found;
+        error_code ec;
+        for (auto const& path : disk.paths())
+            if (path.find("transactions/") != path.npos && !disk.is_directory(disk.find(path, ec)))
+                found[path] = disk.contents(path);
+        return found;
+    };
+    auto const deposit = [&](std::string const& id) {
+        auto& t = *city.now();
+        return outcome(city, t.money.async_commit(id, t.a.change(5), transaction_part(t.far, {})));
+    };
+    auto const backup = files();
+    for (int i = 0; i != starts_after_backup; ++i)
+        city.crash();
+    if (starts_after_backup == 0)
+        deposit("earlier");
+    city.there.hears_decision = false;
+    CHECK(deposit("order").second == "committed; far may not know");
+
+    city.machines.crash("bank");
+    error_code ignored;
+    for (auto const& [path, bytes] : files())
+        simulation::disk_files(disk).remove(path, ignored);
+    for (auto const& [path, bytes] : backup)
+        disk.put(path, bytes);
+    city.machines.restart("bank");
+    city.there.hears_decision = true;
+    for (int i = 0; i != 4; ++i) { // The restored log passes the lives and decisions that it lost.
+        city.crash();
+        REQUIRE(city.there.promised.size() == 1);
+        CHECK(city.now()->report.lost == std::vector{*city.there.promised.begin()});
+        CHECK(deposit("order").first == errc::acknowledged_data_lost);
+        CHECK(deposit(std::to_string(i)).second == "committed");
+    }
+    city.there.promised.clear(); // An operator has decided.
+    CHECK(city.settle().lost.empty());
 }
 
 TEST_CASE("transaction: an id that a silent participant may have made is unknown",

@@ -212,7 +212,8 @@ public:
         auto const [life, number] = birth(key);
         if (life > last_life_)
             return true; // It began later than this copy of the log ends.
-        return std::any_of(coordinators_.begin(), coordinators_.end(), [&](auto const& c) {
+        // Backwards, because notes sort before the coordinators.
+        return std::any_of(coordinators_.rbegin(), coordinators_.rend(), [&](auto const& c) {
             return c.second.life == life && c.second.fence < number;
         });
     }

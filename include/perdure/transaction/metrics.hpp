@@ -38,6 +38,9 @@ void collect_coordinator(metric_set& m, auto const& coordinator, std::string con
     ended("committed", c.committed);
     ended("aborted", c.aborted);
     ended("unknown", c.unknown);
+    m.counter("perdure_transactions_contradicted_total",
+              "Prepared changes that an operator had decided otherwise.", c.contradicted,
+              {{"name", name}});
     m.gauge("perdure_transactions_running", "Transactions that are under way.", c.running,
             {{"name", name}});
     m.gauge("perdure_transactions_unacknowledged",

@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <ostream>
 #include <string>
 #include <vector>
@@ -38,6 +39,9 @@ struct transaction_options {
     /// is aborted if all texts are replaced while it runs.
     std::uint64_t ids_kept = 1'000'000;
     durable_options storage{}; ///< How decisions are kept; its directory is filled in.
+    /// Called on the executor when this coordinator finds that an operator has decided a
+    /// participant's change against the decision (a heuristic decision). Repair that participant.
+    std::function<void(std::string const& participant, std::string const& id)> on_contradiction{};
 };
 
 /// The outcome of a transaction.
@@ -79,6 +83,7 @@ struct transaction_counters {
     std::uint64_t aborted = 0;   ///< Transactions that had no effect.
     std::uint64_t unknown = 0;   ///< Transactions that ended with an error; they may be committed.
     std::uint64_t running = 0;   ///< Transactions that are running now.
+    std::uint64_t contradicted = 0; ///< Prepared changes that an operator had decided otherwise.
 };
 
 /// The result of resolving in-doubt transactions.
@@ -97,8 +102,12 @@ struct transaction_report {
     /// Unacknowledged commits: committed transactions that some participant may not know of.
     std::size_t untold = 0;
     durable_report storage{}; ///< The recovery of the decision log, when it was opened.
-    /// As transaction_result::contradicted, with one entry for each prepared change.
+    /// As transaction_result::contradicted, with one entry for each prepared change. It includes
+    /// those that were found in the background since the last report.
     std::vector<std::string> contradicted{};
+    /// The keys of prepared changes that are newer than the decision log, because that was restored
+    /// from a backup. They stay in doubt until you decide them by hand.
+    std::vector<std::string> lost{};
 
     /// On one line.
     friend std::ostream& operator<<(std::ostream& out, transaction_report const& r)
@@ -108,6 +117,8 @@ struct transaction_report {
             out << "; " << s.participant << " is silent: " << detail::participant_error(s.reason);
         for (auto const& name : r.contradicted)
             out << "; " << name << " did otherwise";
+        for (auto const& key : r.lost)
+            out << "; decide " << key << " by hand, because it is newer than the decisions";
         if (r.under_way != 0)
             out << "; under way on other members: " << r.under_way;
         return r.untold == 0 ? out : out << "; transactions that are not over: " << r.untold;

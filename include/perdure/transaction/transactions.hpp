@@ -115,6 +115,8 @@ public:
      *                                   unknown until then. errc::timed_out, errc::wrong_log: the
      *                                   outcome is unknown, because a participant that may have
      *                                   made the change alone is silent, or has another disk.
+     *                                   errc::acknowledged_data_lost: the outcome is unknown,
+     *                                   because a try of this id is in transaction_report::lost.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`. The transaction continues and may
      *                                   commit, so ignore the result. Repeating the call with the

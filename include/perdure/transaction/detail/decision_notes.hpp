@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -65,6 +66,52 @@ struct decision_notes {
         return found;
     }
 
+    /// One start of a coordinator. A restored log repeats lives, so each has a random stamp too.
+    struct start {
+        std::uint64_t life = 0;
+        std::uint64_t stamp = 0;
+    };
+
+    /// Records a start, and the number of decisions that the coordinator's earlier lives can have seen.
+    static commit_command started(commit_log const& log, start s, std::string const& coordinator)
+    {
+        return {commit_command::kind::begin,
+                start_prefix(s) + std::to_string(log.decisions()) + ' ' + coordinator,
+                {},
+                0};
+    }
+
+    /// As commit_log::key, with the evidence that is_lost() needs.
+    static std::string key(commit_log const& log, std::string_view id, start s,
+                           std::uint64_t number, bool single = false)
+    {
+        auto made = log.key(id, s.life, number, single);
+        made.insert(made.find_first_of("!/"),
+                    '.' + std::to_string(s.stamp) + '.' + std::to_string(log.decisions()));
+        return made;
+    }
+
+    /// Whether a key's coordinator knew records that this log lacks. The key's decision may then be
+    /// missing too, so an abort must not be presumed.
+    static bool is_lost(commit_log const& log, std::string_view key)
+    {
+        auto const life = log.birth(key).first;
+        auto const dot = key.substr(0, key.find('/')).find('.');
+        if (dot == key.npos) // An older release made it.
+            return life > log.last_life_;
+        key.remove_prefix(dot + 1);
+        auto const prefix = start_prefix({life, take_number(key)});
+        auto const seen = take_number(key);
+        auto at = log.coordinators_.lower_bound(prefix);
+        if (at == log.coordinators_.end() || !at->first.starts_with(prefix))
+            return true;
+        auto const coordinator = read_start(at->first).second;
+        while (++at != log.coordinators_.end() && at->first.starts_with(start_tag))
+            if (auto const next = read_start(at->first); next.second == coordinator)
+                return seen > next.first;
+        return seen > log.decisions();
+    }
+
     /// An `end` or `abort`. The log keeps the newest ids as texts, and the others as hashes.
     static commit_command finishing(commit_command::kind what, std::string key,
                                     std::uint64_t ids_kept)
@@ -98,6 +145,34 @@ struct decision_notes {
     }
 
 private:
+    static constexpr std::string_view start_tag{"\0start ", 7};
+
+    /// The life is padded, so that starts sort in their order.
+    static std::string start_prefix(start s)
+    {
+        auto const life = std::to_string(s.life);
+        return std::string(start_tag).append(20 - life.size(), '0') + life + ' ' +
+               std::to_string(s.stamp) + ' ';
+    }
+    /// The number of decisions, and the coordinator's name.
+    static std::pair<std::uint64_t, std::string_view> read_start(std::string_view note)
+    {
+        note.remove_prefix(start_tag.size());
+        take_number(note); // The life.
+        take_number(note); // The stamp.
+        auto const decisions = take_number(note);
+        return {decisions, note};
+    }
+    /// Removes a number and the separator after it.
+    static std::uint64_t take_number(std::string_view& text)
+    {
+        std::uint64_t n = 0;
+        auto const* const end = std::from_chars(text.data(), text.data() + text.size(), n).ptr;
+        text.remove_prefix(
+            (std::min)(text.size(), static_cast<std::size_t>(end - text.data()) + 1));
+        return n;
+    }
+
     static std::string released(std::string_view id)
     {
         return std::string("\0released ", 10).append(id);

@@ -8,6 +8,7 @@
 #include <perdure/transaction/commit_log.hpp>
 #include <perdure/transaction/detail/decision_notes.hpp>
 #include <perdure/transaction/detail/decision_store.hpp>
+#include <perdure/transaction/options.hpp>
 #include <perdure/transaction/participant.hpp>
 #include <perdure/world/detail/explained.hpp>
 
@@ -32,13 +33,17 @@ namespace perdure::detail {
  * Invariants:
  *   1. an answer counts only if the decision log names the disk that gave it, or if the participant
  *      has no identity;
- *   2. no callback runs after stop().
+ *   2. no callback runs after stop();
+ *   3. a contradiction is kept until a result or a report has named it.
  */
 class participant_links : public std::enable_shared_from_this<participant_links> {
 public:
     using keys_function = std::function<void(error_code, std::vector<std::string> const&)>;
 
-    explicit participant_links(asio::any_io_executor executor) : executor_(std::move(executor)) {}
+    participant_links(asio::any_io_executor executor, transaction_options const& options)
+        : executor_(std::move(executor)), on_contradiction_(options.on_contradiction)
+    {
+    }
 
     void add(std::string const& name, transaction_participant& p)
     {
@@ -99,7 +104,12 @@ public:
     template <class F>
     void decide(std::string const& name, std::string const& key, bool commit, F f)
     {
-        all_.at(name).to->decide(key, commit, checked<bool>(name, std::move(f)));
+        auto done = [this, name, key, f = std::move(f)](error_code ec, bool agreed) {
+            if (!ec && !agreed)
+                contradicted(name, key);
+            f(ec, agreed);
+        };
+        all_.at(name).to->decide(key, commit, checked<bool>(name, std::move(done)));
     }
     void in_doubt(std::string const& name, keys_function f)
     {
@@ -118,6 +128,12 @@ public:
                     self->ask_for_tries(name);
             });
     }
+
+    std::uint64_t contradictions() const noexcept { return contradictions_; }
+    /// The participant of each contradiction that the program has not seen in a result or report.
+    std::vector<std::string> take_unreported() { return std::exchange(unreported_, {}); }
+    /// For a callback of decide() that puts its contradiction into a result.
+    void mark_reported() { unreported_.pop_back(); }
 
 private:
     struct link {
@@ -142,6 +158,17 @@ private:
             self->claim(entry.first, identity,
                         [f, result = std::move(result)](error_code why) { f(why, result); });
         };
+    }
+
+    void contradicted(std::string const& name, std::string const& key)
+    {
+        ++contradictions_;
+        unreported_.push_back(name);
+        if (on_contradiction_)
+            asio::post(executor_, [self = shared_from_this(), name, key] {
+                if (self->log_)
+                    self->on_contradiction_(name, std::string(commit_log::id_of(key)));
+            });
     }
 
     decision_notes::disk disk_of(link const& l) const
@@ -200,6 +227,9 @@ private:
     }
 
     asio::any_io_executor executor_;
+    decltype(transaction_options::on_contradiction) on_contradiction_;
+    std::uint64_t contradictions_ = 0;
+    std::vector<std::string> unreported_;
     decision_store* log_ = nullptr; ///< Between start() and stop().
     std::uint64_t life_ = 0, claims_ = 0;
     std::map<std::string, link> all_;

@@ -35,7 +35,8 @@ namespace perdure::detail {
  * Invariants:
  *   1. a decision is forgotten only after an answer from each of its participants;
  *   2. in a group, the log records a release before a participant hears of it;
- *   3. a settlement finishes only when it waits for no participant.
+ *   3. a settlement finishes only when it waits for no participant;
+ *   4. an abort is never presumed for a key that is newer than the log.
  */
 class settler : public driver<settler, any_world> {
 public:
@@ -107,6 +108,16 @@ public:
             });
     }
 
+    /// The same for a report that the program sees, which therefore takes the contradictions.
+    void settle_and_report(report_function done)
+    {
+        is_report_due_ = true;
+        settle(std::move(done));
+    }
+
+    /// Whether a participant holds a try of this id whose decision may be lost.
+    bool is_lost(std::string const& id) const { return lost_ids_.contains(id); }
+
     /// Whether the log has the ids of all changes that this participant has made alone.
     bool has_heard(std::string const& name) const { return heard_.contains(name); }
     /// The participant may have made a change alone, and the log does not know.
@@ -133,6 +144,7 @@ public:
     }
 
     /// Makes the outcome of a try that does not run here final, and sends it to a participant.
+    /// acknowledged_data_lost: the try is newer than the log, and stays in doubt.
     void resolve(std::string const& name, std::string const& key, told_function done)
     {
         using kind = commit_command::kind;
@@ -143,6 +155,14 @@ public:
                          [this, name, key, done](error_code ec, commit_answer const& a) {
                              ec ? done(ec, false, true) : tell(name, key, a.committed, done);
                          });
+        if (decision_notes::is_lost(decisions(), key)) // This member may only lag.
+            return log_->catch_up([self = shared_from_this(), name, key, done](error_code ec) {
+                if (!self->log_)
+                    return;
+                if (!ec && decision_notes::is_lost(self->decisions(), key))
+                    ec = errc::acknowledged_data_lost;
+                ec ? done(ec, false, true) : self->resolve(name, key, done);
+            });
         if (is_over(key))
             return release(name, key, std::move(done));
         write({kind::fence, key, {}, 0},
@@ -173,6 +193,7 @@ private:
         std::vector<std::string> untold;          // keys, from before the participants were asked
         std::multiset<std::string> waits_for;     // once for each call that has no answer
         std::set<std::string> heard;              // participants whose answers are complete
+        std::set<std::string> lost;               // see transaction_report
         std::map<std::string, time_point> before; // see doubts_
         bool leftovers = false;                   // A try has left some since it began.
         transaction_report report{};
@@ -224,10 +245,13 @@ private:
                 continue;
             }
             s->waits_for.insert(name);
-            resolve(name, key, [this, s, name](error_code ec, bool commit, bool agreed) {
-                if (!ec && !agreed)
-                    s->report.contradicted.push_back(name);
-                else if (!ec)
+            resolve(name, key, [this, s, name, key](error_code ec, bool commit, bool agreed) {
+                if (ec == errc::acknowledged_data_lost &&
+                    decision_notes::is_lost(decisions(), key)) {
+                    s->lost.insert(key);
+                    return settled(*s, name, {});
+                }
+                if (!ec && agreed)
                     ++(commit ? s->report.committed : s->report.aborted);
                 settled(*s, name, ec);
             });
@@ -304,6 +328,11 @@ private:
             if (knows(name))
                 heard_.insert(name);
         leftovers_ = s.leftovers || !silent.empty();
+        if (silent.empty())
+            lost_ids_.clear();
+        for (auto const& key : s.lost)
+            lost_ids_.emplace(commit_log::id_of(key));
+        s.report.lost.assign(s.lost.begin(), s.lost.end());
         complete({});
     }
 
@@ -311,6 +340,8 @@ private:
     {
         silence_.cancel();
         auto const s = std::exchange(settling_, nullptr);
+        if (std::exchange(is_report_due_, false))
+            s->report.contradicted = participants_->take_unreported();
         for (auto const& done : std::exchange(s->callers, {}))
             done(ec, s->report);
     }
@@ -321,7 +352,8 @@ private:
     std::shared_ptr<participant_links> participants_;
     std::function<bool(std::string const&)> runs_;
     std::shared_ptr<settlement> settling_;
-    std::set<std::string> heard_, ending_;
+    std::set<std::string> heard_, ending_, lost_ids_;
+    bool is_report_due_ = false;
     bool leftovers_ = true;
     /// Prepared changes of other members' transactions, with the time when each was first seen.
     std::map<std::string, time_point> doubts_;

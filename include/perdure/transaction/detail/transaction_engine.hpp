@@ -8,6 +8,7 @@
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
 #include <perdure/transaction/commit_log.hpp>
+#include <perdure/transaction/detail/decision_notes.hpp>
 #include <perdure/transaction/detail/decision_store.hpp>
 #include <perdure/transaction/detail/participant_links.hpp>
 #include <perdure/transaction/detail/settler.hpp>
@@ -22,6 +23,8 @@
 #include <boost/asio/error.hpp>
 
 #include <chrono>
+#include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <stdexcept>
@@ -48,7 +51,7 @@ public:
         : driver(std::move(world)),
           log_(std::move(decisions)),
           name_(std::move(name)),
-          participants_(std::make_shared<participant_links>(executor_)),
+          participants_(std::make_shared<participant_links>(executor_, options)),
           commits_(std::make_shared<two_phase_commit>(world_, options, participants_,
                                                       [this](error_code ec) { fail(ec); })),
           closers_(executor_)
@@ -93,10 +96,11 @@ public:
     {
         if (!life_.is(phase::open))
             return who->complete_all(errc::closed, {});
-        commits_->recovery().settle([this, who](error_code ec, transaction_report report) {
-            report.storage = opened_;
-            who->complete_all(ec, report);
-        });
+        commits_->recovery().settle_and_report(
+            [this, who](error_code ec, transaction_report report) {
+                report.storage = opened_;
+                who->complete_all(ec, report);
+            });
     }
 
     void accept_disk(std::string const& name, waiting<transaction_report> const& who)
@@ -113,11 +117,12 @@ public:
             if (ec || !life_.is(phase::open))
                 return who->complete_all(ec ? ec : errc::closed, {});
             participants_->accept_disk(name, true);
-            commits_->recovery().settle([this, name, who](error_code end, transaction_report r) {
-                participants_->accept_disk(name, false);
-                r.storage = opened_;
-                who->complete_all(end, r);
-            });
+            commits_->recovery().settle_and_report(
+                [this, name, who](error_code end, transaction_report r) {
+                    participants_->accept_disk(name, false);
+                    r.storage = opened_;
+                    who->complete_all(end, r);
+                });
         });
     }
 
@@ -157,22 +162,36 @@ public:
 private:
     void begin()
     {
-        log_->execute(
-            {commit_command::kind::begin, name_, {}, world_.entropy()},
-            [self = shared_from_this(), who = opener_](error_code ec, commit_answer const& a) {
-                if (!self->log_open_ || who != self->opener_)
-                    return;
-                if (ec == errc::unavailable || ec == errc::timed_out)
-                    return self->begin(); // Until there is a majority.
-                // This member has caught up by a snapshot, and does not know the number of its life.
-                if (ec == errc::result_forgotten)
-                    return self->begin();
-                if (ec)
-                    return self->give_up_opening(ec);
-                self->life_.opened();
-                self->commits_->start(*self->log_, a.life);
-                self->settle(std::exchange(self->opener_, nullptr));
-            });
+        write_while_opening({commit_command::kind::begin, name_, {}, world_.entropy()},
+                            [this](std::uint64_t life) { record_start(life); });
+    }
+    void record_start(std::uint64_t life)
+    {
+        // Eight digits keep keys short enough for PostgreSQL.
+        decision_notes::start const s{life, world_.entropy() % 100'000'000};
+        write_while_opening(decision_notes::started(log_->state(), s, name_),
+                            [this, s](std::uint64_t) {
+                                life_.opened();
+                                commits_->start(*log_, s);
+                                settle(std::exchange(opener_, nullptr));
+                            });
+    }
+    void write_while_opening(commit_command c, std::function<void(std::uint64_t life)> next)
+    {
+        log_->execute(std::move(c),
+                      [self = shared_from_this(), who = opener_,
+                       next = std::move(next)](error_code ec, commit_answer const& a) {
+                          if (!self->log_open_ || who != self->opener_)
+                              return;
+                          if (ec == errc::unavailable || ec == errc::timed_out)
+                              return self->begin(); // Until there is a majority.
+                          // This member has caught up by a snapshot, and does not know the number of its life.
+                          if (ec == errc::result_forgotten)
+                              return self->begin();
+                          if (ec)
+                              return self->give_up_opening(ec);
+                          next(a.life);
+                      });
     }
 
     void give_up_opening(error_code why)

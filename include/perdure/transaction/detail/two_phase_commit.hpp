@@ -73,11 +73,11 @@ public:
     bool has_ended() const noexcept { return !log_; }
     settler& recovery() const noexcept { return *settler_; }
 
-    void start(decision_store& log, std::uint64_t life)
+    void start(decision_store& log, decision_notes::start s)
     {
         log_ = &log;
-        life_ = life;
-        participants_->start(log, life);
+        start_ = s;
+        participants_->start(log, s.life);
         settler_->start(log);
     }
 
@@ -102,6 +102,12 @@ public:
         }
         if (decisions().committed(id))
             return who->complete_all({}, known_commit(id));
+        if (settler_->is_lost(id))
+            return who->complete_all(
+                explained(errc::acknowledged_data_lost,
+                          "async_commit: a try of this id is newer than the restored decisions; "
+                          "decide it by hand, and call async_settle"),
+                {});
 
         std::vector<std::string> names;
         for (auto const& part : parts) {
@@ -145,6 +151,7 @@ public:
     {
         auto c = counters_;
         c.running = running_.size();
+        c.contradicted = participants_->contradictions();
         return c;
     }
 
@@ -263,7 +270,7 @@ private:
     void prepare(transaction_ptr const& t)
     {
         bool const single = is_single(*t);
-        t->key = decisions().key(t->id, life_, ++last_number_, single);
+        t->key = decision_notes::key(decisions(), t->id, start_, ++last_number_, single);
         t->at = transaction::voting;
         t->result = {};
         t->doubtful_refusals = participants_->doubtful_refusals(t->names);
@@ -366,7 +373,8 @@ private:
     {
         last.timer.cancel();
         auto const t = std::make_shared<transaction>(world_, last.id, last.names, last.who);
-        t->key = decisions().key(t->id, life_, ++last_number_); // For an abort while it waits.
+        // It needs a key for an abort while it waits.
+        t->key = decision_notes::key(decisions(), t->id, start_, ++last_number_);
         t->parts = std::move(last.parts);
         t->began = last.began;
         t->called = last.called;
@@ -426,6 +434,10 @@ private:
     {
         if (t->at != transaction::awaiting_rivals)
             return;
+        if (ec == errc::acknowledged_data_lost) { // The rival may have taken effect.
+            t->at = transaction::decided;
+            return end(t, ec);
+        }
         if (ec) {
             t->result.refused_by = name;
             return abort(t, ec);
@@ -512,8 +524,10 @@ private:
                                           return;
                                       if (ec)
                                           t->result.late.push_back(name);
-                                      else if (!agreed)
+                                      if (!ec && !agreed) {
                                           t->result.contradicted.push_back(name);
+                                          self->participants_->mark_reported();
+                                      }
                                       if (t->untold.empty())
                                           self->finish(t);
                                   });
@@ -554,7 +568,8 @@ private:
     std::shared_ptr<settler> settler_;
     std::function<void(error_code)> fail_;
     std::map<std::string, transaction_ptr> running_; // by their ids
-    std::uint64_t life_ = 0, last_number_ = 0;
+    decision_notes::start start_;
+    std::uint64_t last_number_ = 0;
     transaction_counters counters_;
 };
 
