@@ -41,3 +41,18 @@ need_go() {
     conda_packages go go-nocgo
     export PATH=$toolchains/go/bin:$PATH
 }
+
+# Sets $newest_etcd, the path of the newest etcd. It is built from its Go module, because conda-forge's is older than Debian's.
+need_newest_etcd() {
+    local version=v3.7.4 module=go.etcd.io/etcd/server/v3
+    newest_etcd=$toolchains/etcd-$version/etcd
+    if [[ -x $newest_etcd ]]; then return; fi
+    need_go
+    mkdir -p "${newest_etcd%/*}"
+    (
+        cd "${newest_etcd%/*}" &&
+            echo "module example.invalid/etcd" >go.mod &&
+            go get "$module@$version" &&
+            CGO_ENABLED=0 go build -ldflags '-s -w' -o etcd "$module"
+    ) >&2 || { echo "building etcd $version failed; see the lines above" >&2; exit 3; }
+}

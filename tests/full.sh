@@ -28,7 +28,8 @@ programs simulation | RocksDB in the simulator | tests/programs/rocksdb.sh
 searches | soak, 30 minutes | tests/soak.sh 0.5
 services retry | retry with Redis and PostgreSQL | tests/run.sh retry/services
 services snapshot | snapshots in an S3 server | scripts/versitygw_install.sh && tests/run.sh snapshot/services snapshot_s3
-services replicated | coordination by etcd | tests/run.sh replicated/etcd_servers coordination_etcd
+services replicated | coordination by etcd | PERDURE_THOROUGH=1 tests/run.sh replicated/etcd_servers coordination_etcd
+services replicated | coordination by the newest etcd | PERDURE_THOROUGH=1 tests/servers.sh --newest-etcd
 services transaction | transactions with PostgreSQL | tests/run.sh transaction/postgresql transaction_postgresql
 services workflow | traces in an OpenTelemetry Collector | scripts/collector_install.sh && tests/run.sh workflow_traces
 services world | metrics in Prometheus | tests/run.sh metrics/prometheus
@@ -81,6 +82,7 @@ install_servers() {
     need etcd etcd-server
     need prometheus prometheus
     need /usr/lib/postgresql postgresql
+    need /usr/sbin/pgbouncer pgbouncer
     need curl curl
     # Debian starts and enables the servers that it installs. The test starts its own Prometheus on 127.0.0.1, so keep the system's off.
     systemctl_quietly() { $([[ $(id -u) == 0 ]] || echo sudo) systemctl "$@" >/dev/null 2>&1 || true; }
