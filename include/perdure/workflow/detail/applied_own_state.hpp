@@ -56,7 +56,7 @@ public:
         std::uint16_t version = 0;
         ar >> version;
         durable_image image{};
-        image.loaded = new_states(type_.types);
+        image.loaded = new_states(type_.types, state_use::incoming);
         image.loaded->load(ar, version, false);
         state_.load(std::move(image), 1);
         state_.release_replaced();

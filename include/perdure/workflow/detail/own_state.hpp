@@ -82,7 +82,7 @@ public:
                 [] { return std::unique_ptr<any_command>(new own_command); }, &archived_result};
     }
 
-    void apply(any_state& state, std::uint8_t /*version*/) override
+    void apply(any_state& state, apply_info const&) override
     {
         State& s = static_cast<state_of<State>&>(state).value;
         if constexpr (has_result)
@@ -121,7 +121,7 @@ template <class State, class... Commands>
 own_state_type own_state_type_of(std::string name)
 {
     durable_types types;
-    types.new_state = []() -> any_state* { return new state_of<State>; };
+    types.new_state = [](state_use) -> any_state* { return new state_of<State>; };
     types.state_version = version_of<State>();
     types.strong_apply = strong_apply<State>;
     return {std::move(name),
