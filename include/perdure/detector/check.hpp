@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_CHECK_HPP
 #define PERDURE_DETECTOR_CHECK_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/check_result.hpp>
 #include <perdure/detector/detail/check_run.hpp>
 #include <perdure/fwd.hpp>
@@ -126,5 +129,7 @@ template <class Source,
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

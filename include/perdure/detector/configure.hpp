@@ -20,6 +20,9 @@
 #ifndef PERDURE_DETECTOR_CONFIGURE_HPP
 #define PERDURE_DETECTOR_CONFIGURE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/chen.hpp>
 #include <perdure/detector/detail/require.hpp>
 #include <perdure/detector/heartbeat_trace.hpp>
@@ -291,5 +294,7 @@ inline heartbeat_network measure_network(std::span<traced_heartbeat const> trace
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETECTOR_HPP
 #define PERDURE_DETECTOR_DETECTOR_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/detail/any_monitor.hpp>
 #include <perdure/detector/detail/detector_engine.hpp>
 #include <perdure/detector/event.hpp>
@@ -206,5 +209,7 @@ private:
 #include <perdure/detector/detail/make_detector_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_HEARTBEAT_LISTENER_HPP
 #define PERDURE_DETECTOR_HEARTBEAT_LISTENER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/authentication.hpp>
 #include <perdure/detector/detail/join_message.hpp>
 #include <perdure/detector/detail/throw_if_not_open.hpp>
@@ -172,5 +175,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_HEARTBEAT_OPTIONS_HPP
 #define PERDURE_DETECTOR_HEARTBEAT_OPTIONS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 #include <perdure/detector/authentication.hpp>
 #include <perdure/detector/heartbeat.hpp>
@@ -102,5 +105,7 @@ struct join_options {
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_HEARTBEAT_SENDER_HPP
 #define PERDURE_DETECTOR_HEARTBEAT_SENDER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/detail/sender_engine.hpp>
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/detector/heartbeat_options.hpp>
@@ -159,5 +162,7 @@ private:
 #include <perdure/detector/detail/make_sender_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

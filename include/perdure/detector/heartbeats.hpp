@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_HEARTBEATS_HPP
 #define PERDURE_DETECTOR_HEARTBEATS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/detail/host_addresses.hpp>
 #include <perdure/detector/detail/roster_engine.hpp>
 #include <perdure/detector/detector.hpp>
@@ -291,5 +294,7 @@ private:
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/detector/detail/make_roster_engine.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -34,6 +34,9 @@
 #ifndef PERDURE_DETECTOR_MONITOR_HPP
 #define PERDURE_DETECTOR_MONITOR_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/detail/deadline_wheel.hpp>
 #include <perdure/detector/detail/event_queue.hpp>
 #include <perdure/detector/detail/fetch_ahead.hpp>
@@ -723,5 +726,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_PROCESS_END_HPP
 #define PERDURE_DETECTOR_PROCESS_END_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/world/detail/system.hpp>
 
@@ -80,5 +83,7 @@ template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_REPLAY_HPP
 #define PERDURE_DETECTOR_REPLAY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/estimator.hpp>
 #include <perdure/detector/heartbeat_trace.hpp>
 #include <perdure/detector/quality.hpp>
@@ -138,5 +141,7 @@ observed_quality replay_heartbeats(std::span<traced_heartbeat const> trace,
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_WATCHDOG_HPP
 #define PERDURE_DETECTOR_WATCHDOG_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -164,5 +167,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_CHECKPOINTER_HPP
 #define PERDURE_DURABLE_CHECKPOINTER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/checkpoint_engine.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -119,5 +122,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_COMMANDS_HPP
 #define PERDURE_DURABLE_COMMANDS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/detail/made_command.hpp>
 #include <perdure/durable/record.hpp>
@@ -238,5 +241,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DURABLE_HPP
 #define PERDURE_DURABLE_DURABLE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -182,5 +185,7 @@ private:
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/durable/detail/make_durable_engine.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_KEPT_STATE_HPP
 #define PERDURE_DURABLE_KEPT_STATE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/commands.hpp>
 #include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -179,5 +182,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_OPTIONS_HPP
 #define PERDURE_DURABLE_OPTIONS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/durable/detail/snapshot_cipher.hpp>
 #include <perdure/durable/event.hpp>
@@ -202,5 +205,7 @@ inline durable_options checked(durable_options o)
 } // namespace detail
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_LOAD_REPORT_HPP
 #define PERDURE_PLACEMENT_LOAD_REPORT_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/placement/placement_map.hpp>
 
@@ -176,5 +179,7 @@ inline load_report measure_load(placement_map const& map, std::span<double const
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

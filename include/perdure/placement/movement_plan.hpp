@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_MOVEMENT_PLAN_HPP
 #define PERDURE_PLACEMENT_MOVEMENT_PLAN_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/placement/cluster_node.hpp>
 #include <perdure/ring/node_index.hpp>
 
@@ -209,5 +212,7 @@ inline std::string movement_plan::text() const
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

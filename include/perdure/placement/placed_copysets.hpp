@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_PLACED_COPYSETS_HPP
 #define PERDURE_PLACEMENT_PLACED_COPYSETS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/placement/placement_map.hpp>
 #include <perdure/placement/replica_ring.hpp>
@@ -120,5 +123,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_PLACEMENT_CODEC_HPP
 #define PERDURE_PLACEMENT_PLACEMENT_CODEC_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/bad_value.hpp>
@@ -469,5 +472,7 @@ inline decoded_placement decode_placement(std::span<std::byte const> bytes,
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

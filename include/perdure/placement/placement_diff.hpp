@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_PLACEMENT_DIFF_HPP
 #define PERDURE_PLACEMENT_PLACEMENT_DIFF_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/placement/detail/planner.hpp>
 #include <perdure/placement/movement_plan.hpp>
 #include <perdure/placement/placement_map.hpp>
@@ -265,5 +268,7 @@ inline movement_plan plan_movement(placement_map const& before, placement_map co
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_PLACEMENT_MAP_HPP
 #define PERDURE_PLACEMENT_PLACEMENT_MAP_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/hash.hpp>
 #include <perdure/detail/bad_value.hpp>
@@ -682,5 +685,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_PLACEMENT_RULES_HPP
 #define PERDURE_PLACEMENT_PLACEMENT_RULES_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/bad_value.hpp>
 
 #include <bit>
@@ -74,5 +77,7 @@ struct placement_limits {
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

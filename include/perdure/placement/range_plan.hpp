@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_RANGE_PLAN_HPP
 #define PERDURE_PLACEMENT_RANGE_PLAN_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/placement/detail/plan_builder.hpp>
 #include <perdure/placement/movement_plan.hpp>
@@ -196,5 +199,7 @@ inline range_plan plan_ranges(replica_ring const& before, replica_ring const& af
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_REPLICA_INVENTORY_HPP
 #define PERDURE_PLACEMENT_REPLICA_INVENTORY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/placement/detail/planner.hpp>
 #include <perdure/placement/movement_plan.hpp>
@@ -284,5 +287,7 @@ inline bool update_owners(placement_map& map, replica_inventory const& inventory
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

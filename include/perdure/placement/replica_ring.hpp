@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_REPLICA_RING_HPP
 #define PERDURE_PLACEMENT_REPLICA_RING_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/bytes/hash.hpp>
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/placement/cluster_node.hpp>
@@ -444,5 +447,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

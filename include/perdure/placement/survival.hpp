@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_SURVIVAL_HPP
 #define PERDURE_PLACEMENT_SURVIVAL_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/placement/placement_map.hpp>
 
 #include <algorithm>
@@ -146,5 +149,7 @@ inline survival_report survival(placement_map const& map, std::uint32_t needed =
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_RETRY_RETRY_HPP
 #define PERDURE_RETRY_RETRY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/fwd.hpp>
 #include <perdure/retry/attempt.hpp>
 #include <perdure/retry/detail/retried.hpp>
@@ -159,5 +162,7 @@ private:
 #include <perdure/retry/detail/make_retry_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_RETRY_VERDICT_HPP
 #define PERDURE_RETRY_VERDICT_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 
 #include <boost/asio/error.hpp>
@@ -70,5 +73,7 @@ inline verdict judge(error_code ec) noexcept
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

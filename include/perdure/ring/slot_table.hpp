@@ -4,6 +4,9 @@
 #ifndef PERDURE_RING_SLOT_TABLE_HPP
 #define PERDURE_RING_SLOT_TABLE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/bytes/hash.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/ring/detail/bad_option.hpp>
@@ -342,5 +345,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

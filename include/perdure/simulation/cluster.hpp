@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_CLUSTER_HPP
 #define PERDURE_SIMULATION_CLUSTER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/incarnation.hpp>
 #include <perdure/simulation/detail/network.hpp>
 #include <perdure/simulation/options.hpp>
@@ -561,5 +564,7 @@ private:
 };
 
 } // namespace perdure::simulation
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

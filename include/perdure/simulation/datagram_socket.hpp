@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DATAGRAM_SOCKET_HPP
 #define PERDURE_SIMULATION_DATAGRAM_SOCKET_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/completion.hpp>
 #include <perdure/simulation/detail/network.hpp>
 #include <perdure/world/concepts.hpp>
@@ -215,5 +218,7 @@ private:
 };
 
 } // namespace perdure::simulation
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DISK_WORLD_HPP
 #define PERDURE_SIMULATION_DISK_WORLD_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/fwd.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/simulation/random.hpp>
@@ -193,5 +196,7 @@ using disk_world = basic_disk_world<>;
 static_assert(has_time<disk_world> && has_files<disk_world> && has_entropy<disk_world>);
 
 } // namespace perdure::simulation
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

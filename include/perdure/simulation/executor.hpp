@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_EXECUTOR_HPP
 #define PERDURE_SIMULATION_EXECUTOR_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/incarnation.hpp>
 
 #include <boost/asio/execution/blocking.hpp>
@@ -61,5 +64,7 @@ private:
 };
 
 } // namespace perdure::simulation
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

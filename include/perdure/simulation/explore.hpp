@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_EXPLORE_HPP
 #define PERDURE_SIMULATION_EXPLORE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/seen_states.hpp>
 
 #include <cstddef>
@@ -184,5 +187,7 @@ explore_report explore(State const& initial, Next&& next, Check&& check,
 }
 
 } // namespace perdure::simulation
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

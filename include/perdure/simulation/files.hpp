@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_FILES_HPP
 #define PERDURE_SIMULATION_FILES_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/direct_io.hpp>
 #include <perdure/simulation/detail/incarnation.hpp>
 #include <perdure/simulation/disk.hpp>
@@ -428,5 +431,7 @@ inline files::file files::open(std::string const& path, open_mode mode, error_co
 }
 
 } // namespace perdure::simulation
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

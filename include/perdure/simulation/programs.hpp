@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_PROGRAMS_HPP
 #define PERDURE_SIMULATION_PROGRAMS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 // Ordinary programs in a simulated cluster: defines cluster::add_program() and cluster::signal().
 // Include it in one source file of a test's executable. It replaces some functions of the C library
 // there, so it does not belong in a service.
@@ -101,5 +104,7 @@ namespace perdure::simulation {
 // NOLINTEND(misc-definitions-in-headers)
 
 } // namespace perdure::simulation
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

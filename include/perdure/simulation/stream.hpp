@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_STREAM_HPP
 #define PERDURE_SIMULATION_STREAM_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/completion.hpp>
 #include <perdure/simulation/detail/connection.hpp>
 #include <perdure/world/detail/initiation.hpp>
@@ -288,5 +291,7 @@ private:
 };
 
 } // namespace perdure::simulation
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

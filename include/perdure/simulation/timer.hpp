@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_TIMER_HPP
 #define PERDURE_SIMULATION_TIMER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/completion.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/initiation.hpp>
@@ -119,5 +122,7 @@ private:
 };
 
 } // namespace perdure::simulation
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_WORLD_HPP
 #define PERDURE_SIMULATION_WORLD_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/acceptor.hpp>
 #include <perdure/simulation/datagram_socket.hpp>
 #include <perdure/simulation/detail/file_job.hpp>
@@ -119,5 +122,7 @@ inline acceptor::acceptor(world const& w) : incarnation_(w.incarnation_), execut
 static_assert(complete_world<world>);
 
 } // namespace perdure::simulation
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SNAPSHOT_CHUNKER_HPP
 #define PERDURE_SNAPSHOT_CHUNKER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -131,5 +134,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

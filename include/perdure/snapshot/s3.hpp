@@ -4,6 +4,9 @@
 #ifndef PERDURE_SNAPSHOT_S3_HPP
 #define PERDURE_SNAPSHOT_S3_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 // Needs OpenSSL 1.1.1 or newer: link perdure::snapshot_s3.
 
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
@@ -367,5 +370,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

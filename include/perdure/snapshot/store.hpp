@@ -4,6 +4,9 @@
 #ifndef PERDURE_SNAPSHOT_STORE_HPP
 #define PERDURE_SNAPSHOT_STORE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/fwd.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/codec.hpp>
@@ -398,5 +401,7 @@ private:
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SNAPSHOT_WRITER_HPP
 #define PERDURE_SNAPSHOT_WRITER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/bytes/hash.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/backend.hpp>
@@ -173,5 +176,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

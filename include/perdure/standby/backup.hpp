@@ -4,6 +4,9 @@
 #ifndef PERDURE_STANDBY_BACKUP_HPP
 #define PERDURE_STANDBY_BACKUP_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/durable.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/standby/backup_options.hpp>
@@ -157,5 +160,7 @@ private:
 #include <perdure/standby/detail/group_backup_runner.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_STANDBY_PRIMARY_HPP
 #define PERDURE_STANDBY_PRIMARY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/durable.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/standby/detail/primary_engine.hpp>
@@ -119,5 +122,7 @@ private:
 #include <perdure/standby/detail/make_standby_engines.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_TRANSACTION_TRANSACTIONS_HPP
 #define PERDURE_TRANSACTION_TRANSACTIONS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/wait_for_space.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/fwd.hpp>
@@ -233,5 +236,7 @@ private:
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

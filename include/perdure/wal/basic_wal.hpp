@@ -4,6 +4,9 @@
 #ifndef PERDURE_WAL_BASIC_WAL_HPP
 #define PERDURE_WAL_BASIC_WAL_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/fwd.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
 #include <perdure/wal/log_hold.hpp>
@@ -547,5 +550,7 @@ private:
 #include <perdure/wal/detail/make_log_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WAL_LOG_FOLLOWER_HPP
 #define PERDURE_WAL_LOG_FOLLOWER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/directory_source.hpp>
@@ -222,5 +225,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

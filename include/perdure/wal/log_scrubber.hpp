@@ -4,6 +4,9 @@
 #ifndef PERDURE_WAL_LOG_SCRUBBER_HPP
 #define PERDURE_WAL_LOG_SCRUBBER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -193,5 +196,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WAL_RECORD_BYTES_HPP
 #define PERDURE_WAL_RECORD_BYTES_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 
 #include <boost/asio/buffer.hpp>
@@ -62,5 +65,7 @@ std::span<std::byte const> record_bytes(T const& record) noexcept
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WAL_RECOVERY_HPP
 #define PERDURE_WAL_RECOVERY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/fifo.hpp>
 #include <perdure/wal/detail/log_end.hpp>
 #include <perdure/wal/detail/log_path.hpp>
@@ -623,5 +626,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

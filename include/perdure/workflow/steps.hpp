@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORKFLOW_STEPS_HPP
 #define PERDURE_WORKFLOW_STEPS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/retry/backoff.hpp>
 #include <perdure/workflow/detail/own_state.hpp>
@@ -1012,5 +1015,7 @@ step<T> step<T>::undo_by(Command const& c) const
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORKFLOW_WORK_POOL_HPP
 #define PERDURE_WORKFLOW_WORK_POOL_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/replicated/link/detail/pool_security.hpp>
 #include <perdure/replicated/link/peer_link.hpp>
 #include <perdure/workflow/detail/task_board.hpp>
@@ -386,5 +389,7 @@ struct on_worker {
 } // namespace detail
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

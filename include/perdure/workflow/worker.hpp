@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORKFLOW_WORKER_HPP
 #define PERDURE_WORKFLOW_WORKER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/explained.hpp>
@@ -469,5 +472,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

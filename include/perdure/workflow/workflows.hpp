@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORKFLOW_WORKFLOWS_HPP
 #define PERDURE_WORKFLOW_WORKFLOWS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/state_query.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/workflow/detail/workflow_engine.hpp>
@@ -463,5 +466,7 @@ private:
 #include <perdure/workflow/detail/make_workflow_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

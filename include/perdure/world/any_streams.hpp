@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_ANY_STREAMS_HPP
 #define PERDURE_WORLD_ANY_STREAMS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/detail/initiation.hpp>
@@ -420,5 +423,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_ANY_WORLD_HPP
 #define PERDURE_WORLD_ANY_WORLD_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/time.hpp>
 #include <perdure/world/any_files.hpp>
 #include <perdure/world/detail/initiation.hpp>
@@ -318,5 +321,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

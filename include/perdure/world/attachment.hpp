@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_ATTACHMENT_HPP
 #define PERDURE_WORLD_ATTACHMENT_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 
 #include <boost/asio/execution_context.hpp>
@@ -109,5 +112,7 @@ inline void detail::attachments::shutdown()
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

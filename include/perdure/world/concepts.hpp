@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_CONCEPTS_HPP
 #define PERDURE_WORLD_CONCEPTS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/time.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 #include <perdure/world/files.hpp>
@@ -221,5 +224,7 @@ concept complete_world = has_time<W> && has_suspend_clock<W> && has_entropy<W> &
 
 } // namespace perdure
 // clang-format on
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_LOOP_THREAD_HPP
 #define PERDURE_WORLD_LOOP_THREAD_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 #include <perdure/world/detail/caller_gate.hpp>
 
@@ -85,5 +88,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

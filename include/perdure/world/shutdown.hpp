@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_SHUTDOWN_HPP
 #define PERDURE_WORLD_SHUTDOWN_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/concepts.hpp>
@@ -267,5 +270,7 @@ template <class Source,
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

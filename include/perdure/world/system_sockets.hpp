@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_SYSTEM_SOCKETS_HPP
 #define PERDURE_WORLD_SYSTEM_SOCKETS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/fwd.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/detail/attached.hpp>
@@ -349,5 +352,7 @@ struct boost::asio::associator<Associator, perdure::detail::accept_handler<Handl
         return Associator<Handler, Default>::get(h.handler, d);
     }
 };
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_SYSTEM_TIMER_HPP
 #define PERDURE_WORLD_SYSTEM_TIMER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/world/detail/attached.hpp>
@@ -89,5 +92,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

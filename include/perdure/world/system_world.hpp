@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_SYSTEM_WORLD_HPP
 #define PERDURE_WORLD_SYSTEM_WORLD_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/fwd.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/detail/file_job.hpp>
@@ -174,5 +177,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_WAITER_QUEUE_HPP
 #define PERDURE_WORLD_WAITER_QUEUE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/world/detail/waiter.hpp>
 
@@ -170,5 +173,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_AVAILABILITY_MARKOV_REDUNDANT_HPP
 #define PERDURE_AVAILABILITY_MARKOV_REDUNDANT_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/availability/markov/explore.hpp>
 #include <perdure/availability/two_state.hpp>
 
@@ -267,5 +270,7 @@ private:
 };
 
 } // namespace perdure::availability
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_AVAILABILITY_STRUCTURE_DIAGRAM_HPP
 #define PERDURE_AVAILABILITY_STRUCTURE_DIAGRAM_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/availability/structure/chance.hpp>
 #include <perdure/availability/structure/detail/compiled_tree.hpp>
 #include <perdure/availability/structure/fault_tree.hpp>
@@ -169,5 +172,7 @@ private:
 };
 
 } // namespace perdure::availability
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

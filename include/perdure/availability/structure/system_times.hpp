@@ -4,6 +4,9 @@
 #ifndef PERDURE_AVAILABILITY_STRUCTURE_SYSTEM_TIMES_HPP
 #define PERDURE_AVAILABILITY_STRUCTURE_SYSTEM_TIMES_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/availability/structure/detail/derivatives.hpp>
 #include <perdure/availability/structure/diagram.hpp>
 
@@ -179,5 +182,7 @@ inline double mean_time_to_failure(diagram const& d)
 }
 
 } // namespace perdure::availability
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETAIL_CHECK_RUN_HPP
 #define PERDURE_DETECTOR_DETAIL_CHECK_RUN_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/check_result.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/any_datagrams.hpp>
@@ -337,5 +340,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETAIL_DETECTOR_ENGINE_HPP
 #define PERDURE_DETECTOR_DETAIL_DETECTOR_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/detail/any_monitor.hpp>
 #include <perdure/detector/event.hpp>
 #include <perdure/detector/heartbeat_options.hpp>
@@ -67,5 +70,7 @@ std::shared_ptr<detector_engine> make_detector_engine(World, heartbeat_listener_
                                                       std::unique_ptr<any_monitor>);
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

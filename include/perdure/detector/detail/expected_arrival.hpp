@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETAIL_EXPECTED_ARRIVAL_HPP
 #define PERDURE_DETECTOR_DETAIL_EXPECTED_ARRIVAL_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/detail/fetch_ahead.hpp>
 #include <perdure/time.hpp>
 
@@ -164,5 +167,7 @@ inline double level_before(time_point deadline, time_point now, std::chrono::nan
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETAIL_HEARING_PACE_HPP
 #define PERDURE_DETECTOR_DETAIL_HEARING_PACE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/event.hpp>
 #include <perdure/detector/heartbeat.hpp>
 
@@ -60,5 +63,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETAIL_HOST_ADDRESSES_HPP
 #define PERDURE_DETECTOR_DETAIL_HOST_ADDRESSES_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/any_world.hpp>
@@ -145,5 +148,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

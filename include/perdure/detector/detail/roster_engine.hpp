@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETAIL_ROSTER_ENGINE_HPP
 #define PERDURE_DETECTOR_DETAIL_ROSTER_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/detector/detail/detector_engine.hpp>
 #include <perdure/detector/detail/sender_engine.hpp>
@@ -72,5 +75,7 @@ template <class World>
 std::shared_ptr<roster_engine> make_roster_engine(World const&, roster_parts);
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETAIL_SENDER_ENGINE_HPP
 #define PERDURE_DETECTOR_DETAIL_SENDER_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/detector/heartbeat_options.hpp>
 #include <perdure/error.hpp>
@@ -48,5 +51,7 @@ template <class World>
 std::shared_ptr<sender_engine> make_sender_engine(World, heartbeat_sender_options);
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETAIL_SENDING_SOCKETS_HPP
 #define PERDURE_DETECTOR_DETAIL_SENDING_SOCKETS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detector/heartbeat_options.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/concepts.hpp>
@@ -154,5 +157,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

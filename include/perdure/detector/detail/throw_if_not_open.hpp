@@ -4,6 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETAIL_THROW_IF_NOT_OPEN_HPP
 #define PERDURE_DETECTOR_DETAIL_THROW_IF_NOT_OPEN_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 
 #include <boost/asio/ip/udp.hpp>
@@ -25,5 +28,7 @@ inline void throw_if_not_open(error_code ec, char const* what,
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

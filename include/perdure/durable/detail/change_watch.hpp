@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_CHANGE_WATCH_HPP
 #define PERDURE_DURABLE_DETAIL_CHANGE_WATCH_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
@@ -112,5 +115,7 @@ auto wait_for_change(std::shared_ptr<Engine> const& engine, position since, Toke
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

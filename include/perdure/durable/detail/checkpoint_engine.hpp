@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_CHECKPOINT_ENGINE_HPP
 #define PERDURE_DURABLE_DETAIL_CHECKPOINT_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/recoverable.hpp>
 #include <perdure/error.hpp>
@@ -232,5 +235,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMAND_CALLERS_HPP
 #define PERDURE_DURABLE_DETAIL_COMMAND_CALLERS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/world/detail/waiter.hpp>
@@ -68,5 +71,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

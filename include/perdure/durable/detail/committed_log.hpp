@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMITTED_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_COMMITTED_LOG_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/recoverable.hpp>
 #include <perdure/durable/options.hpp>
@@ -70,5 +73,7 @@ protected:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_DURABLE_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_DURABLE_LOG_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/latency_histogram.hpp>
 #include <perdure/detail/record_source.hpp>
 #include <perdure/detail/shared_function.hpp>
@@ -214,5 +217,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

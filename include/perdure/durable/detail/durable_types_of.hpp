@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_DURABLE_TYPES_OF_HPP
 #define PERDURE_DURABLE_DETAIL_DURABLE_TYPES_OF_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/byte_command.hpp>
@@ -361,5 +364,7 @@ durable_types types_of([[maybe_unused]] Factory make = {})
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

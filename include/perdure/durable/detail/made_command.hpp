@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_MADE_COMMAND_HPP
 #define PERDURE_DURABLE_DETAIL_MADE_COMMAND_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/world/detail/co_await_bug.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -79,5 +82,7 @@ Command make_command(Args&&... args)
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_QUERY_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_QUERY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/detail/ask.hpp>
@@ -79,5 +82,7 @@ PERDURE_WARNING_CALL inline void warn_of_query()
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

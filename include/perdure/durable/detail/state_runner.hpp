@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_RUNNER_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_RUNNER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
@@ -616,5 +619,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_DETAIL_PLANNER_HPP
 #define PERDURE_PLACEMENT_DETAIL_PLANNER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/placement/detail/place_tree.hpp>
 #include <perdure/placement/detail/plan_builder.hpp>
@@ -103,5 +106,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_PLACEMENT_DETAIL_TRANSITION_HPP
 #define PERDURE_PLACEMENT_DETAIL_TRANSITION_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 // Rules for the step from one map to the next, on which holds and plans must agree.
 
 #include <perdure/detail/bad_value.hpp>
@@ -37,5 +40,7 @@ constexpr bool returns_empty(node_state before, node_state after) noexcept
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_CLIENTS_CLIENT_HPP
 #define PERDURE_REPLICATED_CLIENTS_CLIENT_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/commands.hpp>
 #include <perdure/durable/detail/listed_queries.hpp>
@@ -148,5 +151,7 @@ private:
 #include <perdure/replicated/clients/detail/make_client_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_COORDINATION_COORDINATION_LEASE_HPP
 #define PERDURE_REPLICATED_COORDINATION_COORDINATION_LEASE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
@@ -144,5 +147,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

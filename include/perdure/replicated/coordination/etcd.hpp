@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_COORDINATION_ETCD_HPP
 #define PERDURE_REPLICATED_COORDINATION_ETCD_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 // Needs Boost.JSON: link perdure::replicated_etcd.
 
 #include <perdure/detail/bad_value.hpp>
@@ -168,5 +171,7 @@ private:
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_FOUND_GROUP_HPP
 #define PERDURE_REPLICATED_GROUP_FOUND_GROUP_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/durable.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/group_founding.hpp>
@@ -71,5 +74,7 @@ template <class Source, class State, class Command, class World, class Codec,
 #include <perdure/replicated/group/detail/make_group_founding.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_GROUP_MEMBER_HPP
 #define PERDURE_REPLICATED_GROUP_GROUP_MEMBER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/group/detail/replicated_engine.hpp>
@@ -164,5 +167,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

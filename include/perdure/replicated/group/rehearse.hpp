@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_REHEARSE_HPP
 #define PERDURE_REPLICATED_GROUP_REHEARSE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
@@ -404,5 +407,7 @@ rehearsal_report rehearse(Kept const& any, std::ostream& digests, error_code& ec
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

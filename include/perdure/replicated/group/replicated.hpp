@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_REPLICATED_HPP
 #define PERDURE_REPLICATED_GROUP_REPLICATED_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/kept_state.hpp>
@@ -177,5 +180,7 @@ protected:
 #include <perdure/replicated/group/detail/make_replicated_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_LINK_PEER_LINK_HPP
 #define PERDURE_REPLICATED_LINK_PEER_LINK_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/fwd.hpp>
 #include <perdure/replicated/link/detail/peer_mailbox.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
@@ -264,5 +267,7 @@ private:
 #include <perdure/replicated/link/detail/make_peer_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_LINK_TLS_HPP
 #define PERDURE_REPLICATED_LINK_TLS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 // Needs OpenSSL 1.1.1 or newer: link perdure::replicated_tls.
 
 #include <perdure/error.hpp>
@@ -384,5 +387,7 @@ inline std::shared_ptr<stream_security const> tls(tls_files const& files)
 }
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_RETRY_DETAIL_MAKE_RETRY_ENGINE_HPP
 #define PERDURE_RETRY_DETAIL_MAKE_RETRY_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/retry/detail/retry_engine.hpp>
 #include <perdure/retry/latency.hpp>
 #include <perdure/retry/rate_limit.hpp>
@@ -553,5 +556,7 @@ std::shared_ptr<retry_engine> make_retry_engine(World world, retry_options optio
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_RETRY_DETAIL_RETRIED_HPP
 #define PERDURE_RETRY_DETAIL_RETRIED_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/retry/attempt.hpp>
 #include <perdure/retry/detail/retry_engine.hpp>
 #include <perdure/world/detail/run_on.hpp>
@@ -221,5 +224,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

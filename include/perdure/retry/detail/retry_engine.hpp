@@ -4,6 +4,9 @@
 #ifndef PERDURE_RETRY_DETAIL_RETRY_ENGINE_HPP
 #define PERDURE_RETRY_DETAIL_RETRY_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/retry/circuit_breaker.hpp>
 #include <perdure/retry/options.hpp>
 #include <perdure/time.hpp>
@@ -141,5 +144,7 @@ std::shared_ptr<retry_engine> make_retry_engine(World world, retry_options optio
 } // namespace detail
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_RING_DETAIL_NODE_REGISTRY_HPP
 #define PERDURE_RING_DETAIL_NODE_REGISTRY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/ring/detail/bad_option.hpp>
 #include <perdure/ring/detail/node_store.hpp>
 #include <perdure/ring/detail/sort.hpp>
@@ -174,5 +177,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_RING_DETAIL_POINT_LINE_HPP
 #define PERDURE_RING_DETAIL_POINT_LINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/ring/node_index.hpp>
 
 #include <cstddef>
@@ -54,5 +57,7 @@ struct alignas(64) point_line {
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

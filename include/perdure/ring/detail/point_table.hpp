@@ -4,6 +4,9 @@
 #ifndef PERDURE_RING_DETAIL_POINT_TABLE_HPP
 #define PERDURE_RING_DETAIL_POINT_TABLE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 // The sorted circle of points behind hash_ring, laid out so that a lookup reads one cache line.
 //
 // The circle is cut into equal buckets of a few points: bucket = high half of hash * buckets.
@@ -604,5 +607,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

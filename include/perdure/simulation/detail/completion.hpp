@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_COMPLETION_HPP
 #define PERDURE_SIMULATION_DETAIL_COMPLETION_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/incarnation.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -125,5 +128,7 @@ struct cancel_pending {
 };
 
 } // namespace perdure::simulation::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_CONNECTION_HPP
 #define PERDURE_SIMULATION_DETAIL_CONNECTION_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/network.hpp>
 
 #include <boost/asio/error.hpp>
@@ -408,5 +411,7 @@ struct listening final : tcp_listener {
 };
 
 } // namespace perdure::simulation::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

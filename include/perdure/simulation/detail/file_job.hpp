@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_FILE_JOB_HPP
 #define PERDURE_SIMULATION_DETAIL_FILE_JOB_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/completion.hpp>
 #include <perdure/simulation/files.hpp>
 
@@ -98,5 +101,7 @@ struct file_job_initiation {
 };
 
 } // namespace perdure::simulation::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_INCARNATION_HPP
 #define PERDURE_SIMULATION_DETAIL_INCARNATION_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/file_jobs.hpp>
 #include <perdure/simulation/detail/machine.hpp>
 #include <perdure/world/detail/simulated_context.hpp>
@@ -139,5 +142,7 @@ private:
 using incarnation_ptr = boost::intrusive_ptr<incarnation>;
 
 } // namespace perdure::simulation::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

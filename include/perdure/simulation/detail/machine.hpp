@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_MACHINE_HPP
 #define PERDURE_SIMULATION_DETAIL_MACHINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/clock.hpp>
 #include <perdure/simulation/detail/disk_faults.hpp>
 #include <perdure/simulation/detail/timeline.hpp>
@@ -105,5 +108,7 @@ struct machine {
 };
 
 } // namespace perdure::simulation::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_NETWORK_HPP
 #define PERDURE_SIMULATION_DETAIL_NETWORK_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/links.hpp>
 #include <perdure/simulation/detail/machine.hpp>
 
@@ -377,5 +380,7 @@ private:
 };
 
 } // namespace perdure::simulation::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_TIMELINE_HPP
 #define PERDURE_SIMULATION_DETAIL_TIMELINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 
 #include <boost/asio/error.hpp>
@@ -263,5 +266,7 @@ inline std::optional<timeline::step> timeline::next(time end)
 }
 
 } // namespace perdure::simulation::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_HTTP_STATUS_HPP
 #define PERDURE_SNAPSHOT_DETAIL_HTTP_STATUS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/world/detail/http_connection.hpp>
 
@@ -80,5 +83,7 @@ inline std::string text_of(http_answer const& answer)
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_STORE_STATE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_STORE_STATE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/shared_function.hpp>
@@ -177,5 +180,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_TLS_CONNECTION_HPP
 #define PERDURE_SNAPSHOT_DETAIL_TLS_CONNECTION_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/world/any_streams.hpp>
 
 #include <boost/asio/ssl/stream.hpp>
@@ -40,5 +43,7 @@ struct tls_connection : asio::ssl::stream<any_stream> {
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_STANDBY_DETAIL_BACKUP_RUNNER_HPP
 #define PERDURE_STANDBY_DETAIL_BACKUP_RUNNER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/manifest.hpp>
 #include <perdure/standby/detail/backup_core.hpp>
@@ -258,5 +261,7 @@ make_backup_engine(World const& world, std::shared_ptr<state_engine> const& stat
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_STANDBY_DETAIL_GROUP_BACKUP_RUNNER_HPP
 #define PERDURE_STANDBY_DETAIL_GROUP_BACKUP_RUNNER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/committed_log.hpp>
@@ -323,5 +326,7 @@ std::shared_ptr<backup_engine> make_backup_engine(World const& world,
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

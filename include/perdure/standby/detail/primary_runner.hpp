@@ -4,6 +4,9 @@
 #ifndef PERDURE_STANDBY_DETAIL_PRIMARY_RUNNER_HPP
 #define PERDURE_STANDBY_DETAIL_PRIMARY_RUNNER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/manifest.hpp>
@@ -351,5 +354,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

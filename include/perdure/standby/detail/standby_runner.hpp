@@ -4,6 +4,9 @@
 #ifndef PERDURE_STANDBY_DETAIL_STANDBY_RUNNER_HPP
 #define PERDURE_STANDBY_DETAIL_STANDBY_RUNNER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
@@ -574,5 +577,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_TRANSACTION_DETAIL_ID_HASHES_HPP
 #define PERDURE_TRANSACTION_DETAIL_ID_HASHES_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/bytes/hash.hpp>
 
 #include <array>
@@ -96,5 +99,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_TRANSACTION_DETAIL_PARTICIPANT_LINKS_HPP
 #define PERDURE_TRANSACTION_DETAIL_PARTICIPANT_LINKS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/transaction/commit_log.hpp>
 #include <perdure/transaction/detail/decision_notes.hpp>
@@ -237,5 +240,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

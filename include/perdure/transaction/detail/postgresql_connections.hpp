@@ -4,6 +4,9 @@
 #ifndef PERDURE_TRANSACTION_DETAIL_POSTGRESQL_CONNECTIONS_HPP
 #define PERDURE_TRANSACTION_DETAIL_POSTGRESQL_CONNECTIONS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/transaction/detail/postgresql_statements.hpp>
 #include <perdure/world/detail/explained.hpp>
@@ -517,5 +520,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

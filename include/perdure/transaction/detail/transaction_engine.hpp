@@ -4,6 +4,9 @@
 #ifndef PERDURE_TRANSACTION_DETAIL_TRANSACTION_ENGINE_HPP
 #define PERDURE_TRANSACTION_DETAIL_TRANSACTION_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
@@ -229,5 +232,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_TRANSACTION_DETAIL_TWO_PHASE_COMMIT_HPP
 #define PERDURE_TRANSACTION_DETAIL_TWO_PHASE_COMMIT_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
@@ -574,5 +577,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WAL_DETAIL_COMPLETIONS_HPP
 #define PERDURE_WAL_DETAIL_COMPLETIONS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/fifo.hpp>
 #include <perdure/wal/detail/waiters.hpp>
 #include <perdure/world/detail/run_on.hpp>
@@ -255,5 +258,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_OPERATION_HPP
 #define PERDURE_WAL_DETAIL_LOG_OPERATION_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -59,5 +62,7 @@ protected:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

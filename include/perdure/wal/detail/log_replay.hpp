@@ -4,6 +4,9 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_REPLAY_HPP
 #define PERDURE_WAL_DETAIL_LOG_REPLAY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
 #include <perdure/wal/detail/log_reading.hpp>
@@ -134,5 +137,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

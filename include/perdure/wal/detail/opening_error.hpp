@@ -4,6 +4,9 @@
 #ifndef PERDURE_WAL_DETAIL_OPENING_ERROR_HPP
 #define PERDURE_WAL_DETAIL_OPENING_ERROR_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/wal/recovery_report.hpp>
 #include <perdure/world/detail/explained.hpp>
@@ -62,5 +65,7 @@ inline error_code opening_error(error_code ec, std::string const& directory,
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

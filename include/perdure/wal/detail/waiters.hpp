@@ -4,6 +4,9 @@
 #ifndef PERDURE_WAL_DETAIL_WAITERS_HPP
 #define PERDURE_WAL_DETAIL_WAITERS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/waiting_word.hpp>
 #include <perdure/error.hpp>
@@ -216,5 +219,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

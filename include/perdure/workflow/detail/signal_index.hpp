@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_SIGNAL_INDEX_HPP
 #define PERDURE_WORKFLOW_DETAIL_SIGNAL_INDEX_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -50,5 +53,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_STEP_CALLS_HPP
 #define PERDURE_WORKFLOW_DETAIL_STEP_CALLS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/workflow/detail/step_values.hpp>
 
 #include <boost/asio/awaitable.hpp>
@@ -120,5 +123,7 @@ concept made_from = requires(Args&&... args) { Command{std::forward<Args>(args).
 } // namespace detail
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_DRIVER_HPP
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_DRIVER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/wall_time.hpp>
@@ -724,5 +727,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_EFFECTS_HPP
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_EFFECTS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/bytes/hash.hpp>
 #include <perdure/workflow/detail/task_notes.hpp>
 #include <perdure/workflow/detail/workflow_observer.hpp>
@@ -151,5 +154,7 @@ inline workflow_journal const* journal_of(workflow_journals const& all, std::str
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

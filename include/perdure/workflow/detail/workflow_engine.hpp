@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_ENGINE_HPP
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/workflow/detail/workflow_run.hpp>
 #include <perdure/workflow/options.hpp>
@@ -84,5 +87,7 @@ make_group_workflow_engine(World const& world, workflow_options options,
                            replicated_engine const& group, std::string const& name);
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_ANY_ADDRESS_HPP
 #define PERDURE_WORLD_DETAIL_ANY_ADDRESS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/shortage.hpp>
 #include <perdure/error.hpp>
 
@@ -34,5 +37,7 @@ asio::ip::address any_address(World const& world, error_code& shortage)
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_ASK_HPP
 #define PERDURE_WORLD_DETAIL_ASK_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/world/detail/call_target.hpp>
 #include <perdure/world/detail/initiation.hpp>
@@ -138,5 +141,7 @@ auto ask_to_wait(std::shared_ptr<Engine> const& engine, F f, Token&& token)
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

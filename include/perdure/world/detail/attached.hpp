@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_ATTACHED_HPP
 #define PERDURE_WORLD_DETAIL_ATTACHED_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/world/attachment.hpp>
 
 #include <boost/asio/execution.hpp>
@@ -61,5 +64,7 @@ template <class T, class Executor, class Start>
 attached_initiation(attached<T>*, Executor, Start) -> attached_initiation<T, Executor, Start>;
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_CALL_TARGET_HPP
 #define PERDURE_WORLD_DETAIL_CALL_TARGET_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 #include <perdure/world/detail/start_queue.hpp>
 
@@ -76,5 +79,7 @@ PERDURE_DECL void call_target::accept_calls(asio::any_io_executor const& executo
 #endif
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_COMPLETION_ROUTE_HPP
 #define PERDURE_WORLD_DETAIL_COMPLETION_ROUTE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
@@ -116,5 +119,7 @@ decltype(auto) with_route(Handler&& handler, asio::any_io_executor const& home, 
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

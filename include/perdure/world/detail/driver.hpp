@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_DRIVER_HPP
 #define PERDURE_WORLD_DETAIL_DRIVER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/world/detail/alarm.hpp>
 
@@ -61,5 +64,7 @@ protected:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_EXECUTOR_START_QUEUE_HPP
 #define PERDURE_WORLD_DETAIL_EXECUTOR_START_QUEUE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/fifo.hpp>
 #include <perdure/world/attachment.hpp>
 #include <perdure/world/detail/caller_gate.hpp>
@@ -182,5 +185,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

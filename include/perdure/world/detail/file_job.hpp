@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_FILE_JOB_HPP
 #define PERDURE_WORLD_DETAIL_FILE_JOB_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/detail/completion_route.hpp>
@@ -128,5 +131,7 @@ struct file_job_initiation {
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

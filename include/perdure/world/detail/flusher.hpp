@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_FLUSHER_HPP
 #define PERDURE_WORLD_DETAIL_FLUSHER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
@@ -415,5 +418,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

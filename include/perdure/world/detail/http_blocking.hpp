@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_HTTP_BLOCKING_HPP
 #define PERDURE_WORLD_DETAIL_HTTP_BLOCKING_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/world/detail/http_connection.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 
@@ -198,5 +201,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

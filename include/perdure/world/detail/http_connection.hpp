@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_HTTP_CONNECTION_HPP
 #define PERDURE_WORLD_DETAIL_HTTP_CONNECTION_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/world/detail/host_port.hpp>
 #include <perdure/world/detail/http_transport.hpp>
 
@@ -182,5 +185,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

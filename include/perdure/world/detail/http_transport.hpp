@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_HTTP_TRANSPORT_HPP
 #define PERDURE_WORLD_DETAIL_HTTP_TRANSPORT_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/world/any_streams.hpp>
 
@@ -190,5 +193,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

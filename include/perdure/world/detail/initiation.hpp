@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_INITIATION_HPP
 #define PERDURE_WORLD_DETAIL_INITIATION_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -51,5 +54,7 @@ struct initiation {
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_LINUX_HPP
 #define PERDURE_WORLD_DETAIL_LINUX_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 // Linux's part of detail/system.hpp.
 
 #include <perdure/world/detail/posix.hpp>
@@ -160,5 +163,7 @@ std::size_t send_datagrams(int socket, std::span<Datagram> datagrams, error_code
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

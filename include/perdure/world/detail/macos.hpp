@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_MACOS_HPP
 #define PERDURE_WORLD_DETAIL_MACOS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 // macOS' part of detail/system.hpp. macOS 11 or newer.
 
 #if defined(__APPLE__)
@@ -135,5 +138,7 @@ std::size_t send_datagrams(int socket, std::span<Datagram> datagrams, error_code
 } // namespace perdure::detail
 
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

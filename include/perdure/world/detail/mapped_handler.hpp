@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_MAPPED_HANDLER_HPP
 #define PERDURE_WORLD_DETAIL_MAPPED_HANDLER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <boost/asio/associator.hpp>
 
 #include <utility>
@@ -41,5 +44,7 @@ struct boost::asio::associator<Associator, perdure::detail::mapped_handler<Handl
         return Associator<Handler, Default>::get(h.handler, d);
     }
 };
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_NAME_LOOKUPS_HPP
 #define PERDURE_WORLD_DETAIL_NAME_LOOKUPS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/detail/file_job.hpp>
@@ -121,5 +124,7 @@ void look_up(World const& world, std::string const& host, std::string const& por
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

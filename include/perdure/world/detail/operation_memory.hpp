@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_OPERATION_MEMORY_HPP
 #define PERDURE_WORLD_DETAIL_OPERATION_MEMORY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 
 #include <boost/asio/associated_allocator.hpp>
@@ -47,5 +50,7 @@ Handler release_operation(Operation& operation, Handler& handler_of_it)
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_RUN_ON_HPP
 #define PERDURE_WORLD_DETAIL_RUN_ON_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -95,5 +98,7 @@ inline void dispatch_to(asio::any_io_executor const& executor, plain_function f)
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

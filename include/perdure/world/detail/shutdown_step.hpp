@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_SHUTDOWN_STEP_HPP
 #define PERDURE_WORLD_DETAIL_SHUTDOWN_STEP_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -126,5 +129,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_SIMULATED_CONTEXT_HPP
 #define PERDURE_WORLD_DETAIL_SIMULATED_CONTEXT_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 
 #include <boost/asio/execution_context.hpp>
@@ -29,5 +32,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_WAITER_HPP
 #define PERDURE_WORLD_DETAIL_WAITER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/world/attachment.hpp>
 #include <perdure/world/detail/completion_route.hpp>
@@ -275,5 +278,7 @@ struct prepared_waiter {
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_WINDOWS_HPP
 #define PERDURE_WORLD_DETAIL_WINDOWS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 // Windows' part of detail/system.hpp. Windows 10 or newer: older ones keep the name of a removed file while it is open.
 
 #if defined(_WIN32)
@@ -469,5 +472,7 @@ std::size_t send_datagrams(SOCKET socket, std::span<Datagram> datagrams, error_c
 } // namespace perdure::detail
 
 #endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

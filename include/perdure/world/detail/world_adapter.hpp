@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORLD_DETAIL_WORLD_ADAPTER_HPP
 #define PERDURE_WORLD_DETAIL_WORLD_ADAPTER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/world/any_datagrams.hpp>
 #include <perdure/world/any_streams.hpp>
@@ -151,5 +154,7 @@ any_world erase_with_datagrams(World world)
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

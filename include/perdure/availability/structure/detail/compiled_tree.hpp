@@ -4,6 +4,9 @@
 #ifndef PERDURE_AVAILABILITY_STRUCTURE_DETAIL_COMPILED_TREE_HPP
 #define PERDURE_AVAILABILITY_STRUCTURE_DETAIL_COMPILED_TREE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/availability/structure/detail/decision_diagram.hpp>
 #include <perdure/availability/structure/detail/formula.hpp>
 #include <perdure/availability/structure/detail/gate_joiner.hpp>
@@ -276,5 +279,7 @@ private:
 };
 
 } // namespace perdure::availability::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

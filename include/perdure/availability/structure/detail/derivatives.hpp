@@ -4,6 +4,9 @@
 #ifndef PERDURE_AVAILABILITY_STRUCTURE_DETAIL_DERIVATIVES_HPP
 #define PERDURE_AVAILABILITY_STRUCTURE_DETAIL_DERIVATIVES_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/availability/structure/diagram.hpp>
 
 #include <algorithm>
@@ -218,5 +221,7 @@ inline std::vector<double> dependence(compiled_tree const& tree, std::span<chanc
 }
 
 } // namespace perdure::availability::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_AVAILABILITY_STRUCTURE_DETAIL_EXTRACT_SETS_HPP
 #define PERDURE_AVAILABILITY_STRUCTURE_DETAIL_EXTRACT_SETS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/availability/structure/detail/compiled_tree.hpp>
 #include <perdure/availability/structure/detail/set_family.hpp>
 
@@ -324,5 +327,7 @@ private:
 };
 
 } // namespace perdure::availability::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_CALLS_HPP
 #define PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_CALLS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
@@ -251,5 +254,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_ENGINE_HPP
 #define PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
@@ -45,5 +48,7 @@ std::shared_ptr<client_engine> make_client_engine(World const&, replicated_clien
                                                   durable_types const&);
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

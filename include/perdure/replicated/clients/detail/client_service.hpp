@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_SERVICE_HPP
 #define PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_SERVICE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -220,5 +223,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

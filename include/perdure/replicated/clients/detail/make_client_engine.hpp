@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_CLIENTS_DETAIL_MAKE_CLIENT_ENGINE_HPP
 #define PERDURE_REPLICATED_CLIENTS_DETAIL_MAKE_CLIENT_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
@@ -402,5 +405,7 @@ std::shared_ptr<client_engine> make_client_engine(World const& world, replicated
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_COORDINATION_DETAIL_COORDINATION_DRIVER_HPP
 #define PERDURE_REPLICATED_COORDINATION_DETAIL_COORDINATION_DRIVER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
@@ -542,5 +545,7 @@ std::shared_ptr<coordination_engine> make_coordination_engine(World const& world
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

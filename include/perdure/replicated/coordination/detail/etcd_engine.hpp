@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_COORDINATION_DETAIL_ETCD_ENGINE_HPP
 #define PERDURE_REPLICATED_COORDINATION_DETAIL_ETCD_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/replicated/coordination/coordination_lease.hpp>
 #include <perdure/replicated/coordination/coordination_state.hpp>
@@ -597,5 +600,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_COORDINATION_DETAIL_ETCD_GATEWAY_HPP
 #define PERDURE_REPLICATED_COORDINATION_DETAIL_ETCD_GATEWAY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/replicated/coordination/detail/etcd_text.hpp>
 #include <perdure/time.hpp>
@@ -420,5 +423,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_ADMIN_SERVICE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_ADMIN_SERVICE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/config.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/error.hpp>
@@ -169,5 +172,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_FORMS_FILE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_FORMS_FILE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
@@ -71,5 +74,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_FOUNDING_MARK_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_FOUNDING_MARK_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/log_place.hpp>
 #include <perdure/world/detail/explained.hpp>
@@ -78,5 +81,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_FOUNDING_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_FOUNDING_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/error.hpp>
@@ -31,5 +34,7 @@ std::shared_ptr<group_founding> make_group_founding(World const& world, replicat
                                                     durable_types const&);
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

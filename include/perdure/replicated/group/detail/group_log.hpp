@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_LOG_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_LOG_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/error.hpp>
@@ -305,5 +308,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_OPERATIONS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_OPERATIONS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
@@ -164,5 +167,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

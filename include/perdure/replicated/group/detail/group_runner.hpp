@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_RUNNER_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_RUNNER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/record_cursor.hpp>
@@ -477,5 +480,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

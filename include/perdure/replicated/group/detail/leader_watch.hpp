@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_LEADER_WATCH_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_LEADER_WATCH_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/world/waiter_queue.hpp>
@@ -57,5 +60,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

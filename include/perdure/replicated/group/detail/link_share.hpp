@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_LINK_SHARE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_LINK_SHARE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/shared_link.hpp>
 #include <perdure/replicated/group/options.hpp>
@@ -198,5 +201,7 @@ std::shared_ptr<peer_engine> make_group_peers(World const& world, replicated_opt
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_LOG_SHARE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_LOG_SHARE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/durable_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/log_place.hpp>
@@ -235,5 +238,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

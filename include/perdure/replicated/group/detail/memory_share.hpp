@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_MEMORY_SHARE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_MEMORY_SHARE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/entry_memory.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
@@ -111,5 +114,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

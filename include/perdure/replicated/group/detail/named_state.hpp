@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_NAMED_STATE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_NAMED_STATE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
@@ -195,5 +198,7 @@ replicated_engine make_named_state(World const&, replicated_engine const& group,
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_PENDING_CHANGES_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_PENDING_CHANGES_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
@@ -274,5 +277,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

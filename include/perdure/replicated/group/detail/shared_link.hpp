@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_SHARED_LINK_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_SHARED_LINK_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
@@ -554,5 +557,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_SHARED_LOG_RUNNER_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_SHARED_LOG_RUNNER_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/shared_function.hpp>
@@ -670,5 +673,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_LINK_DETAIL_PEER_ENGINE_HPP
 #define PERDURE_REPLICATED_LINK_DETAIL_PEER_ENGINE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/replicated/link/detail/channel_progress.hpp>
 #include <perdure/replicated/link/detail/message_parts.hpp>
 #include <perdure/replicated/link/detail/peer_rights.hpp>
@@ -131,5 +134,7 @@ template <class World>
 std::shared_ptr<peer_engine> make_peer_engine(World world, peer_link_options, peer_listener&);
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_LINK_DETAIL_PEER_HANDSHAKE_HPP
 #define PERDURE_REPLICATED_LINK_DETAIL_PEER_HANDSHAKE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/error.hpp>
 #include <perdure/replicated/link/detail/peer_format.hpp>
 #include <perdure/replicated/link/detail/peer_rights.hpp>
@@ -144,5 +147,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

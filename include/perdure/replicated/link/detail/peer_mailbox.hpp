@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_LINK_DETAIL_PEER_MAILBOX_HPP
 #define PERDURE_REPLICATED_LINK_DETAIL_PEER_MAILBOX_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/world/any_world.hpp>
@@ -204,5 +207,7 @@ private:
 } // namespace detail
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_REPLICATED_LINK_DETAIL_PEER_NETWORK_HPP
 #define PERDURE_REPLICATED_LINK_DETAIL_PEER_NETWORK_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/link/detail/dial_schedule.hpp>
 #include <perdure/replicated/link/detail/peer_connection.hpp>
@@ -939,5 +942,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_KERNEL_NAME_LOOKUP_HPP
 #define PERDURE_SIMULATION_DETAIL_KERNEL_NAME_LOOKUP_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/kernel/socket.hpp>
 #include <perdure/simulation/detail/network.hpp>
 
@@ -93,5 +96,7 @@ inline int look_up(process& p, char const* name, char const* service, addrinfo h
 }
 
 } // namespace perdure::simulation::detail::kernel
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

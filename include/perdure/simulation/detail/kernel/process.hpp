@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_KERNEL_PROCESS_HPP
 #define PERDURE_SIMULATION_DETAIL_KERNEL_PROCESS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/incarnation.hpp>
 #include <perdure/simulation/detail/kernel/host.hpp>
 #include <perdure/simulation/detail/kernel/processor.hpp>
@@ -414,5 +417,7 @@ inline void thread::complete(error_code)
 }
 
 } // namespace perdure::simulation::detail::kernel
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

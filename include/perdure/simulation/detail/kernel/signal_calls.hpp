@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_KERNEL_SIGNAL_CALLS_HPP
 #define PERDURE_SIMULATION_DETAIL_KERNEL_SIGNAL_CALLS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/kernel/call_table.hpp>
 #include <perdure/simulation/detail/kernel/descriptor.hpp>
 #include <perdure/simulation/detail/kernel/time_calls.hpp>
@@ -210,5 +213,7 @@ inline void add_to(call_table& calls)
 } // namespace signal_calls
 
 } // namespace perdure::simulation::detail::kernel
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

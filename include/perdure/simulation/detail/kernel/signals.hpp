@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_KERNEL_SIGNALS_HPP
 #define PERDURE_SIMULATION_DETAIL_KERNEL_SIGNALS_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <array>
 #include <bit>
 #include <csignal>
@@ -58,5 +61,7 @@ struct signals {
 };
 
 } // namespace perdure::simulation::detail::kernel
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_SIMULATION_DETAIL_KERNEL_SOCKET_HPP
 #define PERDURE_SIMULATION_DETAIL_KERNEL_SOCKET_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/simulation/detail/kernel/descriptor.hpp>
 
 #include <boost/asio/ip/address.hpp>
@@ -132,5 +135,7 @@ protected:
 };
 
 } // namespace perdure::simulation::detail::kernel
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif
