@@ -147,7 +147,7 @@ public:
     backup_status status() const { return engine_->status(); }
 
     /// The directory of its state, which names it in metrics.
-    std::string const& directory() const noexcept { return engine_->directory(); }
+    std::string const& directory() const noexcept { return engine_.shared()->directory(); }
 
 private:
     detail::owned_engine<engine> engine_;

@@ -110,7 +110,7 @@ public:
     std::string address() const { return engine_->address(); }
 
     /// The directory of its state, which names it in metrics.
-    std::string const& directory() const noexcept { return engine_->directory(); }
+    std::string const& directory() const noexcept { return engine_.shared()->directory(); }
 
 private:
     detail::owned_engine<engine> engine_;

@@ -61,6 +61,7 @@ public:
                    std::move(group), options)),
           group_member(group_of(this->group()).group)
     {
+        this->inside()->starts = group_of(this->group()).group->starts;
     }
 
     /// The group itself. Leave its state to the transactions.
