@@ -230,6 +230,11 @@ TEST_CASE("heartbeats: add_peer begins to send to a node that is already watched
     CHECK(f[1].add_peer({2, f.at("2")}));
     CHECK_FALSE(f[1].add_peer({2, f.at("3")}));
     CHECK(f.completes(2));
+
+    basic_detector<phi_accrual, simulation::world>& base = f[1];
+    CHECK(base.remove_peer(2));
+    CHECK(f[1].add_peer({2, f.at("2")}));
+    CHECK(f.completes(2));
 }
 
 TEST_CASE("join: by a DNS name, over real sockets", "[detector][asio]")

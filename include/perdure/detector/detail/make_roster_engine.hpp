@@ -121,6 +121,8 @@ public:
         if (!name.host.empty() && !this->world_.streams())
             throw std::invalid_argument(
                 "heartbeat_peer::host: this World has no streams, which look up names; give `at`");
+        if (listed_.contains(node) && !monitor_.status(node))
+            remove_peer(node); // The program removed it through a reference to the detector.
         if (listed_.contains(node) || !(monitor_.status(node) || watch(node)))
             return false;
         unlearn(node);
