@@ -220,6 +220,10 @@ TEST_CASE("monitor: only default tolerances follow the interval, for each peer",
     CHECK(phi_accrual::for_interval({.acceptable_pause = 1s}, 2s).acceptable_pause == 1s);
     CHECK(chen::for_interval({}, 2s).margin == 7s);
     CHECK(two_window::for_interval({}, 2s).margin == 7s);
+    // At this interval, one lost heartbeat uses up the whole default.
+    CHECK(chen::for_interval({}, 500ms).margin == 1750ms);
+    CHECK(two_window::for_interval({}, 500ms).margin == 1750ms);
+    CHECK(fixed_timeout::for_interval({}, 500ms).timeout == 2250ms);
 }
 
 TEST_CASE("detector: a peer that passes slow checks is up", "[detector][sim]")

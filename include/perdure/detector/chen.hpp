@@ -47,10 +47,10 @@ public:
     /// Throws std::invalid_argument, naming the parameter that is out of range.
     explicit chen(chen_options options) : options_(checked(options)), history_(options.window) {}
 
-    /// The options that a monitor uses for a peer with this interval. A default `margin` that is shorter becomes 3.5 intervals.
+    /// The options that a monitor uses for a peer with this interval. A default `margin` that is not longer becomes 3.5 intervals.
     static chen_options for_interval(chen_options o, std::chrono::nanoseconds interval)
     {
-        if (o.margin == chen_options().margin && interval > o.margin)
+        if (o.margin == chen_options().margin && interval >= o.margin)
             o.margin = interval * 7 / 2;
         return o;
     }

@@ -34,10 +34,10 @@ public:
     explicit fixed_timeout(fixed_timeout_options options) { set_options(options); }
 
     /// The options that a monitor uses for a peer with this interval. A default `timeout` that one lost heartbeat would
-    /// exceed becomes 4.5 intervals.
+    /// use up becomes 4.5 intervals.
     static fixed_timeout_options for_interval(fixed_timeout_options o, std::chrono::nanoseconds interval)
     {
-        if (o.timeout == fixed_timeout_options().timeout && 2 * interval > o.timeout)
+        if (o.timeout == fixed_timeout_options().timeout && 2 * interval >= o.timeout)
             o.timeout = interval * 9 / 2;
         return o;
     }

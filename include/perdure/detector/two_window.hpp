@@ -45,10 +45,10 @@ public:
     {
     }
 
-    /// The options that a monitor uses for a peer with this interval. A default `margin` that is shorter becomes 3.5 intervals.
+    /// The options that a monitor uses for a peer with this interval. A default `margin` that is not longer becomes 3.5 intervals.
     static two_window_options for_interval(two_window_options o, std::chrono::nanoseconds interval)
     {
-        if (o.margin == two_window_options().margin && interval > o.margin)
+        if (o.margin == two_window_options().margin && interval >= o.margin)
             o.margin = interval * 7 / 2;
         return o;
     }
