@@ -121,6 +121,23 @@ perdure::workflow<int> add_signal(perdure::steps& run, int first)
     co_return first + second;
 }
 
+/// A command that points to its caller's memory until it is loaded.
+struct borrowed_amount {
+    int const* lent = nullptr;
+    int amount = 0;
+    void serialize(auto& archive, unsigned)
+    {
+        if (lent != nullptr)
+            amount = *lent;
+        archive& amount;
+    }
+};
+struct last_amount {
+    int value = 0;
+    void apply(borrowed_amount const& b) { value = b.amount; }
+    void serialize(auto& archive, unsigned) { archive& value; }
+};
+
 } // namespace
 
 TEST_CASE("threads: a durable state, on each kind of executor", "[asio]")
@@ -293,6 +310,30 @@ TEST_CASE("threads: a detector's waits are cancelled, or get one event each", "[
               return finish<perdure::peer_event>(peers.async_wait_event()).node != 0;
           }) == calls);
     loop.join();
+}
+
+TEST_CASE("threads: a queued command does not read its caller's memory later", "[asio]")
+{
+    temporary_directory const directory;
+    asio::io_context io;
+    perdure::durable<last_amount, borrowed_amount> state(io, {.directory = directory / "state"});
+    bool done = false;
+    auto const then = [&](error_code ec, auto const&...) {
+        CHECK(!ec);
+        done = true;
+    };
+    auto const wait = [&] {
+        for (io.restart(); !std::exchange(done, false);)
+            REQUIRE(io.run_one() == 1);
+    };
+    state.async_open(then);
+    wait();
+    int amount = 7;
+    borrowed_amount const command{.lent = &amount};
+    state.async_execute(command, then);
+    amount = 8;
+    wait();
+    CHECK(state.state().value == 7);
 }
 
 TEST_CASE("threads: nothing overtakes a call that was made before run()", "[asio]")

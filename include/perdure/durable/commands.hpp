@@ -205,6 +205,8 @@ private:
                 detail::make_waiter<waiter>(std::move(handler), by->executor(), &command);
             if constexpr (std::same_as<Identity, std::string>)
                 waiting.set_key(std::move(identity));
+            if (scope.is_queued())
+                waiting.detach_from_caller();
             if constexpr (std::same_as<Identity, client_command>)
                 detail::hand_over(scope, by, waiting,
                                   [identity](Engine& e, waiter& w) { e.execute(w, w, &identity); });

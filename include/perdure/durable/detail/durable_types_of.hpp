@@ -155,6 +155,24 @@ public:
     void conclude(error_code ec) override { std::get<0>(result) = ec; }
     error_code outcome() const override { return std::get<0>(result); }
 
+    /// Replaces the command with a decoded copy, because it may point to the caller's memory.
+    /// Call it before the command waits in a start_queue.
+    void detach_from_caller()
+    {
+        if constexpr (!is_archived || !is_plain_command<Command>) {
+            if (not_kept)
+                return;
+            try {
+                std::vector<std::byte> unused;
+                becomes_decoded = true;
+                append_to(unused, nullptr, codec_version<Codec>());
+            } catch (...) {
+                not_kept = code_of(std::current_exception(), errc::cannot_encode);
+            }
+            becomes_decoded = false;
+        }
+    }
+
 private:
     static constexpr bool is_archived = std::is_same_v<Codec, archive_command_codec<Command>>;
 
