@@ -40,12 +40,12 @@ public:
     }
 
 private:
-    struct signals {
+    struct named_signals {
         std::uint32_t next_number = 0;
         std::map<std::string, std::uint32_t> places{}; ///< By key.
     };
 
-    std::map<std::string, signals> names_;
+    std::map<std::string, named_signals> names_;
     std::size_t read_ = 0;
 };
 
