@@ -124,7 +124,8 @@ def beside(source: pathlib.Path, tests: pathlib.Path) -> set[pathlib.Path]:
 
 
 def is_public(source: pathlib.Path, tests: pathlib.Path) -> bool:
-    return not any(re.search(r"#include <perdure/(\w+/)?detail/|\bdetail::", file.read_text()) for file in beside(source, tests))
+    private = r"#include <perdure/(\w+/)?detail/|\bdetail::|using namespace detail;"
+    return not any(re.search(private, file.read_text()) for file in beside(source, tests))
 
 
 def sources_of(name: str, tree: pathlib.Path) -> set[pathlib.Path]:
