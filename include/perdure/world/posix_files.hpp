@@ -5,6 +5,7 @@
 #define PERDURE_WORLD_POSIX_FILES_HPP
 
 #include <perdure/detail/direct_io.hpp>
+#include <perdure/world/detail/caller_directory.hpp>
 #include <perdure/world/detail/forks.hpp>
 #include <perdure/world/posix_calls.hpp>
 
@@ -447,7 +448,7 @@ public:
             directory.close(ec);
     }
 
-    std::string absolute(std::string const& path) { return detail::absolute_file(path); }
+    std::string absolute(std::string const& path) { return detail::caller_directory::absolute(path); }
 
 private:
     // File systems without hard links: shared folders of virtual machines, many in user space. Between the look and the

@@ -6,6 +6,7 @@
 
 #include <perdure/detail/fifo.hpp>
 #include <perdure/world/attachment.hpp>
+#include <perdure/world/detail/caller_directory.hpp>
 #include <perdure/world/detail/caller_gate.hpp>
 #include <perdure/world/detail/entry_check.hpp>
 #include <perdure/world/detail/run_on.hpp>
@@ -67,8 +68,12 @@ public:
 
     void push(plain_function f) override
     {
+        auto start = append([f = std::move(f), directory = caller_directory::current()]() mutable {
+            caller_directory const as_then(directory);
+            f();
+        });
         // Only a dispatch finds out whether an executor of another type runs on this thread.
-        (target_ ? run_on : dispatch_to)(executor_, append(std::move(f)));
+        (target_ ? run_on : dispatch_to)(executor_, std::move(start));
     }
 
     void send(plain_function f) override
