@@ -42,6 +42,7 @@ concept protobuf_message = std::derived_from<T, google::protobuf::MessageLite> &
  *                 unknown fields. perdure cannot check the contents of an `Any`, or messages of the
  *                 lite runtime.
  *  @par Limits    protobuf's own: a message has less than 2 GiB, and is nested at most 100 deep.
+ *  @par Thread safety  Distinct messages: safe. One message: safe for `save`.
  */
 template <detail::protobuf_message Message>
 struct own_bytes<Message> : detail::protobuf_fields::schema_of<Message> {
