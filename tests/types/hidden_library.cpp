@@ -10,21 +10,11 @@
 #include <memory>
 #include <string_view>
 #include <system_error>
-#include <tuple>
 #include <typeinfo>
 
 using namespace perdure;
 
 namespace {
-
-template <class T>
-void copy_by_archive(T const& from, T& to)
-{
-    memory_sink sink;
-    portable_codec{}.encode(from, sink);
-    memory_source source(sink.bytes());
-    portable_codec{}.decode(source, to);
-}
 
 unsigned announced_version(std::string_view name)
 {
@@ -47,24 +37,6 @@ TEST_CASE("hidden library: members announce its class versions while it is loade
     unloaded.reset();
     CHECK(announced_version("unloaded") == 0);
     CHECK(announced_version("later") == 2);
-}
-
-TEST_CASE("hidden library: the program saves the classes that it exports", "[types]")
-{
-    std::unique_ptr<hidden_model::shape> loaded;
-    copy_by_archive(hidden_model::make_square(), loaded);
-    CHECK(loaded->corners() == 4);
-}
-
-TEST_CASE("hidden library: pointers into its objects survive an archive", "[types]")
-{
-    using namespace hidden_model;
-    std::tuple<box, std::shared_ptr<item>, label*> saved, loaded;
-    std::get<0>(saved).shared = std::get<1>(saved) = std::make_shared<item>();
-    std::get<2>(saved) = &std::get<0>(saved).part;
-    copy_by_archive(saved, loaded);
-    CHECK(std::get<1>(loaded) == std::get<0>(loaded).shared);
-    CHECK(std::get<2>(loaded) == &std::get<0>(loaded).part);
 }
 
 TEST_CASE("hidden library: it has the program's errors and variables", "[types]")

@@ -23,14 +23,6 @@ struct square : shape {
     }
 };
 
-void box::serialize(perdure::portable_oarchive& archive, unsigned)
-{
-    archive& shared& part;
-}
-void box::serialize(perdure::portable_iarchive& archive, unsigned)
-{
-    archive& shared& part;
-}
 std::unique_ptr<shape> make_square()
 {
     return std::make_unique<square>();

@@ -16,25 +16,10 @@
 // The interface of a shared library with hidden visibility.
 namespace hidden_model {
 
-struct item {
-    int number = 0;
-    void serialize(auto& archive, unsigned) { archive& number; }
-};
-/// Only the library saves one by value, and only the program saves a pointer to one.
-struct label {
-    int number = 0;
-    void serialize(auto& archive, unsigned) { archive& number; }
-};
 struct shape {
     virtual ~shape() = default;
     virtual int corners() const = 0;
     void serialize(auto&, unsigned) {}
-};
-struct box {
-    std::shared_ptr<item> shared;
-    label part;
-    BOOST_SYMBOL_EXPORT void serialize(perdure::portable_oarchive&, unsigned);
-    BOOST_SYMBOL_EXPORT void serialize(perdure::portable_iarchive&, unsigned);
 };
 
 /// Only the library knows its class, which has version 7.

@@ -83,7 +83,7 @@ public:
     template <class T>
     boost::archive::detail::basic_pointer_iserializer const* register_type(T* = nullptr)
     {
-        auto const& s = detail::pointers_to<portable_iarchive, serializer_for<T>>::serializer();
+        auto const& s = boost::serialization::singleton<serializer_for<T>>::get_const_instance();
         register_class(s);
         return &s;
     }
@@ -693,7 +693,7 @@ private:
             return nullptr;
         } else {
             static_cast<void>(&detail::pointers_to<portable_iarchive, serializer_for<T>>::noted);
-            return &detail::pointers_to<portable_iarchive, serializer_for<T>>::serializer();
+            return &boost::serialization::singleton<serializer_for<T>>::get_const_instance();
         }
     }
 

@@ -98,7 +98,7 @@ public:
     template <class T>
     boost::archive::detail::basic_pointer_oserializer const* register_type(T const* = nullptr)
     {
-        auto const& s = detail::pointers_to<portable_oarchive, serializer_for<T>>::serializer();
+        auto const& s = boost::serialization::singleton<serializer_for<T>>::get_const_instance();
         register_class(s);
         return &s;
     }
@@ -585,7 +585,7 @@ private:
         if (serializer == nullptr) {
             if constexpr (!std::is_abstract_v<T>) {
                 static_cast<void>(&detail::pointers_to<portable_oarchive, serializer_for<T>>::noted);
-                serializer = &detail::pointers_to<portable_oarchive, serializer_for<T>>::serializer();
+                serializer = &boost::serialization::singleton<serializer_for<T>>::get_const_instance();
             } else {
                 throw archive_exception(archive_exception::unregistered_class);
             }
