@@ -360,10 +360,10 @@ private:
 
     chain_segment make_segment(recovered_log const& log, std::uint64_t now_ms, error_code& ec)
     {
-        auto header = header_for(
-            o_, out.log, now_ms,
-            {log.sequence_max + 1, log.chain.empty() ? 0 : log.chain.back().header.sequence,
-             entropy_.salt, log.next_link.used_bytes, log.record_bytes_max});
+        auto header = header_for(o_, out.log, now_ms,
+                                 {log.sequence_max + 1,
+                                  log.chain.empty() ? 0 : log.chain.back().header.sequence,
+                                  entropy_.salt, log.next_link.used_bytes, log.record_bytes_max});
         chain_segment made;
         auto const make = [&] {
             reading_->source().use(*fs_);

@@ -4,9 +4,6 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_SIGNAL_INDEX_HPP
 #define PERDURE_WORKFLOW_DETAIL_SIGNAL_INDEX_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -53,7 +50,5 @@ private:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif
