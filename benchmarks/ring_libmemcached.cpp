@@ -73,8 +73,8 @@ void check_agreement(servers const& all, bool weighted, std::size_t keys)
 void compare_lookups(settings const& s, servers const& all, std::size_t keys)
 {
     auto const once = [&](auto const& ring) {
-        return in_blocks_once(keys, text_of,
-                              [&](text const& t) { return ring.index_for(view(t)); });
+        return in_blocks_once(
+            keys, text_of, [&](ring_benchmark::text const& t) { return ring.index_for(view(t)); });
     };
     auto const row = [&](std::string const& name, auto const& ours, memcached_hash_t hash,
                          char const* peer) {

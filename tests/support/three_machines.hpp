@@ -56,13 +56,15 @@ struct three_machines {
     template <class Operation>
     void run(Operation operation)
     {
-        REQUIRE(error_of(std::move(operation)) == perdure::error_code());
+        auto const ec = error_of(std::move(operation));
+        REQUIRE(ec == perdure::error_code());
     }
     template <class Result, class Operation>
     Result get(Operation operation)
     {
         Result result{};
-        REQUIRE(error_of(std::move(operation), &result) == perdure::error_code());
+        auto const ec = error_of(std::move(operation), &result);
+        REQUIRE(ec == perdure::error_code());
         return result;
     }
 

@@ -26,6 +26,7 @@ struct shop {
     void serialize(auto& archive, unsigned) { archive& left; }
 };
 
+#if defined(MISTAKES) // Linters see a file that compiles.
 void call(perdure::durable<shop, change>& s, change const& c)
 {
     // error: write async_execute(fields...)(token)
@@ -42,3 +43,4 @@ void call(perdure::durable<shop, change>& s, change const& c)
 
 // error: the result of apply needs a default constructor
 static_assert(sizeof(perdure::durable<shop, int>) != 0);
+#endif
