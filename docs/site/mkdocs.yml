@@ -45,6 +45,7 @@ nav:
       - Overview: docs/index.md
       - Installing: docs/packages.md
       - Tutorial: docs/tutorial.md
+      - The five components together: docs/five_components.md
       - In your own service: docs/hosts.md
   - Components:
       - Failure detector: docs/detector.md
