@@ -356,7 +356,8 @@ TEST_CASE("scenario E11: a log whose first segment cannot be given its name is n
         INFO(to_string(call));
         temporary_directory d;
         faulty_log f(d);
-        f.faults->fail(call, EACCES);
+        // The first syncs are those of other people's directories, which may be denied.
+        f.faults->fail(call, EACCES, 1, call_faults::for_ever);
         error_code ec;
         auto const report = f.log.open(ec);
         REQUIRE(f.faults->all_happened());
@@ -366,6 +367,7 @@ TEST_CASE("scenario E11: a log whose first segment cannot be given its name is n
         CHECK(files_with(d, ".new") == 0);
         if (call != system_call::fsync)
             CHECK(files_with(d, ".seg") == 0);
+        f.faults->clear();
         f.log.open(ec); // The same object.
         CHECK(!ec);
         CHECK(f.appended("first").at == 1);
