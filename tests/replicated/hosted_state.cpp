@@ -58,11 +58,12 @@ struct till {
 
 /// Its next version cannot even be moved.
 struct pinned_till : till {
-    struct previous_version {
+    struct version_1 {
         long sum = 0;
         position last = 0;
         void serialize(auto& archive, unsigned) { archive& sum& last; }
     };
+    using previous_version = version_1;
     static constexpr int apply_version = 2;
     std::mutex mutex;
 
