@@ -437,7 +437,7 @@ private:
     std::chrono::nanoseconds tolerance(std::chrono::nanoseconds monitor_options::*option,
                                        std::chrono::nanoseconds least) const
     {
-        static constexpr monitor_options defaults{};
+        monitor_options const defaults;
         return options_.*option == defaults.*option ? (std::max)(options_.*option, least) : options_.*option;
     }
 
