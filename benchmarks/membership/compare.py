@@ -142,7 +142,7 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, default=100)
     parser.add_argument("--intervals", type=int, nargs="+", default=[300, 100], help="of perdure's nodes, in ms")
     parser.add_argument("--peers", type=int, default=1000, help="of the single observer")
-    parser.add_argument("--observer-interval", type=int, default=1200, help="of those peers, in ms")
+    parser.add_argument("--observer-interval", type=int, default=1300, help="of those peers, in ms")
     parser.add_argument("--loss", type=float, default=0.01)
     parser.add_argument("--seconds", type=float, default=30, help="without crashes")
     parser.add_argument("--crashes", type=int, default=5)
