@@ -15,4 +15,8 @@ if(PERDURE_GIT)
 else()
   find_package(perdure REQUIRED COMPONENTS compiled simulation)
   target_link_libraries(consumer PRIVATE perdure::compiled perdure::simulation)
+  # The engines also link into a shared library.
+  add_library(counter SHARED counter.cpp)
+  target_link_libraries(counter PRIVATE perdure::compiled)
+  target_link_options(counter PRIVATE LINKER:--no-undefined)
 endif()
