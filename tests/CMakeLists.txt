@@ -5,7 +5,8 @@
 # Each file is a target, test_<part>_<header>, for work on that file. A run of many tests takes them from a few shared programs instead,
 # because a file costs less to compile than the templates that it has in common with others.
 # ALONE keeps a file out of these programs. Use it if the file adds to another namespace, replaces a function, or needs its own flags.
-# Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer), search (CI runs it with all its seeds, unless it is large).
+# Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer), search (CI runs it with all its seeds, unless it is large),
+# address (CI runs it under AddressSanitizer, as it does the large files).
 # support/run.py lists those that tests/run.sh leaves out. One is `large`, for files that take long to compile or that wait for sockets.
 find_package(Catch2 3 CONFIG QUIET)
 if(NOT Catch2_FOUND)
@@ -51,7 +52,7 @@ perdure_share_program(availability availability)
 perdure_share_program(keys bytes core ring placement repair)
 perdure_share_program(search search)
 perdure_share_program(programs programs)
-if(NOT PERDURE_SANITIZER) # Sanitizers run the large files too, and fewer programs compile faster.
+if(NOT PERDURE_SANITIZER STREQUAL "thread") # It runs few files, and fewer programs compile faster.
   perdure_share_program(large_groups large_replicated large_standby large_transaction large_workflow large_evidence large_durable large_search)
   perdure_share_program(large_others large_wal large_snapshot large_world large_simulation large_detector large_availability large_ring)
 endif()
@@ -70,7 +71,7 @@ function(perdure_test source)
     return()
   endif()
   perdure_program(${target} SOURCES ${source} PARTS ${arg_PARTS} LINK perdure_test_main ${arg_LINK})
-  if("large" IN_LIST arg_LABELS AND NOT PERDURE_SANITIZER)
+  if("large" IN_LIST arg_LABELS AND NOT PERDURE_SANITIZER STREQUAL "thread")
     set(folder large_${folder})
   endif()
   set(program ${perdure_program_of_${folder}})

@@ -56,6 +56,7 @@ packages | the vcpkg port | packaging/vcpkg/run.sh
 released | released programs and data | tests/released.sh
 compilers | Debian's compilers | tests/compilers.sh
 compilers | newest GCC and Boost | tests/run.sh --compiler newest-gcc --with large
+compilers | the tests of tests/run.sh under the address sanitizer | tests/run.sh --compiler newest-clang --sanitizer address
 compilers availability placement ring | arithmetic under the address sanitizer | tests/run.sh --compiler newest-clang --sanitizer address --all availability/ placement/ ring/
 foreign | formats on a big-endian and on a 32-bit machine | tests/foreign.sh
 windows | Windows, by MinGW-w64 and Wine | tests/windows.sh
