@@ -28,6 +28,7 @@ namespace {
 
 std::set<int> rented;
 int rentals_begun = 0;
+bool requires_first = false;
 
 asio::awaitable<void> spend(step_info info, std::chrono::nanoseconds time)
 {
@@ -38,6 +39,8 @@ asio::awaitable<void> spend(step_info info, std::chrono::nanoseconds time)
 /// Catches its own errors, and then returns -1.
 asio::awaitable<int> rent(step_info info, int car)
 {
+    if (requires_first)
+        info.require<world>();
     ++rentals_begun;
     rented.insert(car);
     try {
@@ -119,6 +122,7 @@ struct agency {
     {
         rented.clear();
         rentals_begun = 0;
+        requires_first = false;
         machines.add("office", [this](world const& w) {
             workflow_options o{.directory = "rentals"};
             o.wall_clock = [this] { return (machines.now() + 1s).count(); };
@@ -224,6 +228,25 @@ TEST_CASE("workflow: a once() step that lacked a service is not repeated", "[wor
     a.has_service = true;
     a.restart(true);
     CHECK(a.result().error().starts_with("'rent' failed: no service of type"));
+    CHECK(rentals_begun == 1);
+}
+
+TEST_CASE("workflow: a once() step waits for a service that it requires", "[workflow][sim]")
+{
+    agency a;
+    requires_first = true;
+    a.has_service = false;
+    a.restart(true);
+    a.hire("service", rent, false);
+    a.start(GENERATE(rental::once_step, rental::once_task));
+    bool const closes = GENERATE(false, true);
+    a.restart(closes);
+    REQUIRE(a.flows().list().size() == 1);
+    CHECK(rentals_begun == 0);
+    a.has_service = true;
+    a.restart(closes);
+    a.hire("right", rent);
+    CHECK(a.result().get<int>() == 7);
     CHECK(rentals_begun == 1);
 }
 

@@ -11,6 +11,7 @@
 #include <perdure/retry/backoff.hpp>
 #include <perdure/workflow/detail/own_state.hpp>
 #include <perdure/workflow/detail/step_calls.hpp>
+#include <perdure/workflow/detail/task_messages.hpp>
 #include <perdure/workflow/journal.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
 #include <perdure/world/detail/run_on.hpp>
@@ -101,14 +102,30 @@ struct step_info {
     void alive() const noexcept;
 
     /// The service that the program gave to basic_workflows::provide. @throws std::logic_error if
-    /// it gave none of this type. The workflow is then parked.
+    /// it gave none of this type. The workflow is then parked. In a once() step, use require().
     template <class T>
     T& service() const
+    {
+        return find<T>("");
+    }
+    /// As service(), for the start of a once() step. If the service is missing, the step counts as
+    /// not begun, and the right program runs it. So the step must have no effect before this call,
+    /// or after it has thrown.
+    template <class T>
+    T& require() const
+    {
+        return find<T>(detail::not_begun_remark);
+    }
+
+private:
+    template <class T>
+    T& find(char const* remark) const
     {
         auto const at = home->services.find(typeid(T));
         if (at == home->services.end()) {
             auto const why = "no service of type " + boost::core::demangle(typeid(T).name()) +
-                             " was provided to the workflows; call provide() before opening";
+                             " was provided to the workflows; call provide() before opening" +
+                             remark;
             detail::park(running, why);
             throw std::logic_error(why);
         }

@@ -41,7 +41,7 @@ namespace perdure::detail {
 class attempt_table {
 public:
     enum class marker : std::uint8_t { none, writing, written, erasing };
-    /// As workflow_attempts::next: the once() task has not begun, despite its marker.
+    /// As workflow_attempts::next: the once() step has not begun, despite its marker.
     static constexpr std::int64_t not_begun = (std::numeric_limits<std::int64_t>::min)();
 
     struct attempt {
@@ -140,7 +140,7 @@ public:
             call(workflow_call::kind::proceed, key, *a);
     }
 
-    /// A once() task waits again, because its worker has not begun it.
+    /// A once() step may run again, because this attempt or its worker has not begun it.
     void unmark(attempt_key const& key)
     {
         auto* const a = find(key);

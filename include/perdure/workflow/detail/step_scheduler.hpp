@@ -53,7 +53,7 @@ enum class attempt_end : std::uint8_t {
  *   2. an unwanted step gets no retry;
  *   3. an attempt is not signalled if only its result can undo its effect;
  *   4. no coroutine sees the value of an attempt that was interrupted or had the wrong program, and
- *      such an attempt ends its step only if the step is unwanted or once().
+ *      such an attempt ends its step only if the step is unwanted, or is once() and has begun.
  */
 class step_scheduler {
 protected:

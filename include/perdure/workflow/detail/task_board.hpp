@@ -290,8 +290,8 @@ private:
         auto const& what = t->second.what;
         auto const misfit =
             what.awaits_program ? misfit_of(outcome, what.call.function) : task_misfit::none;
-        if (misfit == task_misfit::types || (misfit == task_misfit::service && !what.once)) {
-            t->second.begun -= misfit == task_misfit::types ? 1U : 0U;
+        if (misfit == task_misfit::not_begun || (misfit == task_misfit::service && !what.once)) {
+            t->second.begun -= misfit == task_misfit::not_begun ? 1U : 0U;
             t->second.misfits[who] = std::move(outcome.error);
             return reconsider(t);
         }

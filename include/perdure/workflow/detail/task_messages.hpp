@@ -30,9 +30,12 @@ inline constexpr std::string_view identity_message{"\0pool", 5};
 /// Why a worker has the wrong program for a task.
 enum class task_misfit : std::uint8_t {
     none,
-    types,   ///< Its function has not begun.
-    service, ///< Its function has begun, and may have had an effect.
+    not_begun, ///< It has other types, or step_info::require has failed.
+    service,   ///< Its function has begun, and may have had an effect.
 };
+
+/// Ends the error of step_info::require.
+inline constexpr char const* not_begun_remark = "; the step has not begun";
 
 inline std::string other_result_type(std::string const& function)
 {
@@ -46,8 +49,10 @@ inline task_misfit misfit_of(workflow_outcome const& o, std::string const& funct
         return task_misfit::none;
     if (o.error == other_result_type(function) ||
         o.error == "the argument has another type than when it was written")
-        return task_misfit::types;
-    return o.error.starts_with("no service of type ") ? task_misfit::service : task_misfit::none;
+        return task_misfit::not_begun;
+    if (!o.error.starts_with("no service of type "))
+        return task_misfit::none;
+    return o.error.ends_with(not_begun_remark) ? task_misfit::not_begun : task_misfit::service;
 }
 
 /// From the pool to a worker.

@@ -143,7 +143,7 @@ public:
     void on_ended(attempt_key const& key, workflow_entry&& e)
     {
         auto* const a = attempts_.find(key);
-        if (!a || std::exchange(a->has_outcome, true))
+        if (!a || a->has_outcome)
             return;
         auto* const w = loaded(a->of);
         auto* const s = w ? w->run->find(a->of.name, a->of.number) : nullptr;
@@ -153,6 +153,8 @@ public:
         if (handle && !handle->parked.empty()) {
             how = attempt_end::wrong_program;
             e = {.failed = true, .error = handle->parked};
+            if (e.error.ends_with(not_begun_remark))
+                attempts_.unmark(key);
         } else if (a->is_stopped) {
             how = attempt_end::interrupted;
             if (!e.failed && !(is_current && w->run->only_undo_reads(*s)))
@@ -160,6 +162,7 @@ public:
         } else if (e.failed) {
             how = handle && handle->is_final ? attempt_end::failed_for_good : attempt_end::failed;
         }
+        a->has_outcome = true;
         out_.report(a->event, e.failed ? event::step_failed : event::step_succeeded, e.error);
         e.time = now_.wall;
         if (is_current)
