@@ -106,6 +106,15 @@ workflow<int> renting(steps& run, rental what)
     co_return car;
 }
 
+/// Its last round returns without waiting, unless `waits` is set.
+workflow<void> renewing(steps& run, int round, bool waits)
+{
+    if (round == 0 || (round == 3 && waits))
+        co_await run.signal<int>("renew");
+    if (round != 3)
+        co_await run.again(renewing, round + 1, waits);
+}
+
 /// One machine with workflows and a pool, and others with workers.
 struct agency {
     struct office {
@@ -132,6 +141,7 @@ struct agency {
             if (has_service)
                 p->flows.provide(p->here);
             p->flows.add("renting", 1, renting);
+            p->flows.add("renewing", 1, renewing);
             p->flows.async_open([](error_code ec, workflow_report const&) { CHECK(!ec); });
             process = p;
             return p;
@@ -267,6 +277,23 @@ TEST_CASE("workflow: a cancellation withdraws queued tasks after restarts too", 
     CHECK(a.result().failed());
     CHECK(rentals_begun == 3); // The undo of the interrupted one needs its result.
     CHECK(rented.empty());
+}
+
+TEST_CASE("workflow: the answer to a cancellation follows it into later rounds", "[workflow][sim]")
+{
+    agency a;
+    bool const waits = GENERATE(false, true), closes = GENERATE(false, true);
+    a.flows().async_start("1", renewing, 0, waits)(ignore);
+    a.machines.run_for(1s);
+    std::string answer;
+    a.flows().async_signal("1", "renew", 0, ignore);
+    a.flows().async_cancel("1", [&](error_code ec, bool is_in_time) {
+        answer = ec ? "unknown" : is_in_time ? "cancelled" : "too late";
+    });
+    if (closes)
+        a.restart(true);
+    CHECK(a.result().failed() == waits);
+    CHECK(answer == (closes ? "unknown" : waits ? "cancelled" : "too late"));
 }
 
 TEST_CASE("workflow: a note of queued tasks holds for its round and epoch", "[workflow]")

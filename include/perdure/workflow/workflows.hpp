@@ -318,6 +318,8 @@ public:
      *
      *  @par Completion signature        void(error_code, bool): false: there is no such workflow,
      *                                   or it was too late to cancel it
+     *  @par Errors                      operation_aborted: the workflows stopped before that was
+     *                                   known. As basic_durable::async_execute.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the workflow may still be
      *                                   cancelled.

@@ -47,6 +47,18 @@ struct accepted_signal {
     workflow_applied applied{};
     bool is_cancellation = false;
     end_watchers::last_journal last{};
+
+    /// Its place in this round, from 1, or 0. A signal counts in the round that has accepted it,
+    /// because no round has to take it. A cancellation passes on until a round receives it.
+    std::uint32_t place_in(workflow_journal const& j) const
+    {
+        if (j.seed == applied.seed)
+            return applied.place;
+        for (std::uint32_t i = 0; is_cancellation && i != j.entries.size(); ++i)
+            if (j.entries[i].what == workflow_entry::kind::cancel)
+                return i + 1;
+        return 0;
+    }
 };
 
 } // namespace perdure::detail

@@ -47,7 +47,7 @@ inline bool is_too_large(error_code const& ec) noexcept
  *   1. epochs grow, and workflows are loaded only while this process has the newest one;
  *   2. a loaded workflow belongs to the present journal of its id;
  *   3. only a workflow whose coroutine and steps have ended gets an end in its journal;
- *   4. each checked signal gets one answer.
+ *   4. each checked signal gets one answer, and only a cancellation waits for the next round.
  */
 class workflow_core : private step_scheduler {
 public:
@@ -268,6 +268,16 @@ public:
     bool has_recovered() const noexcept { return !unvisited_; }
     bool is_drained() const noexcept { return epoch_ == 0 && attempts_.is_drained(); }
 
+    /// The numbers of the cancellations that have no answer yet.
+    std::vector<std::uint64_t> unanswered_cancellations() const
+    {
+        std::vector<std::uint64_t> numbers;
+        for (auto const& [id, s] : signals_)
+            if (s.is_cancellation)
+                numbers.push_back(s.number);
+        return numbers;
+    }
+
     /// The workflows that are in memory, which include all that were found to be parked.
     loaded_map const& loaded() const noexcept { return loaded_; }
     attempt_table const& attempts() const noexcept { return attempts_; }
@@ -348,6 +358,8 @@ private:
         visited_early_.clear();
         for (auto const& id : loaded_ids())
             read_change(id, journal_of(journals_, id));
+        for (auto const& [id, s] : signals_)
+            changed_.push_back(id);
         if (epoch_ != 0)
             unvisited_ = "";
     }
@@ -366,7 +378,7 @@ private:
         }
         if (!j)
             out_.ended.push_back(id);
-        else if (epoch_ != 0)
+        if ((j && epoch_ != 0) || signals_.contains(id))
             changed_.push_back(id);
     }
 
@@ -540,24 +552,35 @@ private:
                 shadows_[id] = shadow;
             run = shadow.get();
         }
-        while (auto const asked = signals_.extract(id)) {
-            auto const& s = asked.mapped();
-            auto const* const its_run = j && j->seed == s.applied.seed ? run : nullptr;
-            out_.signals.emplace_back(s.number, !is_missed(id, s, its_run));
-        }
+        for (auto at = signals_.lower_bound(id); at != signals_.end() && at->first == id;)
+            if (auto const answer = came_in_time(id, at->second, run)) {
+                out_.signals.emplace_back(at->second.number, *answer);
+                at = signals_.erase(at);
+            } else {
+                ++at;
+            }
     }
 
-    /// `run` is null if the signal's round is over.
-    bool is_missed(std::string const& id, accepted_signal const& s, workflow_run const* run) const
+    /// Nothing if only the next round can tell. `run` is null if the workflow has ended.
+    std::optional<bool> came_in_time(std::string const& id, accepted_signal const& s,
+                                     workflow_run const* run) const
     {
+        if (run && s.place_in(run->journal()) == 0)
+            run = nullptr;
         std::shared_ptr<workflow_run> ended;
-        if (auto const& last = *s.last; last && last->seed == s.applied.seed) {
+        if (auto const& last = *s.last; !run && last && s.place_in(*last) != 0) {
             ended = state_.program().replayed(id, *last);
             run = ended.get();
         }
         if (!run || !run->parked().empty()) // Only the record of its end can tell.
-            return !s.is_cancellation && journals_.has_missed(s.applied);
-        return run->received() < s.applied.place && !(s.is_cancellation && run->was_cancelled());
+            return s.is_cancellation || !journals_.has_missed(s.applied);
+        if (s.is_cancellation && run->was_cancelled())
+            return true;
+        // The next round may end before it receives this. One without a function never begins.
+        if (s.is_cancellation && !ended && run->has_ended() && run->next() &&
+            state_.program().new_journal(*run->next(), 0, 0))
+            return std::nullopt;
+        return run->received() >= s.place_in(run->journal());
     }
 
     void write_next_round(workflow_run& run)
@@ -675,7 +698,7 @@ private:
         if (auto const w = loaded_.begin();
             w != loaded_.end() && !w->second.run->is_of(journal_of(journals_, w->first)))
             return 2;
-        return signals_.empty() ? 0 : 4;
+        return signals_.size() == unanswered_cancellations().size() ? 0 : 4;
     }
 
     workflow_state const& state_;

@@ -354,6 +354,9 @@ private:
         is_halted_ = true;
         std::vector<std::uint64_t> epochs;
         auto running = core_->halt(epochs);
+        for (auto const number : core_->unanswered_cancellations())
+            if (auto const who = signals_.extract(number)) // Its outcome is unknown.
+                who.mapped()->complete_all(asio::error::operation_aborted, false);
         for (auto const& [number, who] : std::exchange(signals_, {}))
             who->complete_all({}, true);
         if (!loop_->attached())
