@@ -305,7 +305,10 @@ TEST_CASE("workflow: a note of queued tasks holds for its round and epoch", "[wo
     CHECK(!notes.stayed_queued("rent", 1, 3));
     notes.read(e, 9);
     CHECK(notes.stayed_queued("rent", 1, 3));
-    CHECK(!notes.stayed_queued("rent", 4, 3));
+    e.result = detail::to_archive(detail::task_note{9, 3, "rent", 5, 6});
+    notes.read(e, 9);
+    for (unsigned number = 0; number != 7; ++number)
+        CHECK(notes.stayed_queued("rent", number, 3) == (number % 2 == 1 || number == 2));
     CHECK(!notes.stayed_queued("rent", 1, 4)); // An older release may have run that epoch.
 }
 
@@ -347,4 +350,36 @@ TEST_CASE("work pool: tasks are served in the order of their arrival", "[workflo
         });
     }
     CHECK(served == "bab");
+}
+
+TEST_CASE("work pool: a worker returns to tasks that it has left for another", "[workflow][core]")
+{
+    detail::task_board board({}, 1);
+    for (auto const* const key : {"a", "b", "c"})
+        board.add(
+            {.key = key, .call = {.function = "f"}, .failed_on = {2}, .awaits_program = true});
+    std::string served;
+    detail::worker_report report{.functions = {"f"}};
+    auto const hand_out = [&] {
+        board.hand_out({}, [&](member_id to, detail::worker_task const& t) {
+            served += std::to_string(to) + t.key;
+            report.lease = t.lease;
+            return error_code();
+        });
+    };
+    board.hear(1, report, {});
+    board.hear(2, report, {});
+    hand_out();
+    REQUIRE(served == "1a");
+    report.outcome = {.failed = true, .error = detail::other_result_type("f")};
+    board.hear(1, report, {});
+    hand_out();
+    REQUIRE(served == "1a1b2a");
+    report.outcome = {};
+    board.hear(2, report, {});
+    hand_out();
+    board.stop(2);
+    board.lose(1);
+    hand_out();
+    CHECK(served == "1a1b2a2c");
 }

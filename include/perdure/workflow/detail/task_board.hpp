@@ -16,6 +16,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <set>
 #include <string>
@@ -36,7 +37,8 @@ namespace perdure::detail {
  *   1. each lease is the one that its worker holds;
  *   2. a task knows its leases, and has at most two;
  *   3. a once() task begins on one worker at most, and only after proceed();
- *   4. a task fails only when no worker runs it, and a stopped one gets no further lease.
+ *   4. a task fails only when no worker runs it, and a stopped one gets no further lease;
+ *   5. a worker may do none of the waiting tasks that it has passed.
  */
 class task_board {
 public:
@@ -121,6 +123,8 @@ public:
         }
         auto& w = workers_[who];
         bool const leaves = r.functions.empty() && !w.functions.empty();
+        if (!w.functions.empty() && w.functions != r.functions)
+            restart_searches();
         w.functions = std::move(r.functions);
         if (w.lease != 0 && w.lease == r.lease) // Else it reported before it got its task.
             end_lease(who, w, std::move(r.outcome), now);
@@ -142,6 +146,7 @@ public:
         bool const ran = w->second.lease != 0 && leases_.at(w->second.lease).is_sent;
         auto const t = take_back(w->second);
         workers_.erase(w);
+        restart_searches();
         if (ran && t->second.what.once)
             end(t, failure("its worker was lost while it ran, and it is to be done once"));
         else if (ran && !t->second.has_ended && ++t->second.losses >= losses_max_ &&
@@ -241,6 +246,9 @@ private:
     struct worker {
         std::vector<std::string> functions;
         std::uint64_t lease = 0; ///< 0: it is idle.
+        /// By function: its search of the queue resumes after this task. Otherwise a worker that
+        /// fails all tasks would cost quadratic time.
+        std::map<std::string, std::uint64_t> passed{};
 
         bool has(std::string_view function) const
         {
@@ -324,8 +332,10 @@ private:
     void not_sent(std::map<member_id, worker>::iterator w, error_code ec)
     {
         auto const t = take_back(w->second);
-        if (ec != errc::overloaded && ec != errc::too_large)
+        if (ec != errc::overloaded && ec != errc::too_large) {
             workers_.erase(w);
+            restart_searches();
+        }
         if (ec == errc::too_large && t->second.leases.empty())
             end(t,
                 failure("its argument of " + std::to_string(t->second.what.call.argument.size()) +
@@ -350,6 +360,10 @@ private:
         if (!one.has_ended && !one.is_stopped && !(one.is_withdrawn && one.begun == 0)) {
             BOOST_ASSERT(!one.what.once || one.begun == 0);
             waiting_[one.what.call.function].insert(t->first);
+            for (auto& [id, w] : workers_)
+                if (auto const passed = w.passed.find(one.what.call.function);
+                    passed != w.passed.end() && passed->second >= t->first && may_do(id, one))
+                    passed->second = t->first - 1;
             if (one.what.once && !std::exchange(one.is_held, true))
                 events_.push_back({event::kind::requeued, t->first});
             return;
@@ -360,15 +374,24 @@ private:
         tasks_.erase(t);
     }
 
+    /// Workers may have left tasks for one that is gone.
+    void restart_searches()
+    {
+        for (auto& [id, w] : workers_)
+            w.passed.clear();
+    }
+
     /// 0: nothing.
-    std::uint64_t next_for(member_id id, worker const& w, time_point now)
+    std::uint64_t next_for(member_id id, worker& w, time_point now)
     {
         std::uint64_t oldest = 0;
         for (auto const& function : w.functions) {
             auto const& waiting = waiting_[function];
-            auto const at = std::find_if(waiting.begin(), waiting.end(), [&](auto number) {
-                return may_do(id, tasks_.at(number));
-            });
+            auto& passed = w.passed[function];
+            auto at = waiting.upper_bound(passed);
+            PERDURE_COSTLY_ASSERT(at == waiting.begin() || !may_do(id, tasks_.at(*std::prev(at))));
+            while (at != waiting.end() && !may_do(id, tasks_.at(*at)))
+                passed = *at++;
             if (at != waiting.end() && (oldest == 0 || *at < oldest))
                 oldest = *at;
         }

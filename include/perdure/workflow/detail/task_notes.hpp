@@ -7,13 +7,12 @@
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/workflow/journal.hpp>
 
-#include <algorithm>
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 namespace perdure::detail {
 
@@ -46,20 +45,22 @@ public:
         if (note->epoch == 0)
             begun_.emplace(std::move(note->name), note->first);
         else
-            queued_.push_back(std::move(*note));
+            queued_[{note->epoch, std::move(note->name)}][note->end] = note->first;
     }
 
     /// True only if it is certain that no worker had this task until the end of that epoch.
     bool stayed_queued(std::string const& name, std::uint32_t number, std::uint64_t epoch) const
     {
-        auto const lists_it = [&](task_note const& n) {
-            return n.epoch == epoch && n.first <= number && number < n.end && n.name == name;
-        };
-        return std::ranges::any_of(queued_, lists_it) && !begun_.contains({name, number});
+        auto const ranges = queued_.find({epoch, name});
+        if (ranges == queued_.end() || begun_.contains({name, number}))
+            return false;
+        auto const range = ranges->second.upper_bound(number);
+        return range != ranges->second.end() && range->second <= number;
     }
 
 private:
-    std::vector<task_note> queued_;
+    /// By epoch and name: the first number of each range, by its end. An epoch lists a task once.
+    std::map<std::pair<std::uint64_t, std::string>, std::map<std::uint32_t, std::uint32_t>> queued_;
     std::set<std::pair<std::string, std::uint32_t>> begun_;
 };
 

@@ -370,6 +370,8 @@ private:
             return notes_.read(e, seed_);
         auto const name = wait_for(e.name);
         steps_.untaken_[name].insert(place);
+        if (steps_.in_order_)
+            return;
         if (auto* const s = steps_.find(name, e.number); !s)
             steps_.early_[{name, e.number}] = place;
         else if (s->reads && s->place == 0)
