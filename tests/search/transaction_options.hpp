@@ -14,7 +14,7 @@ namespace search {
 inline void draw(run const& r, cluster& c, perdure::transaction_options& o)
 {
     // Not drawn: directory, because the service sets it.
-    // Not drawn: on_contradiction, because no operator decides by hand.
+    // Not drawn: on_contradiction, restored, because no operator decides by hand.
     r.draw("transactions.silence_max", o.silence_max, {200ms, 1s, 2s}, 8);
     r.draw("transactions.ids_kept", o.ids_kept, {1, 5}, 0.5);
     draw(r, c, o.storage);

@@ -92,11 +92,12 @@ private:
 
 /// One process with two accounts and the transactions between them and with elsewhere.
 struct teller {
-    teller(world const& w, elsewhere& there, std::string const& directory_of_b)
+    teller(world const& w, elsewhere& there, std::string const& directory_of_b,
+           bool restored = false)
         : a(w, {.directory = "a"}),
           b(w.apart(), {.directory = directory_of_b}) /* so that both write at the same time */,
           far(w, there),
-          money(w, {.directory = "transactions"})
+          money(w, {.directory = "transactions", .restored = restored})
     {
         money.add("a", a);
         money.add("b", b);
@@ -129,7 +130,7 @@ struct bank {
     explicit bank(simulation::options const& o = {}, std::uint64_t seed = 1) : machines(seed, o)
     {
         machines.add("bank", [this](world const& w) {
-            auto t = std::make_shared<teller>(w, there, directory_of_b);
+            auto t = std::make_shared<teller>(w, there, directory_of_b, restored);
             now_ = t;
             here = w;
             return t;
@@ -176,6 +177,7 @@ struct bank {
 
     elsewhere there;
     std::string directory_of_b = "b"; ///< At the next start.
+    bool restored = false;            ///< Likewise.
     std::optional<world> here;
     simulation::cluster machines;
 

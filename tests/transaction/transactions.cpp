@@ -460,7 +460,8 @@ TEST_CASE("transaction: decisions from a backup abort no promise that is newer",
           "[transaction][sim]")
 {
     int const starts_after_backup = GENERATE(0, 1, 2);
-    CAPTURE(starts_after_backup);
+    bool const is_declared = GENERATE(false, true);
+    CAPTURE(starts_after_backup, is_declared);
     bank city;
     auto& disk = city.machines.disk("bank");
     auto const files = [&] {
@@ -478,7 +479,7 @@ TEST_CASE("transaction: decisions from a backup abort no promise that is newer",
     auto const backup = files();
     for (int i = 0; i != starts_after_backup; ++i)
         city.crash();
-    if (starts_after_backup == 0)
+    if (starts_after_backup == 0 && !is_declared)
         deposit("earlier");
     city.there.hears_decision = false;
     CHECK(deposit("order").second == "committed; far may not know");
@@ -492,6 +493,7 @@ TEST_CASE("transaction: decisions from a backup abort no promise that is newer",
     city.machines.restart("bank");
     city.there.hears_decision = true;
     for (int i = 0; i != 4; ++i) { // The restored log passes the lives and decisions that it lost.
+        city.restored = is_declared && i == 0;
         city.crash();
         REQUIRE(city.there.promised.size() == 1);
         CHECK(city.now()->report.lost == std::vector{*city.there.promised.begin()});
@@ -500,6 +502,27 @@ TEST_CASE("transaction: decisions from a backup abort no promise that is newer",
     }
     city.there.promised.clear(); // An operator has decided.
     CHECK(city.settle().lost.empty());
+}
+
+TEST_CASE("transaction: a restore leaves only earlier lives in doubt", "[transaction]")
+{
+    using notes = detail::decision_notes;
+    detail::state_of<commit_log> state;
+    auto& log = state.value;
+    auto const key_of_new_life = [&] {
+        notes::start const s{log.apply({commit_command::kind::begin, "1", {}, 7}).life, 5};
+        log.apply(notes::started(log, s, "1"));
+        return notes::key(log, "order", s, 1);
+    };
+    for (bool const is_group : {true, false, true}) {
+        auto const key = key_of_new_life();
+        CHECK(!notes::is_lost(log, key));
+        if (is_group)
+            state.raise_tokens(1000);
+        else
+            log.apply(notes::restored());
+        CHECK(notes::is_lost(log, key));
+    }
 }
 
 TEST_CASE("transaction: an id that a silent participant may have made is unknown",

@@ -258,6 +258,14 @@ public:
 private:
     friend struct detail::decision_notes;
 
+    /// Among the coordinators: lives up to its life or its fence may have made lost decisions.
+    static std::string restored_note() { return {"\0restored", 9}; }
+    // A restored group calls this. It takes no life, because older releases do not call it.
+    friend void raise_fencing_tokens(commit_log& log, std::uint64_t)
+    {
+        log.coordinators_[restored_note()].fence = log.last_life_;
+    }
+
     struct decision {
         bool committed = false;
         std::uint64_t number = 0; // among all

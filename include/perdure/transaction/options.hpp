@@ -42,6 +42,10 @@ struct transaction_options {
     /// Called on the executor when this coordinator finds that an operator has decided a
     /// participant's change against the decision (a heuristic decision). Repair that participant.
     std::function<void(std::string const& participant, std::string const& id)> on_contradiction{};
+    /// Set it for the first opening after you have copied the directory back from a backup. Earlier
+    /// promises without a decision then stay in doubt: see transaction_report::lost. A group that
+    /// perdure has restored does not need it.
+    bool restored = false;
 };
 
 /// The outcome of a transaction.

@@ -81,6 +81,12 @@ struct decision_notes {
                 0};
     }
 
+    /// Records that the log comes from a backup.
+    static commit_command restored()
+    {
+        return {commit_command::kind::begin, commit_log::restored_note(), {}, 0};
+    }
+
     /// As commit_log::key, with the evidence that is_lost() needs.
     static std::string key(commit_log const& log, std::string_view id, start s,
                            std::uint64_t number, bool single = false)
@@ -91,11 +97,15 @@ struct decision_notes {
         return made;
     }
 
-    /// Whether a key's coordinator knew records that this log lacks. The key's decision may then be
-    /// missing too, so an abort must not be presumed.
+    /// Whether a key's coordinator ran before a restore, or knew records that this log lacks. The
+    /// key's decision may then be missing, so an abort must not be presumed.
     static bool is_lost(commit_log const& log, std::string_view key)
     {
         auto const life = log.birth(key).first;
+        if (auto const note = log.coordinators_.find(commit_log::restored_note());
+            note != log.coordinators_.end() &&
+            life <= (std::max)(note->second.life, note->second.fence))
+            return true;
         auto const dot = key.substr(0, key.find('/')).find('.');
         if (dot == key.npos) // An older release made it.
             return life > log.last_life_;

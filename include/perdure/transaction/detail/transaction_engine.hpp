@@ -54,6 +54,7 @@ public:
         : driver(std::move(world)),
           log_(std::move(decisions)),
           name_(std::move(name)),
+          must_note_restore_(options.restored),
           participants_(std::make_shared<participant_links>(executor_, options)),
           commits_(std::make_shared<two_phase_commit>(world_, options, participants_,
                                                       [this](error_code ec) { fail(ec); })),
@@ -165,6 +166,11 @@ public:
 private:
     void begin()
     {
+        if (must_note_restore_)
+            return write_while_opening(decision_notes::restored(), [this](std::uint64_t) {
+                must_note_restore_ = false;
+                begin();
+            });
         write_while_opening({commit_command::kind::begin, name_, {}, world_.entropy()},
                             [this](std::uint64_t life) { record_start(life); });
     }
@@ -224,6 +230,7 @@ private:
     std::unique_ptr<decision_store> log_; // until abandon()
     bool log_open_ = false;               // It is open, and no close has begun.
     std::string name_;
+    bool must_note_restore_;
     std::shared_ptr<participant_links> participants_;
     std::shared_ptr<two_phase_commit> commits_;
     waiting<transaction_report> opener_;
