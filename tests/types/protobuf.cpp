@@ -7,6 +7,7 @@
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/snapshot/protobuf.hpp>
+#include <perdure/workflow/detail/applied_own_state.hpp>
 #include <perdure/workflow/workflows.hpp>
 
 #include <cstdint>
@@ -195,6 +196,25 @@ TEST_CASE("protobuf: no program applies a command that it understands in part", 
     }
     CHECK(till.applied() == 0);
     CHECK_THROWS(own_bytes<shop::Order>::load("\xff", read));
+}
+
+TEST_CASE("protobuf: a state beside workflows applies no command in part", "[types][sim]")
+{
+    three_machines m;
+    basic_workflows<simulation::world> orders(m.world(), {.directory = "orders"});
+    orders.keep<shop::till, shop::Order>("till");
+    m.run(orders.async_open());
+    detail::applied_own_state replayed(detail::own_state_type_of<shop::till, shop::Order>("till"));
+    auto const replay = [&](shop::Order const& order) {
+        std::uint64_t digest = 0;
+        replayed.apply({.state = "till", .bytes = order_codec::encode(order)}, digest);
+    };
+    for (auto const& order : {with_unknown_field(8), with_speed(4)}) {
+        CHECK(m.error_of(orders.async_apply<shop::till>(order)) == errc::unsupported_version);
+        CHECK_THROWS(replay(order));
+    }
+    CHECK_NOTHROW(replay(with_unknown_field(9))); // That number is reserved.
+    CHECK(m.get<shop::Line>(orders.async_apply<shop::till>(order_of(5))).count() == 5);
 }
 
 TEST_CASE("protobuf: a message keeps the serialize that the program has written", "[types]")

@@ -34,6 +34,7 @@ public:
             refuse_change(c);
         auto const& type = type_.commands[c.command];
         auto const command = type.make();
+        command->archives = &archives_;
         if (!command->decode(c.bytes, c.version))
             refuse_change(c);
         error_code ec;
@@ -65,6 +66,7 @@ public:
 private:
     own_state_type type_;
     applied_state<durable_types> state_;
+    command_archives archives_; ///< They refuse the fields of a newer program.
 };
 
 } // namespace perdure::detail

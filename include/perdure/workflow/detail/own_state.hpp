@@ -40,6 +40,8 @@ struct own_command_type {
     std::unique_ptr<any_command> (*make)() = nullptr;
     /// An archive of the result of such a command, after it was applied. May throw.
     std::vector<std::byte> (*result)(any_command const&) = nullptr;
+    /// Throws errc::unsupported_version if a change sets a field that this program lacks.
+    void (*check_fields)(workflow_change const&) = nullptr;
 };
 
 /// A state that the program keeps with the journals of its workflows, as the program declared it.
@@ -78,8 +80,9 @@ class own_command final
 public:
     static own_command_type type()
     {
-        return {typeid(Command), &forms_of<State, Command, codec>, &write_for,
-                [] { return std::unique_ptr<any_command>(new own_command); }, &archived_result};
+        return {typeid(Command),  &forms_of<State, Command, codec>,
+                &write_for,       [] { return std::unique_ptr<any_command>(new own_command); },
+                &archived_result, &check_fields};
     }
 
     void apply(any_state& state, apply_info const&) override
@@ -103,6 +106,20 @@ private:
                 std::get<0>(*static_cast<own_command const&>(c).result_));
         else
             return {};
+    }
+
+    static void check_fields(workflow_change const& c)
+    {
+        auto const* known = versioned_class::newest;
+        while (known && !known->add_fields)
+            known = known->next;
+        if (!known) // Programs without a schema do not pay for the check.
+            return;
+        auto const decoded_command = codec::decode(c.bytes, c.version);
+        if (!decoded_command)
+            refuse_change(c);
+        memory_sink unused;
+        command_archives().encode(*decoded_command, unused);
     }
 
     static void write_for(workflow_change& c, command_forms const& readers)
