@@ -2,7 +2,7 @@ perdure_test(call_search.cpp PARTS retry detector simulation LABELS sim long ALO
 perdure_test(cut_write_search.cpp PARTS wal simulation LABELS sim search large)
 perdure_test(conformance.cpp PARTS workflow simulation LABELS sim large)
 perdure_test(life_cycle.cpp PARTS standby transaction workflow simulation LABELS sim large)
-perdure_test(threads.cpp PARTS detector standby transaction workflow LABELS asio threads large)
+perdure_test(threads.cpp PARTS detector standby transaction workflow replicated_etcd simulation LABELS asio threads large)
 perdure_test(explored.cpp PARTS replicated LABELS core large)
 
 # Built and run by tests/soak.sh only, because real processes take real time.

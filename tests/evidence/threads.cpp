@@ -3,6 +3,7 @@
 
 // Operations of each class start on eight threads at once. CI also runs this under ThreadSanitizer.
 
+#include "replicated/etcd_stand_in.hpp"
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/detector/detector.hpp>
@@ -10,13 +11,19 @@
 #include <perdure/replicated.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/coordination.hpp>
+#include <perdure/replicated/etcd.hpp>
 #include <perdure/snapshot.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/standby.hpp>
 #include <perdure/transaction.hpp>
+#include <perdure/transaction/replicated_transactional.hpp>
+#include <perdure/transaction/replicated_transactions.hpp>
 #include <perdure/workflow.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
+#include <perdure/workflow/work_pool.hpp>
+#include <perdure/workflow/worker.hpp>
 #include <perdure/world/loop_thread.hpp>
+#include <perdure/world/system_world.hpp>
 
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
@@ -115,6 +122,48 @@ bool add_and_read(auto& state, int number)
     return finish<int>(state.async_query(&total::read)) >= after;
 }
 
+/// Each thread gives the lock back by destroying its lease.
+void mark_under_lock(perdure::any_coordination& shared, std::atomic<int>& lost)
+{
+    CHECK(count_from_threads([&](int) {
+              auto const lease = finish<perdure::coordination_lease>(shared.async_lock("lock", 1h));
+              lease.async_lost([&](error_code) { ++lost; });
+              auto const before = finish<perdure::coordinated_value>(shared.async_get("marks"));
+              finish(shared.async_set("marks", before.value + "x"));
+              return lease.epoch() != 0;
+          }) == calls);
+    CHECK(finish<perdure::coordinated_value>(shared.async_get("marks")).value ==
+          std::string(calls, 'x'));
+}
+
+/// Runs a function that belongs on the executor, and waits for it.
+void run_on_loop(perdure::loop_thread& loop, std::function<void()> f)
+{
+    auto const task = std::make_shared<std::packaged_task<void()>>(std::move(f));
+    auto done = task->get_future();
+    asio::post(loop.get_executor(), [task] { (*task)(); });
+    done.get();
+}
+
+void move_from_threads(perdure::transactions& money, auto& a, auto& b)
+{
+    money.add("a", a);
+    money.add("b", b);
+    finish(a.async_open());
+    finish(b.async_open());
+    finish(money.async_open());
+    CHECK(count_from_threads([&](int n) {
+              finish(money.async_commit(std::to_string(n), a.change(-1), b.change(1)));
+              return finish<bool>(b.async_change(1));
+          }) == calls);
+    finish(money.async_settle());
+}
+
+int square(int x)
+{
+    return x * x;
+}
+
 perdure::workflow<int> add_signal(perdure::steps& run, int first)
 {
     int const second = co_await run.signal<int>("second");
@@ -182,8 +231,7 @@ TEST_CASE("threads: a group, its client, coordination and workflows", "[asio]")
     }
     finish(member.async_open());
     finish(shared.async_open());
-    auto const address =
-        finish<std::string>(member.async_query([&](total const&) { return member.address(); }));
+    auto const address = member.address();
     perdure::replicated_client<total, int> client(loop.get_executor(), {.members = {{1, address}}});
 
     CHECK(count_from_threads([&](int n) {
@@ -191,17 +239,8 @@ TEST_CASE("threads: a group, its client, coordination and workflows", "[asio]")
                      add_and_read(member, n) && add_and_read(client, -n);
           }) == calls);
 
-    // Each thread gives the lock back by destroying its lease.
     std::atomic<int> lost = 0;
-    CHECK(count_from_threads([&](int) {
-              auto const lease = finish<perdure::coordination_lease>(shared.async_lock("lock", 1h));
-              lease.async_lost([&](error_code) { ++lost; });
-              auto const before = finish<perdure::coordinated_value>(shared.async_get("marks"));
-              finish(shared.async_set("marks", before.value + "x"));
-              return lease.epoch() != 0;
-          }) == calls);
-    CHECK(finish<perdure::coordinated_value>(shared.async_get("marks")).value ==
-          std::string(calls, 'x'));
+    mark_under_lock(shared, lost);
 
     for (auto* const flows : both) {
         finish(flows->async_open());
@@ -230,8 +269,7 @@ TEST_CASE("threads: a primary, its standby and a backup", "[asio]")
     finish(state.async_open());
     finish(lead.async_open());
     finish(saved.async_open());
-    auto const address =
-        finish<std::string>(state.async_query([&](total const&) { return lead.address(); }));
+    auto const address = lead.address();
     perdure::standby<total, int> copy(loop.get_executor(),
                                       {.directory = directory / "2", .primary = address});
     finish(copy.async_open());
@@ -252,19 +290,97 @@ TEST_CASE("threads: transactions and their participants", "[asio]")
     perdure::transactional<total, int> a(loop.get_executor(), {.directory = directory / "a"});
     perdure::transactional<total, int> b(loop.get_executor(), {.directory = directory / "b"});
     perdure::transactions money(loop.get_executor(), {.directory = directory / "t"});
-    money.add("a", a);
-    money.add("b", b);
-    finish(a.async_open());
-    finish(b.async_open());
-    finish(money.async_open());
-    CHECK(count_from_threads([&](int n) {
-              finish(money.async_commit(std::to_string(n), a.change(-1), b.change(1)));
-              return finish<bool>(b.async_change(1));
-          }) == calls);
-    finish(money.async_settle());
+    move_from_threads(money, a, b);
     loop.join();
     CHECK(a.state().value == -calls);
     CHECK(b.state().value == 2 * calls);
+}
+
+TEST_CASE("threads: replicated transactions and their participants", "[asio]")
+{
+    temporary_directory const directory;
+    perdure::loop_thread loop;
+    using account = perdure::replicated_transactional<total, int>;
+    account a(loop.get_executor(), lone_member(directory / "a"));
+    account b(loop.get_executor(), lone_member(directory / "b"));
+    perdure::replicated_transactions money(loop.get_executor(), lone_member(directory / "t"));
+    move_from_threads(money, a, b);
+    loop.join();
+    CHECK(a.state().value == -calls);
+    CHECK(b.state().value == 2 * calls);
+}
+
+TEST_CASE("threads: an etcd client and its leases", "[asio]")
+{
+    perdure::loop_thread loop;
+    perdure::system_world const here(loop.get_executor());
+    etcd_stand_in::store stored([] { return 0ns; }); // No lease expires.
+    etcd_stand_in::basic_member server(
+        here, stored, [](std::string const&) { return etcd_stand_in::mishap::none; });
+    perdure::system_world::acceptor door(here);
+    error_code ec;
+    door.open({asio::ip::address_v4::loopback(), 0}, ec);
+    REQUIRE(!ec);
+    auto const address = "127.0.0.1:" + std::to_string(door.local_endpoint(ec).port());
+    asio::co_spawn(loop.get_executor(), server.serve_at(door), asio::detached);
+
+    perdure::etcd shared(loop.get_executor(),
+                         {.members = {address}, .silence_max = 1min, .patience = 1min});
+    std::atomic<int> lost = 0;
+    mark_under_lock(shared, lost);
+    finish(shared.async_close());
+    loop.join();
+    CHECK(lost == calls);
+}
+
+TEST_CASE("threads: a work pool and its worker", "[asio]")
+{
+    perdure::loop_thread loop;
+    perdure::work_pool pool(loop.get_executor(), {.listen = "127.0.0.1:0"});
+    run_on_loop(loop, [&] { pool.open(); });
+    perdure::worker does(loop.get_executor(), {.pool = pool.address()});
+    does.add("square", square);
+    run_on_loop(loop, [&] { does.open(); });
+    using codec = perdure::archive_command_codec<int>;
+    CHECK(count_from_threads([&](int n) {
+              auto const outcome = finish<perdure::workflow_outcome>(
+                  pool.async_run(std::to_string(n), "square", codec::encode(n)));
+              return codec::decode(outcome.result) == n * n;
+          }) == calls);
+    CHECK(count_from_threads([&](int) {
+              finish(does.async_drain());
+              return true;
+          }) == calls);
+    loop.join();
+    CHECK(pool.tasks() == 0);
+}
+
+TEST_CASE("threads: constructors and address() leave queued calls to the loop", "[asio]")
+{
+    temporary_directory const directory;
+    perdure::loop_thread loop;
+    durable_total state(loop.get_executor(), {.directory = directory / "d"});
+    perdure::primary lead(loop.get_executor(), state, {.listen = "127.0.0.1:0"});
+    finish(state.async_open());
+    finish(lead.async_open());
+
+    std::promise<void> resume;
+    asio::post(loop.get_executor(), [resumed = resume.get_future()] { resumed.wait(); });
+    std::thread::id ran_on;
+    state.async_query(
+        [&](total const&) {
+            ran_on = std::this_thread::get_id();
+            return 0;
+        },
+        [](error_code, int) {});
+    perdure::primary const other(loop.get_executor(), state, {.listen = "127.0.0.1:0"});
+    perdure::backup const saved(loop.get_executor(), state, perdure::memory_backend());
+    CHECK(!lead.address().empty());
+    CHECK(ran_on == std::thread::id());
+    resume.set_value();
+    finish<int>(state.async_query(&total::read));
+    loop.join();
+    CHECK(ran_on != std::thread::id());
 }
 
 TEST_CASE("threads: a snapshot store borrows a value only during the call", "[asio]")

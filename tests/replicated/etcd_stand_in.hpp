@@ -28,7 +28,7 @@
 #include <utility>
 #include <vector>
 
-/// The part of etcd's JSON gateway that perdure::etcd uses, in simulated processes.
+/// The part of etcd's JSON gateway that perdure::etcd uses.
 /// etcd_servers.sh runs the same checks on a real etcd.
 namespace etcd_stand_in {
 
@@ -272,21 +272,29 @@ private:
     std::uint64_t granted_ = 0;
 };
 
-/// A member that serves clients on port 2379 of its machine. `draw` says for each request what goes wrong.
-class member {
+/// A member that serves clients on one port. `draw` says for each request what goes wrong.
+template <class World>
+class basic_member {
 public:
     using draw_mishap = std::function<mishap(std::string const& path)>;
 
-    member(world w, store& s, draw_mishap draw)
+    basic_member(World w, store& s, draw_mishap draw)
         : world_(std::move(w)), store_(s), draw_(std::move(draw))
     {
     }
 
+    /// On port 2379 of a simulated machine.
     asio::awaitable<void> serve()
     {
-        world::acceptor door(world_);
+        typename World::acceptor door(world_);
         error_code ec;
         door.open({asio::ip::address_v4::any(), 2379}, ec);
+        if (!ec)
+            co_await serve_at(door);
+    }
+    asio::awaitable<void> serve_at(typename World::acceptor& door)
+    {
+        error_code ec;
         while (!ec) {
             auto client = co_await door.async_accept(asio::redirect_error(asio::use_awaitable, ec));
             if (!ec)
@@ -297,12 +305,12 @@ public:
 private:
     asio::awaitable<void> rest(std::chrono::nanoseconds d)
     {
-        world::timer pause(world_);
+        typename World::timer pause(world_);
         pause.expires_after(d);
         co_await pause.async_wait(asio::use_awaitable);
     }
 
-    asio::awaitable<void> talk(world::stream client)
+    asio::awaitable<void> talk(typename World::stream client)
     {
         boost::beast::flat_buffer buffer;
         for (;;) {
@@ -350,7 +358,7 @@ private:
         }
     }
 
-    asio::awaitable<void> watch(world::stream client, json::object range, bool known)
+    asio::awaitable<void> watch(typename World::stream client, json::object range, bool known)
     {
         http::response<http::empty_body> begin(http::status::ok, 11);
         begin.chunked(true);
@@ -386,7 +394,7 @@ private:
             co_await tell(client, told);
         }
     }
-    asio::awaitable<void> tell(world::stream& client, json::object result)
+    asio::awaitable<void> tell(typename World::stream& client, json::object result)
     {
         result["header"] = store_.header();
         auto const line = json::serialize(json::object{{"result", result}}) + "\n";
@@ -394,10 +402,11 @@ private:
         co_await asio::async_write(client, chunk, asio::use_awaitable);
     }
 
-    world world_;
+    World world_;
     store& store_;
     draw_mishap draw_;
 };
+using member = basic_member<world>;
 
 } // namespace etcd_stand_in
 

@@ -100,7 +100,7 @@ public:
     void close() { engine_->close(); }
 
     /// Where it listens; senders need it.
-    asio::ip::udp::endpoint local_endpoint() const { return engine_->local_endpoint(); }
+    asio::ip::udp::endpoint local_endpoint() const { return engine_.shared()->local_endpoint(); }
 
     /** Watches a node. Its status is unknown until it is heard or the startup grace is over.
      *  @returns false, without effect, if it is watched already or `peers_max` peers are.

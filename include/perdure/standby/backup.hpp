@@ -63,8 +63,8 @@ public:
             std::make_unique<detail::backup_storage_of<Backend>>(std::move(storage));
         engine_ =
             detail::make_backup_engine(detail::erase_source<World>(source),
-                                       detail::durable_access::engine(state), erased, options);
-        engine_->starts = detail::durable_access::engine(state)->starts;
+                                       detail::durable_access::shared(state), erased, options);
+        engine_->starts = detail::durable_access::shared(state)->starts;
     }
 
     /** The backup of a group, with all its states. Construct one on each member.

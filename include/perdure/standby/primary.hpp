@@ -63,9 +63,9 @@ public:
                   primary_options options)
         : engine_(detail::make_primary_engine(
               detail::erase_source<World>(source).with(detail::streams_of<World>(source)),
-              detail::durable_access::engine(state), options))
+              detail::durable_access::shared(state), options))
     {
-        engine_->starts = detail::durable_access::engine(state)->starts;
+        engine_->starts = detail::durable_access::shared(state)->starts;
     }
 
     executor_type get_executor() const noexcept
@@ -107,7 +107,12 @@ public:
     primary_status status() const { return engine_->status(); }
 
     /// Where it listens, as standbys name it. Empty before it is open.
-    std::string address() const { return engine_->address(); }
+    std::string address() const
+    {
+        // Only an opening from before run() must start here. Other calls stay on the executor.
+        auto const known = engine_.shared()->address();
+        return known.empty() ? engine_->address() : known;
+    }
 
     /// The directory of its state, which names it in metrics.
     std::string const& directory() const noexcept { return engine_.shared()->directory(); }

@@ -68,7 +68,6 @@ public:
     /// Gives the group to other states that join it.
     friend detail::replicated_engine group_of(basic_replicated_workflows const& w)
     {
-        w.inner().start_own_calls();
         return w.inner().group();
     }
 };

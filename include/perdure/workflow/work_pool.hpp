@@ -315,7 +315,7 @@ public:
     /// address.
     void open() { core_->open(); }
     /// Where workers find it: "127.0.0.1:40123" for a port that the system chose.
-    std::string address() const { return core_->address(); }
+    std::string address() const { return core_.shared()->address(); }
 
     /** Runs a task on a worker. `steps::each` does that for you.
      *

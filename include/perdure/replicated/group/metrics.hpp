@@ -22,6 +22,7 @@ void collect_group(metric_set& m, auto const& e, std::string const& given)
 {
     if (!m.first_time(e.group.get()))
         return;
+    e.group->start_own_calls();
     auto const name = name_or_directory(given, e.group->options().directory);
     collect_state(m, *e.state, name);
 

@@ -127,7 +127,6 @@ public:
     /// Gives the group to other states that join it.
     friend detail::replicated_engine group_of(basic_replicated const& r)
     {
-        r.engine()->start_own_calls();
         return {r.engine(), r.group()};
     }
 

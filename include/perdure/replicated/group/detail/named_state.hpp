@@ -192,6 +192,7 @@ template <class World>
 replicated_engine make_named_state(World const&, replicated_engine const& group,
                                    std::string const& name, durable_types const& types)
 {
+    group.group->start_own_calls(); // It is too late after an opening from before run() too.
     auto const made = std::make_shared<named_state>(group.state);
     made->begin(name, types);
     return {made, group.group};
