@@ -5,6 +5,7 @@
 #define PERDURE_DETAIL_WALL_TIME_HPP
 
 #include <chrono>
+#include <cstdint>
 
 namespace perdure::detail {
 
@@ -15,6 +16,14 @@ std::chrono::nanoseconds wall_time(Options const& o)
     if (o.wall_clock)
         return std::chrono::nanoseconds(o.wall_clock());
     return std::chrono::system_clock::now().time_since_epoch();
+}
+
+/// The same in milliseconds, and 0 before 1970.
+template <class Options>
+std::uint64_t wall_milliseconds(Options const& o)
+{
+    auto const count = std::chrono::duration_cast<std::chrono::milliseconds>(wall_time(o)).count();
+    return count < 0 ? 0 : static_cast<std::uint64_t>(count);
 }
 
 } // namespace perdure::detail

@@ -118,6 +118,8 @@ public:
     virtual bool holds_commands_in_memory() const { return false; }
     /// The limits that new records state, given this process's options.
     virtual session_options sessions(session_options const& own) const { return own; }
+    /// Corrects the times of a new record, if the log knows other clocks than this machine's.
+    virtual void correct_times(command_key&) {}
     /// `ec` says why the command is refused. It then has no effect.
     virtual void propose(std::span<std::byte const> record, error_code& ec) = 0;
     /// Whether a commit needs other machines now.

@@ -21,8 +21,6 @@
 #include <perdure/durable/options.hpp>
 #include <perdure/world/detail/explained.hpp>
 
-#include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -162,16 +160,13 @@ struct state_parts {
         buffer = encode_durable_record(record);
     }
 
-    command_key stamped(std::string_view key) const
+    command_key stamped(std::string_view text) const
     {
-        using namespace std::chrono;
-        auto const now = wall_time(options);
-        auto const number = [](milliseconds t) {
-            return static_cast<std::uint64_t>((std::max)(t, milliseconds(0)).count());
-        };
         auto const limits = log->sessions(options.sessions);
-        return {key, number(duration_cast<milliseconds>(now)), number(limits.keys_for),
-                limits.keys};
+        command_key key{text, wall_milliseconds(options),
+                        static_cast<std::uint64_t>(limits.keys_for.count()), limits.keys};
+        log->correct_times(key);
+        return key;
     }
 
     durable_options options;

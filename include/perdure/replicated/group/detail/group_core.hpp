@@ -14,6 +14,7 @@
 #include <perdure/replicated/group/detail/change_request.hpp>
 #include <perdure/replicated/group/detail/founding_point.hpp>
 #include <perdure/replicated/group/detail/group_beginning.hpp>
+#include <perdure/replicated/group/detail/group_clock.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/detail/group_status.hpp>
@@ -81,6 +82,7 @@ public:
     /// @param forms_file  see released_members
     void on_program(command_forms reads, bytes forms_file)
     {
+        has_keys_ = reads.keys || std::ranges::any_of(reads.beside, &command_forms::keys);
         settings_ = negotiation_for(std::move(reads));
         settings_.released().read_file(forms_file);
     }
@@ -176,6 +178,21 @@ public:
         return changes_.add(std::move(request), now, after(now, options_.patience));
     }
 
+    // -- the wall clock, which only idempotency keys need: see group_clock
+
+    bool owes_wall_time(time_point now) const
+    {
+        return has_keys_ && clock_.is_due(now, is_quiescent_);
+    }
+    void send_wall_time(std::uint64_t milliseconds, time_point now)
+    {
+        clock_.send(milliseconds, replica_.members(), options_.self, now, next_);
+    }
+    void correct_times(command_key& key, time_point now)
+    {
+        clock_.correct(key, replica_.members(), now);
+    }
+
     // -- the network
 
     /// Whether this member accepts messages of that peer.
@@ -199,6 +216,8 @@ public:
             on_change(from, body, now);
         else if (what == kind::refusal)
             changes_.on_refused(byte_reader(body).u64(), next_);
+        else if (what == kind::clock)
+            clock_.on_reading(from, body, now);
         else if (what == kind::results)
             on_results(from, body);
         else if (what == kind::results_ask)
@@ -212,6 +231,7 @@ public:
     void on_connected(member_id peer, time_point now)
     {
         announce(peer);
+        clock_.on_connected(peer);
         refresh(now);
         quiescence_.on_connected(peer);
         if (!beginning_.begun())
@@ -234,6 +254,7 @@ public:
     void on_disconnected(member_id peer, time_point now)
     {
         settings_.on_disconnected(peer);
+        clock_.on_disconnected(peer, replica_.members());
         identities_.disconnected(peer);
         voters_.on_disconnected(peer, now);
         refresh(now);
@@ -575,11 +596,13 @@ private:
     working_voters voters_{replica_};
     quiescence quiescence_{replica_, options_.consensus.election_timeout};
     peer_identities identities_;
+    group_clock clock_;
     settings_negotiation settings_ = negotiation_for({});
     std::optional<time_point>
         resumed_deadline_; ///< The deadline of the command from resume_next().
 
     life_cycle life_;
+    bool has_keys_ = false; ///< A state takes commands with idempotency keys.
     bool has_stepped_ = false;
     bool is_quiescent_ = false;
     bool wants_snapshot_ = false;

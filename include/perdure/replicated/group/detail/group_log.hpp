@@ -148,6 +148,7 @@ public:
     {
         return core_.settings().sessions(own);
     }
+    void correct_times(command_key& key) override { core_.correct_times(key, parts_.now()); }
     void propose(std::span<std::byte const> record, error_code& ec) override
     {
         auto const inside = runner_->enter();

@@ -38,6 +38,7 @@
  *   9 to 13          between clients and members: client_message.hpp
  *   14 and 15        between perdure-ctl and members: admin_message.hpp
  *   16 checked_part  8 digest of the sender's file, 4 CRC-32C of the bytes, and the fields of a snapshot_part
+ *   20 clock         8 my wall time: see group_clock.hpp
  *
  * A reader skips unknown kinds, and bytes that a newer version appends to kinds 2 and 4 to 8.
  */
@@ -59,7 +60,8 @@ enum class kind : std::uint8_t {
     answer,
     admin_request,
     admin_answer,
-    checked_part
+    checked_part,
+    clock = 20
 };
 
 /// Snapshots and entries have their own channels, so that they do not delay heartbeats.

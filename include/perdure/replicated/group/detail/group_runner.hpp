@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/wall_time.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/record_cursor.hpp>
@@ -171,6 +172,8 @@ private:
         auto const now = parts_.now();
         if (core_.takes_part()) {
             core_.refresh(now);
+            if (core_.owes_wall_time(now))
+                core_.send_wall_time(wall_milliseconds(parts_.options.storage), now);
             exchange_->expire(now);
             admin_->step(now);
         }
