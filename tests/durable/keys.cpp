@@ -6,12 +6,14 @@
 #include "support/seeds.hpp"
 #include <perdure/durable/detail/command_fingerprint.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/stored_errors.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/random.hpp>
 #include <perdure/snapshot/slices.hpp>
 
 #include <boost/asio/error.hpp>
+#include <boost/system/system_error.hpp>
 
 #include <chrono>
 #include <cstddef>
@@ -60,6 +62,22 @@ struct fingerprinted_slots : compared_slots {
     }
 };
 
+/// Refuses negative values while their slot is empty, with an error that depends on the slot.
+struct careful_slots {
+    static constexpr bool exactly_once = true, apply_is_strong = true;
+    std::map<long, long> all;
+
+    long apply(put const& p)
+    {
+        if (p.value >= 0 || all.contains(p.slot))
+            return std::exchange(all[p.slot], p.value);
+        if (p.slot == 1)
+            throw boost::system::system_error(asio::error::access_denied);
+        throw boost::system::system_error(asio::error::not_found); // Of Asio's own category.
+    }
+    void serialize(auto& archive, unsigned) { archive& all; }
+};
+
 using keyed_state = basic_durable<slots, put, simulation::world>;
 
 struct answer {
@@ -67,16 +85,20 @@ struct answer {
     long result = 0;
 };
 
-class keyed {
+template <class State>
+class keyed_with {
+    using store = basic_durable<State, put, simulation::world>;
+
 public:
-    explicit keyed(std::uint64_t seed, session_options limits) : sessions(limits), machines(seed)
+    explicit keyed_with(std::uint64_t seed, session_options limits)
+        : sessions(limits), machines(seed)
     {
         machines.add("a", [this](simulation::world const& w) {
             durable_options o{.directory = "state", .snapshot_every_bytes = 1500};
             o.sessions = sessions;
             o.slices.calls = 1;
             o.wall_clock = [this] { return std::chrono::nanoseconds(clock).count(); };
-            auto s = std::make_shared<keyed_state>(w, o);
+            auto s = std::make_shared<store>(w, o);
             s->async_open([this](error_code ec, durable_report const& r) {
                 opened = ec;
                 report = r;
@@ -87,10 +109,18 @@ public:
         wait_for_opening();
     }
 
-    answer once(std::string const& key, long slot, long value)
+    answer once(std::string const& key, long slot, long value) { return execute(key, slot, value); }
+    /// The first command of a client.
+    answer first(std::uint64_t client, long value)
+    {
+        return execute(client_command{client, 1}, 1, value);
+    }
+    answer execute(auto const& identity, long slot, long value)
     {
         std::optional<answer> got;
-        state->async_execute_once(key, slot, value)([&](error_code ec, long r) { got = {ec, r}; });
+        state->async_execute_once(identity, slot, value)([&](error_code ec, long r) {
+            got = {ec, r};
+        });
         REQUIRE(machines.run_until([&] { return got.has_value(); }, 1min));
         return *got;
     }
@@ -110,7 +140,7 @@ public:
 
     session_options sessions;
     std::chrono::milliseconds clock = 1000h;
-    keyed_state* state = nullptr;
+    store* state = nullptr;
     std::optional<error_code> opened;
     durable_report report;
     simulation::cluster machines;
@@ -123,6 +153,7 @@ private:
         REQUIRE(!*opened);
     }
 };
+using keyed = keyed_with<slots>;
 
 } // namespace
 
@@ -155,6 +186,100 @@ TEST_CASE("keys: a command takes effect once for as long as its key is remembere
     k.sessions.keys_for = 100h;
     k.restart();
     CHECK(k.state->state().all.at(1) == 12);
+}
+
+TEST_CASE("keys: a command that threw fails again, unless its record leaves no tombstone",
+          "[durable][sim]")
+{
+    keyed_with<careful_slots> k(1, {.keys_for = 1h, .tombstones = false}); // As perdure 0.4.
+    CHECK(k.once("old", 3, -3).ec == asio::error::not_found);
+    CHECK(!k.once("fill 3", 3, 30).ec);
+    CHECK(k.once("old", 3, -3).result == 30);
+
+    k.sessions.tombstones = true;
+    k.restart();
+    auto const repeat = [&](error_code of_other_category) {
+        CHECK(k.once("system", 1, -1).ec == asio::error::access_denied);
+        CHECK(k.once("other", 2, -2).ec == of_other_category);
+        CHECK(!k.once("fill 1", 1, 10).ec);
+        CHECK(!k.once("fill 2", 2, 20).ec);
+        CHECK(k.state->state().all == std::map<long, long>{{1, 10}, {2, 20}, {3, -3}});
+    };
+    repeat(asio::error::not_found);
+    repeat(asio::error::not_found);
+    k.sessions.tombstones = false; // A replay follows the records.
+    k.restart();
+    repeat(asio::error::not_found);
+    k.snapshot();
+    k.restart();
+    repeat(errc::apply_threw);
+    k.clock += 1h;
+    CHECK(k.once("system", 1, -1).result == 10);
+}
+
+TEST_CASE("keys: a forgotten client's first command is refused for as long as a key",
+          "[durable][sim]")
+{
+    keyed k(1, {.clients = 1, .keys_for = 1h, .keys = 3, .tombstones = false}); // As perdure 0.4.
+    CHECK(k.first(7, 70).result == 0);
+    CHECK(k.first(8, 80).result == 70);
+    CHECK(k.first(7, 70).result == 80);
+
+    k.sessions.tombstones = true;
+    k.restart();
+    CHECK(k.first(9, 90).result == 70);
+    for (bool const takes_snapshot : {false, true, false}) {
+        CHECK(k.first(7, 70).ec == errc::result_forgotten);
+        CHECK(k.state->state().all.at(1) == 90);
+        CHECK(k.state->clients() == 1);
+        if (takes_snapshot)
+            k.snapshot();
+        k.restart();
+    }
+    k.clock += 1h - 1ms;
+    CHECK(!k.first(10, 100).ec);
+    CHECK(k.first(7, 70).ec == errc::result_forgotten);
+    if (GENERATE(false, true)) // The tombstone expires, or makes room.
+        k.clock += 1ms;
+    else
+        CHECK(!k.first(11, 110).ec);
+    CHECK(!k.first(12, 120).ec);
+    CHECK(k.first(9, 90).ec == errc::result_forgotten);
+    CHECK(k.first(7, 70).result == 120);
+}
+
+TEST_CASE("keys: the bytes of tombstones", "[durable][core][format]")
+{
+    command_key const limits{"", 0x102, 1000, 9, 0, true};
+    auto const with_key = encode_durable_record({.key = {"k", 0x102, 1000, 9, 0, true}});
+    CHECK(hex(with_key) == "2d0101000201000000000000e80300000000000009000000016b00");
+    auto const numbered = encode_durable_record(
+        {.from = client_command{7, 1}, .clients = 5, .state = "s", .key = limits});
+    CHECK(hex(numbered) == "290001000700000000000000010000000000000005000000"
+                           "0201000000000000e803000000000000090000000173");
+    for (auto const& record : {with_key, numbered}) {
+        CHECK(encode_durable_record(decode_durable_record(record).value()) == record);
+        for (std::size_t n = 0; n != record.size(); ++n)
+            CHECK(!decode_durable_record(std::span(record).first(n)));
+    }
+    auto plain = numbered;
+    plain.front() = std::byte{33};
+    CHECK(!decode_durable_record(plain));
+
+    client_sessions sessions;
+    sessions.keys().add("k", 0x102, perdure::detail::stored_errors().encode(errc::timed_out), 0,
+                        true);
+    sessions.applied({7, 1}, 1, "", {.clients = 1}, limits);
+    sessions.applied({8, 1}, 2, "", {.clients = 1}, limits);
+    memory_sink sink;
+    portable_oarchive out(sink);
+    sessions.save(out);
+    out.flush();
+    CHECK_THAT(
+        hex(sink.release()),
+        Catch::StartsWith("01000000000000c0") &&
+            Catch::Contains("feffffff0000000000000000010000006b0b0000003e00000070657264757265") &&
+            Catch::EndsWith("020100000000000008000000070000000000000000000000"));
 }
 
 TEST_CASE("keys: a state that compares commands refuses a key that comes with another one",

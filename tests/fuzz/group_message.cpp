@@ -9,6 +9,7 @@
 #include "fuzz/fuzz.hpp"
 #include "replicated/group_examples.hpp"
 #include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/record.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/group/detail/admin_message.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
@@ -134,6 +135,7 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
     case 8:
         check(in, or_error([](auto b) { return perdure::detail::decode_command_forms(b); }),
               [](perdure::detail::command_forms const& f) { return perdure::detail::encode(f); });
+        check(in, or_error(decode_durable_record), encode_durable_record);
         check(in, or_error(perdure::detail::decode_group_settings),
               [](perdure::detail::group_settings const& s) { return encode(s); });
         check(in, or_error(perdure::detail::decode_announcement),

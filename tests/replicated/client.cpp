@@ -657,6 +657,54 @@ TEST_CASE("client: one that the group has forgotten begins anew", "[replicated][
     }
 }
 
+TEST_CASE("client: a late copy of its first command has no effect after its session",
+          "[replicated][sim]")
+{
+    served s(1, [](replicated_options& o) { o.storage.sessions.clients = 2; });
+    REQUIRE(!s.wait(s.at(1).async_hand_over(1)).first);
+    client c(s.outside(), s.options());
+    REQUIRE(s.wait(c.async_query(&ledger::size)) == result(0));
+    s.machines.run_for(100ms);
+    for (auto const* const other : {"b", "c"}) { // Member 1 keeps the first attempt.
+        s.machines.block("a", other);
+        s.machines.block(other, "a");
+    }
+    CHECK(s.wait(c.async_execute(1)) == result(1));
+    // Each member sees room for its new client, but both together exceed the limit.
+    s.at(3).async_execute_once({7, 1}, 2, [](error_code ec, std::uint64_t) { CHECK(!ec); });
+    CHECK(!s.wait(s.at(2).async_execute_once({8, 1}, 2)).first);
+    CHECK(!s.wait(s.at(2).async_execute_once({9, 1}, 2)).first);
+    s.machines.heal();
+    s.machines.run_for(5s);
+    for (member_id id = 1; id <= 3; ++id)
+        CHECK(s.at(id).state().all == std::vector<long>{1, 2, 2, 2});
+}
+
+TEST_CASE("client: a key keeps its error once all members allow tombstones", "[replicated][sim]")
+{
+    bool is_upgraded = false;
+    served s(1, [&](replicated_options& o) {
+        o.storage.sessions.tombstones = is_upgraded || o.self != 3;
+    });
+    CHECK(s.wait(s.at(1).async_execute_once("mixed", -1)).first == asio::error::invalid_argument);
+    CHECK(s.wait(s.at(2).async_execute_once("mixed", 1)) == result(1));
+    is_upgraded = true;
+    s.machines.restart("c");
+    s.machines.run_for(2s);
+
+    s.machines.crash("c"); // It gets the key only with a snapshot.
+    client c(s.outside(), s.options());
+    CHECK(s.wait(c.async_execute_once("key", -1)).first == errc::apply_threw);
+    for (int i = 0; i != 300; ++i)
+        REQUIRE(!s.wait(s.second(1).async_execute(i)).first);
+    s.machines.restart("c");
+    s.machines.run_for(2s);
+    for (member_id id = 1; id <= 3; ++id) {
+        CHECK(s.wait(s.at(id).async_execute_once("key", 2)).first == asio::error::invalid_argument);
+        CHECK(s.at(id).state().all == std::vector<long>{1});
+    }
+}
+
 TEST_CASE("client: its calls end with it, and it may outlive its loop", "[replicated][sim]")
 {
     auto io = std::make_unique<asio::io_context>();

@@ -847,10 +847,44 @@ TEST_CASE("operation: a command that has timed out does not come back after its 
     CHECK(s.result(s.once(1, std::string("pay"), 100)) == 100);
     CHECK(*s.wait(unsent).ec == errc::unavailable);
     clock += 2min;
+    s.pass(2s); // The members learn that all clocks have moved.
     s.result(s.once(1, std::string("another"), 0));
     s.machines.heal();
     s.pass(3s);
     CHECK(s.result(s.execute(3, 1)) == 101);
+}
+
+TEST_CASE("operation: one wrong clock neither shortens nor prolongs the life of keys")
+{
+    std::chrono::nanoseconds clock = 10'000h, error = 0h;
+    member_id const wrong = GENERATE(1U, 3U);
+    site s(3, [&](replicated_options& o) {
+        o.storage.wall_clock = [&, self = o.self] {
+            return (self == wrong ? clock + error : clock).count();
+        };
+    });
+    auto const pay = [&](member_id on, std::string const& key) {
+        return s.result(s.once(on, key, 1));
+    };
+    CHECK(pay(2, "before") == 1);
+    clock += 12h;
+    s.pass(2s);
+    error = std::chrono::hours(GENERATE(1000, -1000));
+    CHECK(pay(wrong, "after") == 2);
+    s.start(wrong);
+    CHECK(pay(wrong, "before") == 1);
+
+    clock += 13h;
+    s.pass(2s);
+    CHECK(pay(2, "before") == 3);
+    CHECK(pay(2, "after") == 2);
+    clock += 12h;
+    s.pass(2s);
+    CHECK(pay(wrong, "after") == 4);
+
+    s.crash(2); // Of two clocks, the earlier one counts.
+    s.start(wrong);
+    CHECK(pay(wrong, "before") == 3);
 }
 
 TEST_CASE("operation: members that keep different numbers of results do not differ")

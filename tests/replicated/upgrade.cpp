@@ -579,6 +579,31 @@ TEST_CASE("settings: one member tightens a limit, and only all relax it", "[repl
     CHECK(one.proposed() == low);
 }
 
+TEST_CASE("settings: no tombstones are written for a member of perdure 0.4", "[replicated][core]")
+{
+    group_settings const released{}, recent{.limits = {.tombstones = true}};
+    auto bytes = detail::encode(released);
+    bytes.push_back(std::byte{1});
+    CHECK(detail::encode(recent) == bytes);
+
+    negotiator one(recent);
+    one.commit(detail::encode(released));
+    one.hear(2, recent);
+    CHECK_FALSE(one.proposed()); // Member 3 is down.
+    one.hear(3, released);
+    CHECK_FALSE(one.proposed());
+    CHECK_FALSE(one.is_older(3));
+    one.hear(3, recent);
+    CHECK_FALSE(one.sessions({}).tombstones);
+    one.commit(one.proposal().value());
+    CHECK(one.sessions({}).tombstones);
+
+    one.hear(3, released);
+    CHECK(one.proposed() == released);
+    one.on_disconnected(3);
+    CHECK_FALSE(one.sessions({}).tombstones); // Even before the log says so.
+}
+
 TEST_CASE("settings: those in the log are stale once the group has gone back", "[replicated][core]")
 {
     group_settings const first{}, second{.versions = {.apply = 2, .alternatives = 2}};

@@ -92,6 +92,7 @@ inline void draw(run const& r, cluster&, perdure::session_options& o)
     r.draw("sessions.results", o.results, {0, 1});
     r.draw("sessions.keys_for", o.keys_for, {1ms, 2s});
     r.draw("sessions.keys", o.keys, {1, 10});
+    r.draw("sessions.tombstones", o.tombstones, {false});
 }
 
 inline void draw(run const& r, cluster&, perdure::slice_options& o)

@@ -113,7 +113,8 @@ public:
      *
      *  **A key** is a text of 1 to 255 bytes, remembered for session_options::keys_for. It alone
      *  decides: another command with the same key gets the result of the first one, and has no
-     *  effect. If State::compares_commands is true, it gets errc::key_reused instead.
+     *  effect. If State::compares_commands is true, it gets errc::key_reused instead. If
+     *  `apply` threw, the key keeps that error, so a new attempt needs a new key.
      *
      *  **A client** numbers its commands from 1, one more each, and never uses an id again. Give
      *  its commands in the order of their numbers, because one that arrives after a higher number

@@ -36,6 +36,9 @@ struct command_key {
     std::uint32_t kept_max = 0; ///< See session_options::keys.
     /// Tells its command from others with this key; 0: they are not compared. Its upper half is 0 only then.
     std::uint64_t fingerprint = 0;
+    /// The key is remembered even if `apply` throws. For a client's command, which has no `text`:
+    /// the clients that it evicts are remembered within these limits. See session_options::tombstones.
+    bool leaves_tombstones = false;
 };
 
 /// A command's record, without its own bytes' meaning.
@@ -51,15 +54,31 @@ struct durable_record {
     std::uint8_t apply = 1; ///< The version of `apply` that it is for; see apply_version_of.
     /// The name of the state that it changes, of at most 255 bytes, if several stand in one log; a view. Empty: the one without a name.
     std::string_view state{};
-    command_key key{}; ///< Only without `from`.
+    command_key key{}; ///< With `from`, it has no text, and counts only if it leaves tombstones.
     /// Only with `from`: all earlier commands of the client threw, so this one counts as its first.
     bool opens_session = false;
 };
 
-/// The most bytes of a record before its command, or before its fingerprint, its key and the name of its state.
+/// The most bytes of a record before its command, or before its fingerprint, its key, the limits of its tombstones and the name of its state.
 inline constexpr std::size_t durable_record_header_max = 24;
 
 namespace detail {
+
+/// In a record's first byte; see command_key::leaves_tombstones.
+inline constexpr int tombstones_flag = 32;
+
+inline void put_key_limits(span_writer& w, command_key const& key)
+{
+    w.u64(key.time);
+    w.u64(key.kept_for);
+    w.u32(key.kept_max);
+}
+inline void get_key_limits(byte_reader& r, command_key& key)
+{
+    key.time = r.u64();
+    key.kept_for = r.u64();
+    key.kept_max = r.u32();
+}
 
 /// Replaces `bytes` with the part of a record that precedes its command.
 inline void assign_record_header(std::vector<std::byte>& bytes, durable_record const& r)
@@ -69,15 +88,14 @@ inline void assign_record_header(std::vector<std::byte>& bytes, durable_record c
         store_little(bytes.data(), std::uint32_t{1} | std::uint32_t{r.version} << 16);
         return;
     }
-    bytes.resize(durable_record_header_max + 10 + r.key.text.size() + r.state.size());
+    bytes.resize(durable_record_header_max + 21 + r.key.text.size() + r.state.size());
     span_writer w(bytes);
     if (!r.key.text.empty()) {
-        w.u8(r.key.fingerprint == 0 ? 13 : 14);
+        w.u8(static_cast<std::uint8_t>((r.key.fingerprint == 0 ? 13 : 14) +
+                                       (r.key.leaves_tombstones ? tombstones_flag : 0)));
         w.u8(r.apply);
         w.u16(r.version);
-        w.u64(r.key.time);
-        w.u64(r.key.kept_for);
-        w.u32(r.key.kept_max);
+        put_key_limits(w, r.key);
         if (r.key.fingerprint != 0)
             w.u64(r.key.fingerprint);
         for (auto const text : {r.key.text, r.state}) {
@@ -87,8 +105,10 @@ inline void assign_record_header(std::vector<std::byte>& bytes, durable_record c
         return bytes.resize(w.size());
     }
     bool const first = r.apply == 1;
+    bool const evicts = r.from && r.clients != 0 && r.key.leaves_tombstones;
     w.u8(static_cast<std::uint8_t>((!r.from ? 1 : r.clients == 0 ? 2 : 3) + (first ? 0 : 3) +
-                                   (r.state.empty() ? 0 : 6) + (r.opens_session ? 16 : 0)));
+                                   (r.state.empty() ? 0 : 6) + (r.opens_session ? 16 : 0) +
+                                   (evicts ? tombstones_flag : 0)));
     w.u8(first ? 0 : r.apply);
     w.u16(r.version);
     if (r.from) {
@@ -96,18 +116,14 @@ inline void assign_record_header(std::vector<std::byte>& bytes, durable_record c
         w.u64(r.from->sequence);
         if (r.clients != 0)
             w.u32(r.clients);
+        if (evicts)
+            put_key_limits(w, r.key);
     }
     if (!r.state.empty()) {
         w.u8(static_cast<std::uint8_t>(r.state.size()));
         w.bytes(as_bytes(r.state));
     }
     bytes.resize(w.size());
-}
-
-/// Whether a well-formed record has an idempotency key.
-inline bool has_idempotency_key(std::span<std::byte const> record) noexcept
-{
-    return !record.empty() && (record[0] == std::byte{13} || record[0] == std::byte{14});
 }
 
 } // namespace detail
@@ -132,11 +148,11 @@ inline std::optional<durable_record> decode_durable_record(std::span<std::byte c
     auto const apply = r.u8();
     durable_record result;
     result.version = r.u16();
+    result.key.leaves_tombstones = (kind & detail::tombstones_flag) != 0;
+    kind = static_cast<std::uint8_t>(kind & ~detail::tombstones_flag);
     if (kind == 13 || kind == 14) {
         result.apply = apply;
-        result.key.time = r.u64();
-        result.key.kept_for = r.u64();
-        result.key.kept_max = r.u32();
+        detail::get_key_limits(r, result.key);
         result.key.fingerprint = kind == 14 ? r.u64() : 0;
         result.key.text = as_text(r.bytes(r.u8()));
         result.state = as_text(r.bytes(r.u8()));
@@ -158,13 +174,15 @@ inline std::optional<durable_record> decode_durable_record(std::span<std::byte c
         result.apply = apply;
         kind = static_cast<std::uint8_t>(kind - 3);
     }
-    if (kind < 1 || kind > 3)
+    if (kind < 1 || kind > 3 || (result.key.leaves_tombstones && kind != 3))
         return std::nullopt;
     if (kind != 1) {
         auto const client = r.u64();
         result.from = client_command{client, r.u64()};
         if (kind == 3)
             result.clients = r.u32();
+        if (result.key.leaves_tombstones)
+            detail::get_key_limits(r, result.key);
         if (!r.ok() || result.from->sequence == 0 || (kind == 3 && result.clients == 0))
             return std::nullopt;
     }
@@ -178,6 +196,16 @@ inline std::optional<durable_record> decode_durable_record(std::span<std::byte c
 }
 
 namespace detail {
+
+/// Whether a very late copy of this record would take effect again, because its key or its client's
+/// tombstone has expired by then.
+inline bool identity_expires(std::span<std::byte const> record)
+{
+    if (record.empty() || record[0] == std::byte{1}) // The usual command.
+        return false;
+    auto const r = decode_durable_record(record);
+    return r && (r->from ? r->from->sequence == 1 : !r->key.text.empty());
+}
 
 /// As decode_durable_record(). It sets only the fields that change from one usual command to the
 /// next, because making and copying a whole record would take longer than applying many commands.

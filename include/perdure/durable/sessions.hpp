@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_SESSIONS_HPP
 #define PERDURE_DURABLE_SESSIONS_HPP
 
+#include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/refused_clients.hpp>
 #include <perdure/durable/detail/remembered_keys.hpp>
 #include <perdure/durable/record.hpp>
@@ -31,6 +32,10 @@ struct session_options {
     /// How many keys may be remembered, at least 1. While so many are, commands with new keys fail with errc::overloaded. Each takes about 100 bytes
     /// of memory, and those of the key and the result.
     std::uint32_t keys = 10'000'000;
+    /// Whether to remember, for `keys_for`, the keys of commands whose `apply` threw, and the ids of the last `keys` clients that were forgotten.
+    /// A late copy of such a command, or of such a client's first one, then has no effect. perdure 0.4 and older cannot read these records, so
+    /// turn it off as long as you may go back to them. A group writes them while all its members have it on.
+    bool tombstones = true;
 };
 
 /** Which commands of which clients were applied, and their results: part of a durable state.
@@ -71,6 +76,12 @@ public:
     void applied(client_command const& c, std::uint64_t position, std::string result,
                  session_options const& limits)
     {
+        applied(c, position, std::move(result), limits, {});
+    }
+    /// The same with the record's durable_record::key, so that evicted clients may leave tombstones.
+    void applied(client_command const& c, std::uint64_t position, std::string result,
+                 session_options const& limits, command_key const& key)
+    {
         auto& s = sessions_[c.client];
         if (s.used != 0)
             by_use_.erase(s.used);
@@ -81,9 +92,17 @@ public:
             s.results.erase(s.results.begin());
         by_use_.emplace(position, c.client);
         while (sessions_.size() > limits.clients) {
+            if (key.leaves_tombstones)
+                add_tombstone(by_use_.begin()->second, key);
             sessions_.erase(by_use_.begin()->second);
             by_use_.erase(by_use_.begin());
         }
+    }
+
+    /// Whether the client's session was evicted. Its first command is then not new, whatever judge() returns.
+    bool has_tombstone(std::uint64_t client)
+    {
+        return evicted_.size() != 0 && !sessions_.contains(client) && evicted_.find(as_key(client));
     }
 
     std::size_t size() const noexcept { return sessions_.size(); }
@@ -101,7 +120,8 @@ public:
     void save(Archive& ar) const
     {
         ar << static_cast<std::uint64_t>((sessions_.size() + refused_.by_client().size()) |
-                                         (keys_.size() != 0 ? keys_follow : 0));
+                                         (keys_.size() != 0 ? keys_follow : 0) |
+                                         (evicted_.size() != 0 ? evicted_follow : 0));
         for (auto const& [client, used] : refused_.by_client()) {
             session const none{0, used, {}};
             ar << client << none.last << none.used << none.results;
@@ -110,6 +130,8 @@ public:
             ar << client << s.last << s.used << s.results;
         if (keys_.size() != 0)
             keys_.save(ar);
+        if (evicted_.size() != 0)
+            evicted_.save(ar);
     }
     /// Replaces all sessions by those of an archive.
     template <class Archive>
@@ -118,7 +140,7 @@ public:
         *this = {};
         std::uint64_t count = 0;
         ar >> count;
-        for (auto left = count & ~keys_follow; left != 0; --left) {
+        for (auto left = count & ~(keys_follow | evicted_follow); left != 0; --left) {
             std::uint64_t client = 0;
             session s;
             ar >> client >> s.last >> s.used >> s.results;
@@ -131,10 +153,30 @@ public:
         }
         if (count & keys_follow)
             keys_.load(ar);
+        if (count & evicted_follow)
+            evicted_.load(ar);
     }
 
 private:
     static constexpr std::uint64_t keys_follow = std::uint64_t(1) << 63; // in the number of sessions
+    static constexpr std::uint64_t evicted_follow = std::uint64_t(1) << 62;
+
+    static std::string as_key(std::uint64_t client)
+    {
+        std::string key(sizeof client, '\0');
+        store_little(std::as_writable_bytes(std::span(key)).data(), client);
+        return key;
+    }
+
+    void add_tombstone(std::uint64_t client, command_key const& limits)
+    {
+        evicted_.expire(limits);
+        if (auto const key = as_key(client); !evicted_.find(key))
+            evicted_.add(key, limits.time, {});
+        // Unlike new keys, new clients are never refused, so the oldest tombstones make room.
+        while (evicted_.size() > limits.kept_max)
+            evicted_.forget_oldest();
+    }
 
     struct session {
         std::uint64_t last = 0; // the highest sequence number that was applied
@@ -145,6 +187,7 @@ private:
     std::map<std::uint64_t, session> sessions_;
     std::map<std::uint64_t, std::uint64_t> by_use_; // client by position
     detail::remembered_keys keys_;
+    detail::remembered_keys evicted_; // the tombstones of clients
     detail::refused_clients refused_;
 };
 

@@ -11,6 +11,7 @@
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/detail/stored_errors.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/durable/sessions.hpp>
@@ -280,7 +281,14 @@ private:
     {
         if (!is_new(command, how, ec))
             return;
-        command.apply(changed_by(command), {reached_, is_replay_, how.apply});
+        try {
+            command.apply(changed_by(command), {reached_, is_replay_, how.apply});
+        } catch (...) {
+            // The caller is told that the command has no effect, so a late copy must have none.
+            if (!how.from && how.key.leaves_tombstones)
+                remember_error(command, how, code_of(std::current_exception(), errc::apply_threw));
+            throw;
+        }
         memory_sink sink;
         // A result that cannot be encoded counts as forgotten. The command has still taken effect.
         error_code lost;
@@ -294,9 +302,12 @@ private:
         std::string_view result;
         if (how.from) {
             using verdict = client_sessions::verdict;
-            auto const v = sessions_.judge(*how.from);
-            if (v == verdict::apply || (v == verdict::unknown && how.opens_session))
-                return true;
+            auto v = sessions_.judge(*how.from);
+            if (v == verdict::apply || (v == verdict::unknown && how.opens_session)) {
+                if (!sessions_.has_tombstone(how.from->client))
+                    return true;
+                v = verdict::forgotten;
+            }
             if (v == verdict::repeated)
                 result = sessions_.result_of(*how.from);
             else if (awaits_session(*how.from))
@@ -309,11 +320,13 @@ private:
             auto& keys = sessions_.keys();
             keys.expire(how.key);
             auto const key = key_of(command, how);
-            auto const* const known = keys.find(key);
-            if (known && fingerprints_differ(keys.fingerprint_of(key), how.key.fingerprint))
+            auto const* const known = keys.find(key) ? &keys.outcome_of(key) : nullptr;
+            if (known && fingerprints_differ(known->fingerprint, how.key.fingerprint))
                 ec = errc::key_reused;
+            else if (known && known->is_error)
+                ec = errors_.decode(known->result);
             else if (known)
-                result = *known;
+                result = known->result;
             else if (keys.size() < how.key.kept_max)
                 return true;
             else
@@ -344,10 +357,16 @@ private:
             auto limits = limits_;
             if (how.clients != 0)
                 limits.clients = how.clients;
-            sessions_.applied(*how.from, reached_, std::string(result), limits);
+            sessions_.applied(*how.from, reached_, std::string(result), limits, how.key);
         } else if (!how.key.text.empty()) {
             sessions_.keys().add(key_of(command, how), how.key.time, result, how.key.fingerprint);
         }
+    }
+
+    void remember_error(any_command const& command, durable_record const& how, error_code ec)
+    {
+        sessions_.keys().add(key_of(command, how), how.key.time, errors_.encode(ec),
+                             how.key.fingerprint, true);
     }
 
     /// Each state has its own keys.
@@ -372,6 +391,7 @@ private:
     position complete_ = 0;
     client_sessions sessions_when_complete_;
     record_decoder decode_;
+    stored_errors errors_;
     bool is_replay_ = false;
     bool broken_ = false;
     std::exception_ptr thrown_;

@@ -30,6 +30,7 @@ namespace perdure::detail {
  *
  *     8 time | 4 size, key | 4 size, result
  *     8 time | 4 has_fingerprint | 8 fingerprint | 4 size, key | 4 size, result
+ *     8 time | 4 has_error | 8 fingerprint or 0 | 4 size, key | 4 size, error
  *
  * Invariants:
  *   1. the blocks hold size() whole entries, and no block is empty;
@@ -38,6 +39,12 @@ namespace perdure::detail {
  */
 class remembered_keys {
 public:
+    struct outcome {
+        std::string_view result;
+        std::uint64_t fingerprint = 0; ///< See command_key::fingerprint.
+        bool is_error = false;         ///< `apply` threw, and `result` comes from stored_errors.
+    };
+
     remembered_keys() = default;
     remembered_keys(remembered_keys const& other) : size_(other.size_)
     {
@@ -62,8 +69,7 @@ public:
         index();
         while (size_ != 0) {
             BOOST_ASSERT(!blocks_.empty());
-            auto& first = blocks_.front();
-            auto in = first.reader();
+            auto in = blocks_.front().reader();
             auto const oldest = read(in);
             BOOST_ASSERT(in.ok());
             bool const over = now.time >= oldest.time && now.time - oldest.time >= now.kept_for;
@@ -72,13 +78,22 @@ public:
                                     oldest.time - now.time >= now.kept_for;
             if (!over && !in_the_way)
                 return;
-            PERDURE_COSTLY_ASSERT(results_.contains(oldest.key));
-            results_.erase(oldest.key);
-            --size_;
-            first.begin = first.end - in.remaining();
-            if (first.begin == first.end)
-                blocks_.pop_front();
+            forget_oldest();
         }
+    }
+
+    /// There must be a key.
+    void forget_oldest()
+    {
+        index();
+        auto& first = blocks_.front();
+        auto in = first.reader();
+        [[maybe_unused]] auto const erased = results_.erase(read(in).key);
+        BOOST_ASSERT(erased == 1);
+        --size_;
+        first.begin = first.end - in.remaining();
+        if (first.begin == first.end)
+            blocks_.pop_front();
     }
 
     /// The result of the command with this key; null if there was none.
@@ -88,19 +103,17 @@ public:
         auto const at = results_.find(key);
         return at == results_.end() ? nullptr : &at->second.result;
     }
-    /// For a key that find() knows. See command_key::fingerprint.
-    std::uint64_t fingerprint_of(std::string_view key) const
-    {
-        return results_.at(key).fingerprint;
-    }
+    /// For a key that find() knows.
+    outcome const& outcome_of(std::string_view key) const { return results_.at(key); }
 
     /// For a key that find() does not know.
     void add(std::string_view key, std::uint64_t time, std::string_view result,
-             std::uint64_t fingerprint = 0)
+             std::uint64_t fingerprint = 0, bool is_error = false)
     {
         PERDURE_COSTLY_ASSERT(!results_.contains(key));
         constexpr std::size_t block_bytes = 65536;
-        auto const bytes = (fingerprint == 0 ? 16U : 28U) + key.size() + result.size();
+        bool const is_marked = fingerprint != 0 || is_error;
+        auto const bytes = (is_marked ? 28U : 16U) + key.size() + result.size();
         if (blocks_.empty() || bytes > room_) {
             room_ = (std::max)(bytes, block_bytes);
             blocks_.push_back({std::make_shared<std::string>(room_, '\0'), 0, 0});
@@ -109,8 +122,8 @@ public:
         BOOST_ASSERT(last.end + room_ == last.bytes->size());
         span_writer out(std::as_writable_bytes(std::span(*last.bytes)).subspan(last.end, bytes));
         out.u64(time);
-        if (fingerprint != 0) {
-            out.u32(has_fingerprint);
+        if (is_marked) {
+            out.u32(is_error ? has_error : has_fingerprint);
             out.u64(fingerprint);
         }
         out.sized_text(key);
@@ -163,24 +176,21 @@ private:
             return byte_reader(as_bytes(std::string_view(bytes->data() + begin, end - begin)));
         }
     };
-    struct outcome {
-        std::string_view result;
-        std::uint64_t fingerprint = 0;
-    };
     struct entry {
         std::uint64_t time = 0;
         std::string_view key;
         outcome kept;
     };
-    /// No key has this size, so perdure 0.3 refuses the entry instead of misreading it.
-    static constexpr std::uint32_t has_fingerprint = 0xffff'ffff;
+    /// No key has these sizes, so an older release refuses the entry instead of misreading it.
+    static constexpr std::uint32_t has_fingerprint = 0xffff'ffff, has_error = 0xffff'fffe;
 
     static entry read(byte_reader& in)
     {
         entry e;
         e.time = in.u64();
         auto key_bytes = in.u32();
-        if (key_bytes == has_fingerprint) {
+        e.kept.is_error = key_bytes == has_error;
+        if (key_bytes == has_fingerprint || e.kept.is_error) {
             e.kept.fingerprint = in.u64();
             key_bytes = in.u32();
         }

@@ -23,6 +23,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <span>
@@ -83,18 +84,19 @@ struct state_parts {
     }
 
     /// Encodes a request's command and gives it to the log.
-    void propose(state_request& request, error_code& ec)
+    /// @param in_flight  at least the number of earlier requests that are not applied yet
+    void propose(state_request& request, std::size_t in_flight, error_code& ec)
     {
         auto& command = *request.command;
         command.archives = &archives;
         auto const& from = request.from;
         if (!command.key.text.empty())
-            command.key = stamped(command.key.text);
+            command.key = stamped(command.key.text, types_for(codec.types, command).strong_apply);
         durable_record header;
         if (from) {
             header.from = from;
-            header.clients = log->sessions(options.sessions).clients;
             header.opens_session = request.opens_session = state.awaits_session(*from);
+            limit_clients(header, command.key, in_flight);
         }
         auto const* const readers = log->readers();
         bool const compared =
@@ -117,12 +119,28 @@ struct state_parts {
             buffer = std::vector<std::byte>();
     }
 
+    /// Sets the limits of a client's record. Only a record that may evict a client gets the form
+    /// with tombstones, so that older releases can read the others.
+    void limit_clients(durable_record& header, command_key& key, std::size_t in_flight) const
+    {
+        auto const limits = log->sessions(options.sessions);
+        header.clients = limits.clients;
+        key = {};
+        if (!limits.tombstones)
+            return;
+        bool const is_first = header.from->sequence == 1 || header.opens_session;
+        if (state.sessions().size() + (is_first ? in_flight + 1 : 0) > limits.clients)
+            key = stamped({}, true);
+        else if (!has_own_disk) // Other members may open sessions first. A later record evicts.
+            header.clients = (std::numeric_limits<std::uint32_t>::max)();
+    }
+
     /// See log_owner::propose_again. A request whose caller is gone is dropped.
-    void propose_again(state_request& request)
+    void propose_again(state_request& request, std::size_t in_flight)
     {
         error_code ec;
         if (request.command)
-            propose(request, ec);
+            propose(request, in_flight, ec);
         if (ec)
             request.command->conclude(ec);
         request.refused = ec || !request.command;
@@ -160,11 +178,12 @@ struct state_parts {
         buffer = encode_durable_record(record);
     }
 
-    command_key stamped(std::string_view text) const
+    command_key stamped(std::string_view text, bool needs_tombstones) const
     {
         auto const limits = log->sessions(options.sessions);
         command_key key{text, wall_milliseconds(options),
                         static_cast<std::uint64_t>(limits.keys_for.count()), limits.keys};
+        key.leaves_tombstones = needs_tombstones && limits.tombstones;
         log->correct_times(key);
         return key;
     }

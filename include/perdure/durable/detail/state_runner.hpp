@@ -193,7 +193,7 @@ public:
         if (is_known)
             parts_.state.apply(command, request.from, 0, ec);
         else if (!ec)
-            parts_.propose(request, ec);
+            parts_.propose(request, core_.requests(), ec);
         request.refused = ec || is_known;
         if (request.refused) {
             command.conclude(ec);
@@ -350,7 +350,7 @@ private:
     {
         core_.for_newest(count, [&](state_request& request) {
             before_each();
-            parts_.propose_again(request);
+            parts_.propose_again(request, core_.requests());
         });
         this->run_later(); // Some may be refused now.
     }

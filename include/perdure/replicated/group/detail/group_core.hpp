@@ -146,7 +146,7 @@ public:
         auto const ticket = ec ? 0 : replica_.execute(record, ec);
         if (ec)
             return;
-        requests_.add_command(ticket, deadline, has_idempotency_key(record));
+        requests_.add_command(ticket, deadline, identity_expires(record));
     }
     /// The number of commands that have waited for the settings, and must be proposed again now.
     std::size_t resumable() const noexcept

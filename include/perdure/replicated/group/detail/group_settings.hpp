@@ -30,6 +30,8 @@ struct group_limits {
     std::uint64_t keys_for = 1; ///< In milliseconds.
     /// The longest command that can be received.
     std::uint64_t command_bytes = (std::numeric_limits<std::uint64_t>::max)();
+    /// See session_options. perdure 0.4 lacks it, so its byte comes last, and only if it is set.
+    bool tombstones = false;
 
     bool is_valid() const noexcept
     {
@@ -43,7 +45,8 @@ struct group_limits {
 inline group_limits safe_for_both(group_limits const& a, group_limits const& b) noexcept
 {
     return {(std::max)(a.clients, b.clients), (std::max)(a.keys, b.keys),
-            (std::max)(a.keys_for, b.keys_for), (std::min)(a.command_bytes, b.command_bytes)};
+            (std::max)(a.keys_for, b.keys_for), (std::min)(a.command_bytes, b.command_bytes),
+            a.tombstones && b.tombstones};
 }
 
 /// How a group writes its commands: the value of configuration::settings. For a single member, the
@@ -76,7 +79,8 @@ inline group_limits limits_of(replicated_options const& o)
     auto const others = (std::min)(message, o.consensus.message_bytes) + 4096;
     auto const& s = o.storage.sessions;
     return {s.clients, s.keys, static_cast<std::uint64_t>(s.keys_for.count()),
-            (std::max)(o.consensus.command_bytes_max, message - (std::min)(message, others))};
+            (std::max)(o.consensus.command_bytes_max, message - (std::min)(message, others)),
+            s.tombstones};
 }
 
 /** The schema versions that a group writes next, given all programs of its members.
@@ -125,6 +129,8 @@ inline std::vector<std::byte> encode(group_settings const& s)
     out.u8(1);
     put_fields(out, s.limits);
     out.sized_bytes(encode(s.versions));
+    if (s.limits.tombstones)
+        out.u8(1);
     return bytes;
 }
 
@@ -133,8 +139,9 @@ inline std::optional<group_settings> decode_group_settings(std::span<std::byte c
 {
     byte_reader in(bytes);
     auto const major = in.u8();
-    auto const limits = get_fields<group_limits>(in);
+    auto limits = get_fields<group_limits>(in);
     auto versions = decode_command_forms(in.sized_bytes(in.remaining()));
+    limits.tombstones = in.remaining() != 0 && in.u8() == 1;
     if (!in.ok() || major != 1 || !limits.is_valid() || !versions)
         return std::nullopt;
     return group_settings{std::move(*versions), limits};
@@ -160,6 +167,8 @@ inline std::vector<std::byte> encode(announcement const& a)
         out.u64(a.group);
         put_fields(out, *a.limits);
         out.u8(a.has_proof ? 1 : 0);
+        if (a.limits->tombstones)
+            out.u8(1);
     }
     return bytes;
 }
@@ -177,6 +186,7 @@ inline std::optional<announcement> decode_announcement(std::span<std::byte const
         a.group = in.u64();
         a.limits = get_fields<group_limits>(in);
         a.has_proof = in.boolean();
+        a.limits->tombstones = in.remaining() != 0 && in.u8() == 1;
     }
     if (!in.ok() || (a.limits && !a.limits->is_valid()))
         return std::nullopt;

@@ -30,8 +30,8 @@ class pending_requests {
 public:
     explicit pending_requests(replica& r) : replica_(r) {}
 
-    /// @param expires  The command has an idempotency key. A copy that came after the group has
-    ///                 forgotten that key would take effect again.
+    /// @param expires  The command has an idempotency key, or is a client's first. A copy that came
+    ///                 after the group has forgotten it would take effect again.
     void add_command(std::uint64_t ticket, time_point deadline, bool expires = false)
     {
         BOOST_ASSERT(ticket > (commands_.empty() ? 0 : commands_.back().ticket));

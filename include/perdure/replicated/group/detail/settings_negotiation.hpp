@@ -41,7 +41,8 @@ namespace perdure::detail {
  *
  * Invariants:
  * 1. Versions rise, and limits relax, only while every member is connected and has announced so.
- * 2. While the settings in the log count, announcements do not change how this member writes.
+ * 2. While the settings in the log count, announcements do not change how this member writes,
+ *    except that they can turn tombstones off.
  * 3. Once commands may be encoded, that stays so.
  */
 class settings_negotiation {
@@ -152,6 +153,7 @@ public:
         own.clients = limits_.clients;
         own.keys = limits_.keys;
         own.keys_for = std::chrono::milliseconds(static_cast<std::int64_t>(limits_.keys_for));
+        own.tombstones = limits_.tombstones;
         return own;
     }
 
@@ -188,7 +190,7 @@ private:
     /// The announcements of the connected members and of this one, combined.
     struct poll {
         std::vector<command_forms const*> programs; ///< Without duplicates.
-        group_limits limits;
+        group_limits limits{.tombstones = true};
         bool has_all_programs = true;
         bool has_all_limits = true;
         bool has_released_member = false; ///< It may have disconnected since.
@@ -199,6 +201,13 @@ private:
         auto const p = peers_.find(who);
         return p != peers_.end() && p->second.is_connected && p->second.last ? &*p->second.last
                                                                              : nullptr;
+    }
+
+    /// As of its last connection.
+    bool refuses_tombstones(member_id who) const
+    {
+        auto const p = peers_.find(who);
+        return p != peers_.end() && (is_released(who) || !p->second.last->limits->tombstones);
     }
 
     poll poll_members() const
@@ -247,6 +256,10 @@ private:
         bool const uses_log = recorded_ && !is_stale_;
         limits_ = uses_log ? safe_for_both(own_.limits, recorded_->limits)
                            : safe_for_both(limits_, all.limits);
+        // A leader of perdure 0.4 does not see this setting, and so would never turn it off.
+        limits_.tombstones =
+            limits_.tombstones && uses_log &&
+            std::ranges::none_of(members_, [this](member_id id) { return refuses_tombstones(id); });
         is_final_ = !proposal_ || !next;
         if (uses_log)
             use_recorded_versions();
