@@ -162,7 +162,7 @@ private:
     {
         client_host_ = &cluster_["client"];
         options_.storage.sessions.clients =
-            10'000; // With fewer, the manual lets a client's command take effect twice.
+            10'000; // The drawn limits of keys may be too low for its tombstones.
         perdure::replicated_client_options o{.group = options_.group};
         draw(run_, cluster_, o);
         client_host_->install([this, o](machine& host) {
@@ -330,6 +330,10 @@ private:
             if (m.id != 1 && !drew_change("remove_member") && !run_.drew("take_back")) {
                 m.options.storage.sessions.clients = m.options.storage.sessions.keys = 1;
                 m.options.storage.sessions.keys_for = 1ms;
+                if (m.id == 2 && options_.storage.sessions.keys > 10) // Its clock jumps ahead.
+                    m.options.storage.wall_clock = [this] {
+                        return cluster_.unix_time() + std::chrono::nanoseconds(1000h).count();
+                    };
             }
             m.host.restart();
         });

@@ -52,8 +52,11 @@ public:
     void execute_numbered(target const& to, random_stream& random)
     {
         auto& u = users_[random.below(users_.size())];
-        // The group may take the first command of a user that it has forgotten for a new one.
-        auto const may_repeat = u.last && (sessions_.clients > 10 || u.number.sequence != 1);
+        // A user's first command counts as new once its session and its tombstone are gone.
+        auto const is_remembered =
+            sessions_.clients > 10 ||
+            (sessions_.tombstones && sessions_.keys > 10 && sessions_.keys_for >= 1h);
+        auto const may_repeat = u.last && (is_remembered || u.number.sequence != 1);
         if (!u.last || (!may_repeat && !u.is_answered))
             u = {{++last_user_, 1}, model_.next(random)};
         else if (u.is_answered && (!may_repeat || random.chance(0.7)))
