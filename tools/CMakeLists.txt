@@ -43,7 +43,7 @@ function(perdure_tool name)
 endfunction()
 
 perdure_tool(perdure-inspect SOURCES inspect/main.cpp inspect/from_s3.cpp
-  PARTS wal wal_lz4 snapshot snapshot_lz4 snapshot_zstd snapshot_s3 standby)
+  PARTS wal wal_aes_gcm wal_lz4 snapshot snapshot_lz4 snapshot_zstd snapshot_s3 standby)
 perdure_tool(perdure-ctl SOURCES ctl/main.cpp ctl/backups.cpp PARTS replicated_tls standby snapshot_s3 wal_aes_gcm)
 perdure_tool(perdure-watch SOURCES watch/main.cpp PARTS detector)
 perdure_tool(tool_availability SOURCES availability/main.cpp PARTS availability_open_psa)

@@ -67,7 +67,6 @@ template struct log_view<any_world>;
 #if defined(PERDURE_COMPILE_STATE)
 #include <perdure/durable/detail/make_durable_engine.hpp>
 #include <perdure/standby/detail/backup_runner.hpp>
-#include <perdure/standby/detail/group_backup_runner.hpp>
 #include <perdure/standby/detail/make_standby_engines.hpp>
 
 namespace perdure::detail {

@@ -3,9 +3,10 @@
 
 // A part of a backup, whose checksum is made right: whatever the bytes, they are refused, or are records that can be merged and read again.
 //
-// Input: a part, without its checksum.
+// Input: a part or a manifest, without its checksum.
 
 #include "fuzz/fuzz.hpp"
+#include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
 
 #include <vector>
@@ -41,7 +42,12 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
     std::vector<std::byte> part(in.begin(), in.end());
     byte_writer(part).u32(crc32c(part));
     error_code ec;
+    if (auto const m = detail::backup_manifest::decode(part, ec); !ec) {
+        auto const again = detail::backup_manifest::decode(m.encode(), ec);
+        fuzz::require(!ec && again.facts == m.facts, "a manifest can be stored again");
+    }
     auto const once = records_of(part, ec);
+    backup_format::is_undated(part, once.last);
     if (ec) {
         fuzz::require(once.records.empty(), "what is refused gives no records");
         return 0;

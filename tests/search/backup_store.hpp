@@ -4,6 +4,7 @@
 #ifndef PERDURE_TESTS_SEARCH_BACKUP_STORE_HPP
 #define PERDURE_TESTS_SEARCH_BACKUP_STORE_HPP
 
+#include "search/backup_promises.hpp"
 #include "search/cluster.hpp"
 #include "search/ledger.hpp"
 #include "search/run.hpp"
@@ -49,6 +50,8 @@ struct backup_store {
     perdure::position last = 0;          ///< The highest position that a backup has confirmed.
     std::vector<command_id> confirmed{}; ///< The history at the latest async_reach that succeeded.
     bool may_be_ahead = false;           ///< The directory went back, so wrong_log is right.
+    backup_promises promises{};
+    std::uint32_t older_histories = 0;
 
     backend connect() const { return {perdure::memory_backend(objects), faults}; }
 
@@ -62,8 +65,17 @@ struct backup_store {
         return other;
     }
 
+    /// A copy in which a restored or promoted state begins the next history.
+    std::shared_ptr<backup_store> continued() const
+    {
+        auto next = std::make_shared<backup_store>();
+        next->objects = copy().objects;
+        next->older_histories = older_histories + 1;
+        return next;
+    }
+
     /// Lets one of the next calls fail, or all from there on.
-    void fail_soon(random_stream& random) const
+    void fail_soon(random_stream& random)
     {
         using namespace boost::system::errc;
         faults->fail_at = faults->calls + 1 + random.below(12);
@@ -71,6 +83,7 @@ struct backup_store {
         faults->after_effect = random.chance(0.5);
         faults->error = make_error_code(
             one_of(random, {io_error, no_space_on_device, no_such_file_or_directory}));
+        promises.may_shorten = promises.may_shorten || faults->error == no_space_on_device;
         note("  call ", faults->fail_at - faults->calls, faults->from_there_on ? " and later" : "",
              " of the store: ", faults->error);
     }
@@ -118,8 +131,15 @@ public:
         cluster_.simulator().wipe(machine_.name);
         error_code ec;
         auto const report = restore_to(machine_.disk(), promised, to, ec);
-        if (to_point && ec == errc::no_snapshot)
+        if (to_point && ec == errc::no_snapshot) {
+            auto backend = promised.connect();
+            for (auto const& r : perdure::list_backup(backend, ec, storage_.log.packing))
+                require(r.history != report.history ||
+                            ((to.last < r.first || to.last > r.last) &&
+                             (to.unix_ms < r.first_unix_ms || to.unix_ms > r.last_unix_ms)),
+                        "a listed point is not restored");
             return {};
+        }
         require(!ec, "a confirmed backup is not restored: ", ec);
         require(to.unix_ms != perdure::restore_point().unix_ms
                     ? report.unix_ms <= to.unix_ms

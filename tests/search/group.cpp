@@ -3,6 +3,7 @@
 
 // A ledger in a replicated group, with a client, a second ledger and a foreign group. Faults come first, and then planned maintenance.
 
+#include "search/backup_promises.hpp"
 #include "search/group_operator.hpp"
 #include "search/group_programs.hpp"
 #include "search/group_workload.hpp"
@@ -49,6 +50,8 @@ public:
             stored_ = std::make_shared<perdure::memory_objects>();
             options_.storage.encrypts_copies = true;
             draw(r, cluster_, backup_options_);
+            cluster_.work("restore_promised", 2,
+                          [this](random_stream& random) { restore_promised(random); });
         }
     }
 
@@ -442,9 +445,20 @@ private:
                 });
     }
 
+    void restore_promised(random_stream& random)
+    {
+        for (auto* const m : group())
+            if (m->is_open && m->object && ledger_of(*m).backup)
+                promises_.add(ledger_of(*m).backup->status());
+        if (!is_set_back_)
+            promises_.check(cluster_, stored_, backup_options_,
+                            {.packing = options_.storage.log.packing}, random);
+    }
+
     /// All disks are lost just after the backup has caught up, so the model must stay right. As in docs/ctl.md.
     void lose_all()
     {
+        restore_promised(random_);
         pass(options_.patience);
         perdure::position applied = 0;
         for (auto const* const m : group())
@@ -461,7 +475,9 @@ private:
             fail("a group's backup does not catch up;", statuses());
         auto const lost = std::make_shared<perdure::memory_objects>(*stored_);
         lost->locked = false;
-        stored_ = std::make_shared<perdure::memory_objects>();
+        stored_ = std::make_shared<perdure::memory_objects>(*lost);
+        ++backup_options_.history;
+        promises_ = {};
         for (auto* const m : all) {
             wipe(*m);
             m->role = member_role::voter;
@@ -708,6 +724,7 @@ private:
     bool is_loaded_ = false;
     std::shared_ptr<perdure::memory_objects> stored_; ///< The continuous backup, if there is one.
     perdure::backup_options backup_options_;
+    backup_promises promises_;
 };
 
 void group(run const& r)

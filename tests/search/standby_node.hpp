@@ -135,11 +135,13 @@ public:
         auto const at = state()->applied();
         backup_->async_reach(
             at, host.handler<>("backup", [this, done, at, to = backup_store_,
+                                          time = settings_.backup.unix_time_ms(),
                                           history = state()->state().history](error_code ec) {
                 if (!ec) {
                     note("  the backup has position ", at);
                     to->last = std::max(to->last, at);
                     to->confirmed = history;
+                    to->promises.add_time(time, at);
                     settings_.on_confirmed(*to);
                 }
                 done(ec);
@@ -157,8 +159,10 @@ public:
         if (std::exchange(backup_store_, store) != store)
             before_opening_.clear();
         before_opening_.insert(store->objects->objects.begin(), store->objects->objects.end());
-        backup_ = std::make_unique<perdure::basic_backup<world>>(
-            host.world(), *state(), store->connect(), settings_.backup);
+        auto options = settings_.backup;
+        options.history += store->older_histories;
+        backup_ = std::make_unique<perdure::basic_backup<world>>(host.world(), *state(),
+                                                                 store->connect(), options);
         backup_->async_open(host.handler<>("open the backup", [this, of](error_code ec) {
             if (of != backup_generation_ || !leads_)
                 return;
@@ -326,8 +330,10 @@ private:
     /// The program's health check. A full disk only delays a standby.
     void watch()
     {
-        if (backs_up_)
+        if (backs_up_) {
             backup_store_->last = std::max(backup_store_->last, backup_->status().last);
+            backup_store_->promises.add(backup_->status());
+        }
         if (auto const ec = copy() ? trouble() : error_code();
             is_passing(ec) && ec != errc::no_space)
             restart_soon();

@@ -285,8 +285,8 @@ private:
         for (auto& other : nodes_)
             other.must_put_aside = false;
         primary_->must_put_aside = model_.promoted(n.state()->state());
+        n.store = next_store();
         n.primary = primary_ = &n;
-        n.store = std::make_shared<backup_store>();
         promotion_is_open_ = false;
     }
 
@@ -399,13 +399,18 @@ private:
         });
     }
 
+    std::shared_ptr<backup_store> next_store() const
+    {
+        return keeps_prefix_ ? primary_->store->continued() : std::make_shared<backup_store>();
+    }
+
     void add_backup_actions()
     {
         settings_.on_confirmed =
             [this, random = run_.random_for("confirmations"), rots = run_.has("rot_backup", 2),
              fails = run_.has("store_fails_in_restore")](backup_store const& store) mutable {
                 for (int trial = 0; trial != 3 && (rots || fails); ++trial) {
-                    auto const faulty = store.copy();
+                    auto faulty = store.copy();
                     if (rots)
                         faulty.rot(random);
                     if (fails)
@@ -418,6 +423,11 @@ private:
         });
         cluster_.work("try_restore", 1,
                       [this](random_stream& random) { restore(random, random.chance(0.5)); });
+        cluster_.work("restore_promised", 1, [this](random_stream& random) {
+            auto const store = primary_->store;
+            store->promises.check(cluster_, store->objects, settings_.backup,
+                                  {.packing = storage().log.packing}, random);
+        });
         cluster_.fault("restore_primary", 1, [this](random_stream& random) {
             auto const state =
                 promotion_is_open_ ? std::nullopt : restore(random, random.chance(0.5));
@@ -425,7 +435,7 @@ private:
                 return;
             take_primary_back(spare_.files, 0);
             model_.observe(*state, "the restored primary");
-            primary_->store = std::make_shared<backup_store>();
+            primary_->store = next_store();
             primary_->host.start();
         });
         cluster_.fault("store_fails", 3, [this](random_stream& random) {
@@ -443,6 +453,7 @@ private:
         });
     }
 
+    bool const keeps_prefix_ = has_backups_ && run_.has("same_prefix", 3);
     std::uint64_t highest_epoch_ = 1;
     std::optional<image> image_;
 };

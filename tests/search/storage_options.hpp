@@ -58,6 +58,9 @@ inline void draw(run const& r, cluster& c, perdure::wal_options& o)
         r.draw("log.second_directory", o.second_directory, {"disk2/log"}, 4);
     draw(r, c, o.packing);
     draw(r, c, o.retention);
+    r.draw("backup.keep_for", o.keep_for, {0s, 5s}, 2);
+    r.draw("backup.keep_bytes", o.keep_bytes, {0, 5'000});
+    r.draw("backup.history", o.history, {7});
     o.unix_time_ms = [&c] { return static_cast<std::uint64_t>(c.unix_time() / 1'000'000); };
 }
 

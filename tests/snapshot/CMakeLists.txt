@@ -23,7 +23,7 @@ perdure_test(webhdfs.cpp PARTS replicated_etcd LABELS asio example ALONE) # The 
 
 # A real server that is killed meanwhile.
 if(NOT PERDURE_SANITIZER)
-  perdure_program(test_snapshot_s3_service SOURCES services/s3.cpp PARTS snapshot_s3)
+  perdure_program(test_snapshot_s3_service SOURCES services/s3.cpp PARTS snapshot_s3 standby)
   add_test(NAME snapshot/services COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/services/s3.sh $<TARGET_FILE:test_snapshot_s3_service>)
   set_tests_properties(snapshot/services PROPERTIES LABELS "services" TIMEOUT 300 SKIP_RETURN_CODE 77)
 endif()

@@ -16,6 +16,7 @@
 
 #include <chrono>
 #include <cstdio>
+#include <fstream>
 #include <functional>
 #include <future>
 #include <openssl/crypto.h>
@@ -460,6 +461,7 @@ TEST_CASE("S3: options of which no request can be made are refused", "[snapshot]
 
 TEST_CASE("S3: options from the environment", "[snapshot][core]")
 {
+    ::setenv("AWS_CONFIG_FILE", "/dev/null", 1);
     ::setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:1", 1);
     ::setenv("AWS_SECRET_ACCESS_KEY", "s", 1);
     for (auto const* const name : {"AWS_ENDPOINT_URL_S3", "AWS_REGION", "AWS_DEFAULT_REGION"})
@@ -476,6 +478,65 @@ TEST_CASE("S3: options from the environment", "[snapshot][core]")
     CHECK(o.region == "eu-central-1");
     ::setenv("AWS_REGION", "eu-west-1", 1);
     CHECK(perdure::s3_options_from_environment().region == "eu-west-1");
+}
+
+TEST_CASE("S3: the credential_process of a profile signs requests", "[snapshot][asio][threads]")
+{
+    temporary_directory const files;
+    std::string const config = files / "config", keys = files / "keys";
+    std::ofstream(keys) << R"({"Version": 1, "AccessKeyId": "role", "More": {"AccessKeyId": ["}"]},
+        "SecretAccessKey": "s", "SessionToken": "a\/b\u002Bc", "Expiration": null})";
+    std::ofstream(config)
+        << "[default]\r\ncredential_process = false\r\n[ profile  shop ] # ours\r\n"
+        << "credential_process=cat " << keys << "\r\n[profile other]\ncredential_process = false";
+    ::setenv("AWS_CONFIG_FILE", config.c_str(), 1);
+    ::setenv("AWS_PROFILE", "shop", 1);
+    ::unsetenv("AWS_ACCESS_KEY_ID");
+    std::string signature, token;
+    {
+        test::http_object_server server([&](auto const& r, auto const& store) {
+            signature = std::string(r["Authorization"]);
+            token = std::string(r["x-amz-security-token"]);
+            return store(r);
+        });
+        auto o = options_for(server);
+        o.access_key.clear();
+        o.credential_process = perdure::s3_options_from_environment().credential_process;
+        error_code ec;
+        s3_client(o).put_new("k", {}, ec);
+        CHECK(!ec);
+    }
+    CHECK(signature.find("Credential=role/") != std::string::npos);
+    CHECK(token == "a/b+c");
+}
+
+TEST_CASE("S3: keys of a credential_process are renewed before they expire", "[snapshot][core]")
+{
+    using namespace std::chrono;
+    using Catch::Contains;
+    using perdure::detail::credential_process;
+    temporary_directory const files;
+    std::string const file = files / "keys";
+    auto const offer = [&](char const* key, char const* until) {
+        std::ofstream(file) << R"({"Version":1,"SecretAccessKey":"s","AccessKeyId":")" << key
+                            << R"(","Expiration":")" << until << "\"}";
+    };
+    sys_seconds const noon = sys_days(year(2027) / 1 / 1) + hours(12);
+    credential_process process("cat " + file, seconds(60));
+    offer("a", "2027-01-01T15:00:00.123+02:00");
+    CHECK(process.at(noon).access_key == "a");
+    offer("b", "2027-01-01T14:00:00Z");
+    CHECK(process.at(noon + minutes(54)).access_key == "a");
+    CHECK(process.at(noon + minutes(56)).access_key == "b");
+    offer("c", "tomorrow");
+    CHECK(process.at(noon + minutes(119)).access_key == "b");
+    CHECK_THROWS_WITH(process.at(noon + minutes(120)), Contains("Expiration must be"));
+    for (auto const& [command, message] : {std::pair("exit 3", "exit code is 3"),
+                                           {"echo {", "no JSON"},
+                                           {"echo {}", "Version 1"},
+                                           {"yes 2>&1", "64 KiB"}})
+        CHECK_THROWS_WITH(credential_process(command, seconds(60)).at(noon), Contains(message));
+    CHECK_THROWS_WITH(credential_process("sleep 100", seconds(0)).at(noon), Contains("not ended"));
 }
 
 TEST_CASE("S3: over TLS, only with a server whose certificate is right",

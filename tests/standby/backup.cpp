@@ -3,14 +3,17 @@
 
 #include "standby/machines.hpp"
 #include "support/hex.hpp"
+#include "support/local_objects.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
+#include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/writer.hpp>
 #include <perdure/standby/detail/backup_contents.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
+#include <perdure/standby/detail/commit_times.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -80,6 +83,7 @@ public:
         : cluster_(seed)
     {
         options_.snapshots.incremental.enabled = incremental;
+        backup_.keep_for = 0s;
         options_.directory = "state";
         options_.snapshot_every_bytes = snapshot_bytes;
         options_.log.segment_bytes = 16'384;
@@ -262,7 +266,44 @@ public:
         copy.reset();
         faults = std::make_shared<backend_faults>(with);
         copy.emplace(cluster_.world_of("a"), *state, faulty_backend(memory_backend(stored), faults),
-                     backup_options{.every = 10ms, .unix_time_ms = [] { return 1U; }});
+                     how);
+        return opened();
+    }
+    /// The same in `bucket`.
+    error_code back_up_to_bucket()
+    {
+        copy.reset();
+        copy.emplace(cluster_.world_of("a"), *state, in_bucket(), how);
+        return opened();
+    }
+    object_backend<test::local_client> in_bucket() const
+    {
+        return {test::local_client(bucket), {.take_over = true}};
+    }
+    /// The last position of a restore from `bucket`, or 0.
+    position from_bucket(restore_point const& point = {})
+    {
+        simulation::disk scratch;
+        auto backend = in_bucket();
+        error_code ec;
+        report = restore_backup(backend, "r", point, 7, ec, simulation::disk_files(scratch));
+        return ec ? 0 : report.records.last;
+    }
+    std::uint64_t now_ms() const
+    {
+        return 1'000'000 + static_cast<std::uint64_t>(cluster_.now() / 1ms);
+    }
+    /// Executes a command each second. Returns a time between the last one and the next.
+    std::uint64_t work(int seconds)
+    {
+        for (; seconds != 0; --seconds) {
+            execute(1, 1);
+            run_for(1s);
+        }
+        return now_ms() - 500;
+    }
+    error_code opened()
+    {
         auto const ec = wait([&](auto done) { copy->async_open(done); });
         return ec ? ec : reach();
     }
@@ -311,6 +352,8 @@ private:
 
 public:
     durable_options options;
+    backup_options how{.every = 10ms, .unix_time_ms = [this] { return now_ms(); }};
+    std::shared_ptr<test::object_store> bucket = std::make_shared<test::object_store>();
     objects stored = std::make_shared<memory_objects>();
     std::shared_ptr<backend_faults> faults;
     restored_backup report;
@@ -435,10 +478,12 @@ TEST_CASE("backup: a full storage keeps only what the newest backup needs", "[st
     for (int ms = 500; ms < 600; ms += 10) {
         CAPTURE(incremental, ms);
         machine m(1, 2000, incremental);
+        m.backup_.keep_for = 1h;
         m.run_for(ms * 1ms);
         m.capacity_ = 0;
         m.run_for(1s);
         CHECK(m.status().cause == errc::no_space);
+        CHECK(m.status().shortened != 0);
         auto const r = restore(m.objects_);
         REQUIRE_FALSE(r.error);
         CHECK(counts(r.values));
@@ -567,15 +612,9 @@ TEST_CASE("backup: a damaged part is reported, and the others are merged", "[sta
     CHECK(m.objects_->objects.size() < 100);
     CHECK(m.status().age < 100ms);
     CHECK(m.objects_->objects.contains(name) == (damage == lasts));
-    if (damage == lasts) {
-        CHECK(m.status().cause == errc::checksum_mismatch);
-        CHECK(m.safe() == 0);
-        CHECK(restore(m.objects_).error == errc::checksum_mismatch);
-        bytes->back() ^= std::byte{1}; // Nothing else is missing.
-    } else {
-        CHECK_FALSE(m.status().cause);
-        CHECK(m.safe() > 2500);
-    }
+    CHECK_FALSE(m.status().cause);
+    CHECK(m.safe() > 2500);
+    CHECK((m.status().first == 1) == (damage == passes)); // Otherwise it begins with a snapshot.
     auto const r = restore(m.objects_);
     CHECK(counts(r.values));
     CHECK(r.values.size() > 2500);
@@ -1048,37 +1087,276 @@ TEST_CASE("backup: with encrypts_copies, no file and no object holds the state a
 
 TEST_CASE("backup: an object that keeps failing blocks no other work", "[standby]")
 {
-    using kind = detail::backup_contents::action::kind;
     auto const failure = GENERATE(make_error_code(boost::system::errc::io_error),
                                   make_error_code(boost::system::errc::no_such_file_or_directory));
     detail::backup_contents contents;
     for (position at = 1; at <= 100; ++at)
         contents.part_stored({at, at}, 60);
     auto const stuck = backup_format::name_of({20, 20});
-    int removals = 0;
     auto const work = [&](error_code const& fault) {
         for (int i = 0; i != 400; ++i) {
-            auto const next = contents.next({}, 100, 100, 1000);
-            if (next.what == kind::remove) {
-                contents.removed(next.name, next.name == stuck ? fault : error_code());
-                removals += next.name == stuck && !fault ? 1 : 0;
+            if (auto const due = contents.removals().due(); !due.empty()) {
+                auto const end = fault ? std::ranges::find(due, stuck) : due.end();
+                contents.removals().done(static_cast<std::size_t>(end - due.begin()),
+                                         end == due.end() ? error_code() : fault);
             }
-            for (auto const& [first, part] : next.parts)
-                contents.part_read(first, first == 16 ? fault : error_code());
-            if (next.what == kind::merge && !(fault && next.parts.contains(16)))
-                contents.merged({next.parts.begin()->first, next.parts.rbegin()->second.last}, 900,
-                                {});
+            if (auto const parts = contents.next_merge(1000); fault && parts.contains(16))
+                contents.part_read(16, fault);
+            else if (!parts.empty())
+                contents.merged({parts.begin()->first, parts.rbegin()->second.last}, 900, {});
+            else if (auto const* const suspect = contents.next_probe())
+                contents.part_read(suspect->first, fault);
             REQUIRE(contents.check_invariants() == 0);
         }
     };
     work(failure);
     CHECK(contents.parts().size() < 50);
     CHECK(contents.unreadable() == failure);
+    CHECK(contents.removals().error() == failure);
+    CHECK_FALSE(contents.removals().contains(backup_format::name_of({21, 21})));
     CHECK(contents.is_whole(100) == (failure == boost::system::errc::io_error));
     work({});
     CHECK_FALSE(contents.unreadable());
     CHECK(contents.is_whole(100));
-    CHECK(removals == 1);
+    CHECK(contents.removals().empty());
+}
+
+TEST_CASE("backup: snapshots, restarts and outages do not shorten the history", "[standby][sim]")
+{
+    bool const is_tight = GENERATE(false, true);
+    stepped s;
+    s.options.snapshots.incremental.enabled = GENERATE(false, true);
+    s.how.every = 500ms;
+    s.how.keep_for = 20s;
+    s.how.keep_bytes = is_tight ? 500 : s.how.keep_bytes;
+    std::map<std::uint64_t, position> moments;
+    for (int life = 0; life != 8; ++life) {
+        REQUIRE_FALSE(s.open());
+        REQUIRE_FALSE(s.back_up_to_bucket());
+        for (int i = 0; i != 10; ++i) {
+            s.bucket->fail_at = i >= 2 && i < 6 ? 1 : 0;
+            s.bucket->fail_count = 1'000'000;
+            auto const time = s.work(1);
+            moments[time] = s.state->applied();
+            s.snapshot();
+        }
+        s.run_for(1s);
+        auto const status = s.copy->status();
+        CHECK((status.shortened != 0) == is_tight);
+        CHECK(status.last == s.state->applied());
+        CHECK(s.from_bucket({.last = status.first}) == status.first);
+        CHECK(s.from_bucket({.unix_ms = status.first_unix_ms}) == status.first);
+        for (auto const& [time, at] : moments) {
+            bool const is_kept =
+                time >= status.first_unix_ms || (!is_tight && time + 20'000 >= s.now_ms());
+            CHECK(s.from_bucket({.unix_ms = time}) == (is_kept ? at : 0));
+        }
+        error_code ec;
+        auto backend = s.in_bucket();
+        auto const ranges = list_backup(backend, ec);
+        REQUIRE(ranges.size() == 1);
+        CHECK(ranges[0].first_unix_ms == status.first_unix_ms);
+        CHECK(s.from_bucket({.unix_ms = ranges[0].last_unix_ms}) == status.last);
+        CHECK(std::ranges::count_if(list_unlocked(backend, ec),
+                                    [](auto const& o) { return o.name.ends_with(".snap"); }) <= 5);
+    }
+    CHECK(s.copy->status().first > 30);
+}
+
+TEST_CASE("backup: a restore says when records of its time may be missing", "[standby][sim]")
+{
+    stepped s;
+    s.how.part_bytes = 1; // Enough parts for a bisection.
+    s.how.every = 1s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up());
+    auto const early = s.work(2), late = s.work(150);
+    REQUIRE_FALSE(s.reach());
+    REQUIRE_FALSE(s.open());
+    auto const unseen = s.work(1);
+    REQUIRE_FALSE(s.back_up());
+    REQUIRE_FALSE(s.restore_as("early", {.unix_ms = early}));
+    CHECK(s.report.records.last == 2);
+    CHECK_FALSE(s.report.next_is_undated);
+    for (auto const time : {late, unseen}) {
+        REQUIRE_FALSE(s.restore_as(std::to_string(time), {.unix_ms = time}));
+        CHECK(s.report.records.last == 152);
+        CHECK(s.report.next_is_undated);
+    }
+    REQUIRE(s.stored->objects.erase(backup_format::name_of({2, 2})) == 1);
+    CHECK(s.restore_as("lost", {.unix_ms = early}) == errc::no_snapshot);
+}
+
+TEST_CASE("backup: a slow restore works while objects are merged and replaced", "[standby][sim]")
+{
+    bool const takes_snapshots = GENERATE(false, true);
+    stepped s;
+    s.how.every = 1s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    for (int i = 0; i != 6; ++i) {
+        s.snapshot();
+        s.work(10);
+    }
+    auto const before = s.copy->status().last;
+    int pauses = 0;
+    s.bucket->before_read = [&](std::string const& key) {
+        auto const o = s.bucket->objects.find(key);
+        if (o == s.bucket->objects.end() || as_text(o->second.bytes).starts_with("PERDB"))
+            return; // Only snapshots are slow.
+        ++pauses;
+        for (int i = 0; i != 5; ++i) {
+            s.work(takes_snapshots ? 2 : 8);
+            if (takes_snapshots)
+                s.snapshot();
+        }
+    };
+    CHECK(s.from_bucket() >= before);
+    CHECK(pauses != 0);
+    CHECK(s.report.damaged.empty());
+    CHECK(s.report.unreadable.empty());
+    CHECK_FALSE(s.reach()); // The restore has left it the lock.
+}
+
+TEST_CASE("backup: only a higher history takes a storage over", "[standby][sim]")
+{
+    stepped old, next;
+    next.bucket = old.bucket;
+    next.how.keep_for = 5s;
+    REQUIRE_FALSE(old.open());
+    REQUIRE_FALSE(old.back_up_to_bucket());
+    old.execute(5, 1);
+    old.snapshot();
+    REQUIRE_FALSE(old.reach());
+    auto backend = old.in_bucket();
+    error_code ec;
+    restore_backup(backend, "state", {.last = 2}, 7, ec, simulation::disk_files(next.disk()));
+    REQUIRE_FALSE(next.open());
+    next.execute(1, 2);
+    CHECK(next.back_up_to_bucket() == errc::wrong_log);
+    next.how.history = 2;
+    REQUIRE_FALSE(next.open("stranger"));
+    CHECK(next.back_up_to_bucket() == errc::wrong_log);
+    old.work(1);
+    CHECK_FALSE(old.reach());
+
+    REQUIRE_FALSE(next.open());
+    REQUIRE_FALSE(next.back_up_to_bucket());
+    old.execute(1, 1);
+    CHECK(old.reach() == errc::locked);
+    CHECK(old.back_up_to_bucket() == errc::wrong_log);
+    next.work(1);
+    CHECK(next.from_bucket({.history = 1}) == 6);
+    CHECK(list_backup(backend, ec).size() == 2);
+    next.run_for(5s);
+    CHECK(next.from_bucket({.history = 1}) == 0);
+    CHECK(next.bucket->objects.size() == list_unlocked(backend, ec).size() + 1);
+    CHECK(
+        restore_backup(backend, "again", {}, 8, ec, simulation::disk_files(next.disk())).history ==
+        2);
+    REQUIRE_FALSE(next.open("again"));
+    CHECK(next.state->state().values == std::vector<std::uint64_t>{1, 1, 2, 1});
+}
+
+TEST_CASE("backup: an interval costs two writes, and failed deletions are repeated",
+          "[standby][sim]")
+{
+    stepped s;
+    s.how.every = 1s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    s.bucket->refuses_removals = true;
+    s.work(50);
+    CHECK(s.copy->status().cause == boost::system::errc::permission_denied);
+    CHECK(s.copy->status().last >= 49);
+    s.bucket->refuses_removals = false;
+    s.run_for(20s);
+    CHECK_FALSE(s.copy->status().cause);
+    error_code ec;
+    auto backend = s.in_bucket();
+    CHECK(s.bucket->objects.size() == list_unlocked(backend, ec).size() + 1);
+
+    auto const writes = s.bucket->version;
+    s.work(300);
+    s.run_for(2s);
+    CHECK(s.bucket->version - writes <= 663); // Each merge takes three.
+    auto const calls = s.bucket->calls;
+    s.run_for(1min);
+    CHECK(s.bucket->calls == calls);
+}
+
+TEST_CASE("backup: a restore checks the type, and the keys of snapshots", "[standby][sim]")
+{
+    stepped s;
+    s.options.type = "cents/1";
+    s.options.log.packing.encryption = std::make_shared<toy_keys>(std::uint8_t{9});
+    s.options.encrypts_copies = true;
+    s.how.keep_bytes = 0;
+    auto const keys = s.options.log.packing;
+    REQUIRE_FALSE(s.open());
+    s.execute(2, 1);
+    REQUIRE_FALSE(s.back_up());
+    CHECK(s.restore_as("typed", {.packing = keys, .type = "euros/1"}) == errc::wrong_type);
+    REQUIRE_FALSE(s.restore_as("typed", {.packing = keys, .type = "cents/1"}));
+    s.snapshot();
+    s.run_for(1s);
+    REQUIRE(names(s.stored, "log-").empty());
+    restore_point other;
+    other.packing.encryption = std::make_shared<toy_keys>(std::uint8_t{8});
+    CHECK(s.restore_as("keyed", other) == errc::wrong_key);
+    CHECK_FALSE(s.restore_as("keyed", {.packing = keys}));
+    s.options.type = "euros/1";
+    CHECK(s.open("typed") == errc::wrong_type);
+}
+
+TEST_CASE("backup: a snapshot takes the place of a record that cannot be read", "[standby][sim]")
+{
+    stepped s;
+    REQUIRE_FALSE(s.open());
+    s.execute(1, 0x5a5a5a5a5a5a5a5a);
+    s.execute(2, 1);
+    auto const path = "state/log/" + wal_format::segment_name(1);
+    auto const at = as_text(s.disk().contents(path)).find("ZZZZ");
+    REQUIRE(at != std::string_view::npos);
+    error_code ec;
+    simulation::disk_files(s.disk())
+        .open(path, open_mode::read_write, ec)
+        .write_at(at, as_bytes(std::string_view("Y")), ec);
+    REQUIRE_FALSE(s.back_up());
+    CHECK(s.copy->status().first == 3);
+    s.execute(1, 1);
+    REQUIRE_FALSE(s.reach());
+    CHECK(restore(s.stored).values == s.state->state().values);
+}
+
+TEST_CASE("backup: a part's size is checked before memory is taken for it", "[standby]")
+{
+    for (auto const size : {std::uint64_t{3} << 20, std::uint64_t{20} << 30}) {
+        detail::backup_object zeros{
+            [](std::uint64_t, std::span<std::byte> to, error_code&) { return to.size(); }};
+        error_code ec;
+        detail::backup_reading::check_large_part(zeros, size, ec);
+        CHECK(ec == condition::corruption);
+    }
+    std::vector<std::byte> bytes(1'500'000, std::byte{1});
+    byte_writer(bytes).u32(crc32c(bytes));
+    detail::backup_storage_of storage((memory_backend()));
+    error_code ec;
+    storage.put("sound", bytes, ec);
+    auto object = storage.find("sound", ec);
+    detail::backup_reading::check_large_part(object, bytes.size(), ec);
+    CHECK_FALSE(ec);
+}
+
+TEST_CASE("backup: the times of old commits grow coarse, but never early", "[standby]")
+{
+    constexpr position count = 100'000;
+    detail::commit_times times;
+    for (position at = 1; at <= count; ++at)
+        times.committed(at, time_point() + std::chrono::milliseconds(20 * at), 20 * at);
+    CHECK(times.of(1).last > 1);
+    for (position at = 1; at <= count; at += 997)
+        CHECK(times.of(at).unix_ms - 20 * at <= 20 * (count - at) / 512);
 }
 
 TEST_CASE("backup: the bytes of a manifest are those of the format's page", "[standby]")
@@ -1093,6 +1371,13 @@ TEST_CASE("backup: the bytes of a manifest are those of the format's page", "[st
           "0100000006000000612e736e61700900000000000000");
     error_code ec;
     CHECK(detail::backup_manifest::decode(bytes, ec) == m);
+    m.began_ms = 4;
+    m.facts["a.snap"] = {10, 5, true};
+    auto const newer = m.encode();
+    CHECK(hex(std::span(newer).first(12)) == "50455244424b4d0a01000100");
+    CHECK(hex(std::span(newer).first(newer.size() - 4).subspan(bytes.size() - 4)) ==
+          "04000000000000000100000006000000612e736e61700a00000000000000050000000000000001");
+    CHECK(detail::backup_manifest::decode(newer, ec) == m);
     for (std::size_t size = 0; size != bytes.size(); ++size) {
         detail::backup_manifest::decode(std::span(bytes).first(size), ec);
         CHECK(ec == condition::corruption);

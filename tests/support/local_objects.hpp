@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <span>
@@ -32,6 +33,8 @@ struct object_store {
     std::map<std::string, object> objects;
     std::uint64_t version = 0, calls = 0, fail_at = 0, fail_count = 1;
     bool after_effect = false;
+    bool refuses_removals = false;
+    std::function<void(std::string const& key)> before_read{}; // Of a range.
 };
 
 class local_client {
@@ -55,6 +58,8 @@ public:
     std::size_t get_range(std::string const& key, std::uint64_t offset, std::span<std::byte> out,
                           error_code& ec)
     {
+        if (store_->before_read)
+            store_->before_read(key);
         std::string ignored;
         auto const bytes = get(key, ignored, ec);
         if (ec || offset >= bytes.size())
@@ -85,7 +90,10 @@ public:
     }
     void remove(std::string const& key, error_code& ec)
     {
-        run(ec, [&] { store_->objects.erase(key); });
+        if (store_->refuses_removals)
+            ec = make_error_code(boost::system::errc::permission_denied);
+        else
+            run(ec, [&] { store_->objects.erase(key); });
     }
 
 private:

@@ -99,6 +99,9 @@ def wrong_usage():
     expect("restore a b --time noon", 64, "must be a time")
     expect("restore a b --log-keys 1=absent", 64, "must be a readable file")
     expect("status --time 5", 64, "only restore")
+    expect("restore a b --position 0", 64, "from 1 to")
+    for place in ("s3:/backups/monday", "s3:backups", "S3://backups/monday", "gs://backups/monday"):
+        expect(f"--at 127.0.0.1:1 backup {place}", 64, "looks like a URL")
     assert json.loads(ctl("can-stop x --json").stdout)["exit_code"] == 64
 
 
@@ -277,6 +280,7 @@ def recover(group):
     least = max(numbers("counts-*"))
     until(lambda: as_printed("backup", group))
     eventually(f"{at} backup backups/monday", 1, "is not empty")
+    expect("verify backups/monday", 0, "is sound")
     expect("restore backups/monday data-1", 1, "is not empty")
     seen = max(numbers("counts-*"))
     until(lambda: max(numbers("counts-*")) > seen + 10)
@@ -290,9 +294,18 @@ def recover(group):
         eventually(f"{at} hand-over {leader}", 0)
         seen = max(numbers("counts-*"))
         until(lambda seen=seen: max(numbers("safe"), default=0) > seen)
-    revision = lose_all(group)
-    expect("restore continuous data-1", 1, "--log-keys")
     pathlib.Path("key").write_text("ab" + "00" * 31 + "\n")
+    expect("verify continuous --log-keys 7=key", 0, "is sound")
+    expect("times continuous", 0, "history 1: positions")
+    revision = lose_all(group)
+    expect("verify continuous --log-keys 7=key --history 2", 1, "choose from these")
+    expect("verify continuous --log-keys 7=key --position 1", 1, "no state at that position")
+    part = max(pathlib.Path("continuous").glob("log-*"), key=lambda path: path.name[-20:])
+    sound = part.read_bytes()
+    part.write_bytes(sound[:-1])
+    assert ctl("verify continuous --log-keys 7=key").returncode in (1, 3)
+    part.write_bytes(sound)
+    expect("restore continuous data-1", 1, "--log-keys")
     expect("restore continuous data-1 --log-keys 7=key --time 2001-01-01T00:00:00Z", 1, "no state as of that time")
     assert not pathlib.Path("data-1").exists()
     expect("restore continuous data-1 --log-keys 7=key", 0, "sent at")

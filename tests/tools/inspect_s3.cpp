@@ -69,6 +69,8 @@ void backups_in_s3()
     expect_of("s3://b/sales/", "4");
     expect_of("'s3://b/a b/c-'", "5");
     expect_of("s3://b", "6");
+    expect_of("s3://b --history 1 --position 2", "2");
+    check(restored("s3://b --history 2").starts_with("perdure-inspect:"), "it has one history", {});
     check(restored("s3://b/none").find("No such file") != std::string::npos, "there is none", {});
 
     back_up(server, "orders/", 7);

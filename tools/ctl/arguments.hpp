@@ -4,6 +4,7 @@
 #ifndef PERDURE_TOOLS_CTL_ARGUMENTS_HPP
 #define PERDURE_TOOLS_CTL_ARGUMENTS_HPP
 
+#include "../inspect/url.hpp"
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/world/detail/host_port.hpp>
 
@@ -15,6 +16,7 @@
 #include <cstdlib>
 #include <iterator>
 #include <map>
+#include <optional>
 #include <sstream>
 #include <stdexcept>
 #include <string>
@@ -39,9 +41,14 @@ Operates a running group over its members' port. Their program must set replicat
   hand-over [ID]                  lets this voter lead, or any other that has caught up
   snapshot [ID]                   takes a snapshot on this member, or on each in turn
   backup OUT                      copies all states to a new directory, or to s3://BUCKET/PREFIX; needs remote_backup too
-  restore BACKUP DIRECTORY        makes the directory of a new group's first member; it asks no member
+  restore BACKUP DIRECTORY        makes the directory of a new group's first member, or of a durable state; it asks no member
     --time WHEN                   stops a continuous backup there, such as 2026-12-22T15:04:05Z
+    --position N                  stops it after this entry
+    --history N                   takes this history, not the newest
+    --type NAME                   refuses the backup of another type of state
     --log-keys ID=FILE,...        the keys of an encrypted continuous backup, the newest first
+  verify BACKUP                   restores into TMPDIR until it has read all records, and keeps nothing; options as for restore
+  times BACKUP                    the histories, positions and times that can be restored; takes --log-keys
 
   --at ADDRESSES                  some members, as host:port; they name the others
   --group NAME                    the group, if several share the port
@@ -50,7 +57,7 @@ Operates a running group over its members' port. Their program must set replicat
   --json                          one JSON object a line
 
 PERDURE_CTL_AT, _GROUP, _CERTIFICATE, _KEY and _AUTHORITIES stand in for the options of these names. S3 takes the usual
-AWS_... variables.
+AWS_... variables, or the credential_process of AWS's profile.
 
 Examples:
   perdure-ctl --at 10.0.0.1:7001,10.0.0.2:7001 status
@@ -76,10 +83,17 @@ struct arguments {
     perdure::member_id id = 0;
     std::string address;
     std::vector<std::string> at;
-    std::string backup, directory, time, log_keys;
+    std::string backup, directory, time, log_keys, type;
+    std::optional<std::uint64_t> position;
+    std::uint32_t history = 0;
     std::string group, certificate, key, authorities;
     std::chrono::seconds timeout{};
     bool json = false, watch = false, wait = false, observer = false, voter = false;
+
+    bool reads_backup() const
+    {
+        return command == "restore" || command == "verify" || command == "times";
+    }
 };
 
 struct command_form {
@@ -98,6 +112,8 @@ inline constexpr command_form commands[] = {
     {"snapshot", "[ID]", 0, 1, " --json "},
     {"backup", "OUT", 1, 1, " --json "},
     {"restore", "BACKUP DIRECTORY", 2, 2, " --json "},
+    {"verify", "BACKUP", 1, 1, " --json "},
+    {"times", "BACKUP", 1, 1, " --json "},
 };
 
 inline void require(bool holds, std::string const& otherwise)
@@ -106,13 +122,15 @@ inline void require(bool holds, std::string const& otherwise)
         throw failure(exit_code::wrong_usage, otherwise + "; see perdure-ctl --help");
 }
 
-inline std::uint32_t positive_number(std::string const& name, std::string const& text)
+template <class Number = std::uint32_t>
+Number positive_number(std::string const& name, std::string const& text)
 {
-    std::uint32_t n = 0;
+    Number n = 0;
     auto const* const end = text.data() + text.size();
     auto const [after, ec] = std::from_chars(text.data(), end, n);
-    require(ec == std::errc() && after == end && n != 0,
-            name + " is '" + text + "', but must be a number from 1 to 4294967295");
+    require(ec == std::errc() && after == end && n != 0, name + " is '" + text +
+                                                             "', but must be a number from 1 to " +
+                                                             std::to_string(~Number{0}));
     return n;
 }
 
@@ -159,6 +177,9 @@ struct sorted_words {
         {"--authorities", variable("PERDURE_CTL_AUTHORITIES")},
         {"--timeout", ""},
         {"--time", ""},
+        {"--position", ""},
+        {"--history", ""},
+        {"--type", ""},
         {"--log-keys", ""}};
 };
 
@@ -177,10 +198,14 @@ inline void parse_command(sorted_words const& given, arguments& a)
     auto const count = words.size() - first;
     require(count >= form->least && count <= form->most,
             a.command + " takes " + std::string(form->operands));
-    if (a.command == "backup" || a.command == "restore") {
+    if (a.command == "backup" || a.reads_backup()) {
         a.backup = words[first];
         a.directory = words.back();
         require(!a.backup.empty() && !a.directory.empty(), "an argument is empty");
+        require(a.backup.starts_with("s3://") || !inspect::looks_like_url(a.backup),
+                inspect::url_refusal(a.backup) + ", or s3://BUCKET/PREFIX");
+        require(count == 1 || !inspect::looks_like_url(a.directory),
+                inspect::url_refusal(a.directory));
     } else if (count >= 1) {
         a.id = positive_number("ID", words[first]);
         a.address = count == 2 ? checked_address("ADDRESS", words[first + 1]) : "";
@@ -203,9 +228,17 @@ inline arguments parse(std::vector<std::string> const& words)
     parse_command(given, a);
     a.time = given.values.at("--time");
     a.log_keys = given.values.at("--log-keys");
-    if (a.command == "restore")
+    a.type = given.values.at("--type");
+    for (std::string const name : {"--time", "--position", "--history", "--type", "--log-keys"})
+        require(given.values.at(name).empty() ||
+                    (a.reads_backup() && (a.command != "times" || name == "--log-keys")),
+                "only restore and verify have " + name);
+    if (auto const& text = given.values.at("--position"); !text.empty())
+        a.position = positive_number<std::uint64_t>("--position", text);
+    if (auto const& text = given.values.at("--history"); !text.empty())
+        a.history = positive_number("--history", text);
+    if (a.reads_backup())
         return a;
-    require(a.time.empty() && a.log_keys.empty(), "only restore has --time and --log-keys");
     std::istringstream list(given.values.at("--at"));
     for (std::string address; std::getline(list, address, ',');)
         a.at.push_back(checked_address("an address in --at", address));

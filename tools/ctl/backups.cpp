@@ -4,28 +4,29 @@
 #include "backups.hpp"
 
 #include "../inspect/asked_time.hpp"
+#include "../inspect/log_keys.hpp"
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/s3.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/backup_names.hpp>
 #include <perdure/standby/restore_backup.hpp>
-#include <perdure/wal/aes_gcm.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/system/errc.hpp>
 
 #include <algorithm>
-#include <charconv>
-#include <fstream>
+#include <cerrno>
+#include <cstdlib>
+#include <filesystem>
 #include <iostream>
 #include <map>
 #include <memory>
 #include <random>
 #include <span>
-#include <sstream>
 #include <string_view>
 #include <system_error>
+#include <unistd.h>
 #include <utility>
 
 namespace ctl {
@@ -81,7 +82,8 @@ object_list look_at(std::string const& place)
         if (!ec)
             objects = backend.list(ec);
     } else {
-        objects = perdure::directory_backend(perdure::posix_files<>(), place).list(ec);
+        perdure::directory_backend backend(perdure::posix_files<>(), place);
+        objects = perdure::detail::list_unlocked(backend, ec);
     }
     if (ec != errors::no_such_file_or_directory)
         check(ec, place, check_place);
@@ -215,27 +217,6 @@ private:
 
 // -- restore
 
-/// A file has the 32 bytes, or 64 hexadecimal digits.
-perdure::aes_gcm_encryption::key read_key(std::string const& path)
-{
-    std::ifstream in(path, std::ios::binary);
-    std::string text(130, '\0');
-    in.read(text.data(), static_cast<std::streamsize>(text.size()));
-    text.resize(static_cast<std::size_t>(in.gcount()));
-    perdure::aes_gcm_encryption::key key{};
-    if (text.size() == key.size()) {
-        std::ranges::copy(perdure::as_bytes(text), key.begin());
-        return key;
-    }
-    text.erase(text.find_last_not_of(" \r\n") + 1);
-    require(text.size() == 2 * key.size() &&
-                text.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos,
-            path + " must be a readable file with a key of 32 bytes or 64 hexadecimal digits");
-    for (std::size_t i = 0; i != key.size(); ++i)
-        key[i] = static_cast<std::byte>(std::stoul(text.substr(2 * i, 2), nullptr, 16));
-    return key;
-}
-
 perdure::restore_point point_of(arguments const& a)
 {
     perdure::restore_point to;
@@ -245,51 +226,153 @@ perdure::restore_point point_of(arguments const& a)
                 "--time is '" + a.time + "', but must be a time such as 2026-12-22T15:04:05Z");
         to.unix_ms = time.value_or(inspect::asked_time()).unix_ms;
     }
-    std::shared_ptr<perdure::aes_gcm_encryption> keys;
-    std::istringstream list(a.log_keys);
-    for (std::string item; std::getline(list, item, ',');) {
-        auto const sign = item.find('=');
-        std::uint32_t id = 0;
-        auto const* const end = item.data() + (std::min)(sign, item.size());
-        auto const [after, ec] = std::from_chars(item.data(), end, id);
-        require(sign != std::string::npos && ec == std::errc() && after == end,
-                "--log-keys has '" + item + "', but takes ID=FILE");
-        if (auto const key = read_key(item.substr(sign + 1)); keys)
-            keys->add(id, key);
-        else
-            keys = std::make_shared<perdure::aes_gcm_encryption>(id, key);
-    }
-    to.packing.encryption = keys;
+    to.last = a.position.value_or(to.last);
+    to.history = a.history;
+    to.type = a.type;
+    to.packing.encryption = inspect::read_log_keys(a.log_keys, require);
     return to;
 }
 
-template <class Backend>
-std::string restore_from(Backend backend, arguments const& a, perdure::restore_point const& to)
+std::string text_of(std::vector<perdure::restorable_range> const& ranges)
 {
-    std::random_device random;
-    error_code ec;
-    auto const done = perdure::restore_backup(backend, a.directory, to,
-                                              (std::uint64_t{random()} << 32U) + random(), ec);
-    for (auto const& name : done.damaged)
-        std::cerr << name << " is damaged\n";
-    for (auto const& name : done.unreadable)
-        std::cerr << name << " cannot be read\n";
-    if (ec == errors::file_exists)
-        throw failure(exit_code::no, a.directory + " is not empty; name a new or empty directory");
-    if (ec == errc::wrong_key)
-        throw failure(exit_code::no, a.backup + " is encrypted; give its keys with --log-keys");
-    if (ec == errc::no_snapshot)
-        throw failure(exit_code::no,
-                      a.backup + (a.time.empty() ? " has no complete state; use another backup"
-                                                 : " has no state as of that time; give a later "
-                                                   "one, or leave out --time"));
-    check(ec, "restoring " + a.backup + " into " + a.directory,
-          ec == errc::locked ? "stop the members that send to it, or restore from a copy"
-                             : "repeat the command, or use another backup");
-    return a.directory + " has the state up to entry " + std::to_string(done.records.last) +
-           (done.unix_ms == 0 ? "" : ", sent at " + inspect::time_text(done.unix_ms)) +
-           ". Give it to the member with the lowest id, and empty directories to the others";
+    std::string text;
+    for (auto const& r : ranges) {
+        text += (text.empty() ? "history " : "\nhistory ") + std::to_string(r.history) +
+                ": positions " + std::to_string(r.first) + " to " + std::to_string(r.last);
+        if (r.first_unix_ms != 0)
+            text += ", times " + inspect::time_text(r.first_unix_ms) + " to " +
+                    inspect::time_text(r.last_unix_ms);
+    }
+    return text;
 }
+
+std::string text_of(perdure::restored_backup const& done)
+{
+    return "the state up to entry " + std::to_string(done.records.last) +
+           (done.unix_ms == 0 ? "" : ", sent at " + inspect::time_text(done.unix_ms)) +
+           ", of history " + std::to_string(done.history);
+}
+
+/// A private directory that is removed with this object.
+class scratch_directory {
+public:
+    scratch_directory()
+    {
+        if (::mkdtemp(path_.data()) == nullptr)
+            check({errno, boost::system::system_category()}, path_, "set TMPDIR");
+    }
+    scratch_directory(scratch_directory const&) = delete;
+    scratch_directory& operator=(scratch_directory const&) = delete;
+    ~scratch_directory()
+    {
+        std::error_code ignored;
+        std::filesystem::remove_all(path_, ignored);
+    }
+    std::string const& path() const noexcept { return path_; }
+
+private:
+    std::string path_ = (std::filesystem::temp_directory_path() / "perdure-verify-XXXXXX").string();
+};
+
+/// The commands that only read a backup.
+template <class Backend>
+class backup_reader {
+public:
+    backup_reader(Backend backend, arguments const& a, perdure::restore_point to)
+        : backend_(std::move(backend)), arguments_(a), to_(std::move(to))
+    {
+    }
+
+    std::string run(bool is_group)
+    {
+        auto const& a = arguments_;
+        if (a.command == "verify")
+            return verify();
+        if (a.command == "restore")
+            return a.directory + " has " + text_of(restore(a.directory, to_)) +
+                   (is_group ? ". Give it to the member with the lowest id, and empty directories "
+                               "to the others"
+                             : "");
+        auto const all = ranges();
+        if (all.empty())
+            throw failure(exit_code::no, a.backup + " has no complete state; use another backup");
+        return text_of(all);
+    }
+
+private:
+    std::vector<perdure::restorable_range> ranges()
+    {
+        error_code ec;
+        auto all = perdure::list_backup(backend_, ec, to_.packing);
+        check(ec, arguments_.backup, check_place);
+        return all;
+    }
+
+    /// Restores the wanted state, and then older ones until it has read all records of its history.
+    std::string verify()
+    {
+        std::string text;
+        for (auto to = to_; to.last != 0;) {
+            auto const done = restore(scratch_directory().path(), to);
+            if (!done.damaged.empty() || !done.unreadable.empty())
+                throw failure(exit_code::no, arguments_.backup + " gives " + text_of(done) +
+                                                 ", but has damaged or unreadable objects; check "
+                                                 "the storage and the keys, and take a snapshot");
+            if (text.empty())
+                text = arguments_.backup + " is sound, and gives " + text_of(done);
+            auto const unread = (std::min)(done.records.first,
+                                           (std::max<perdure::position>)(done.records.last, 1)) -
+                                1;
+            to = {.last = 0, .packing = to.packing, .history = done.history};
+            for (auto const& r : ranges())
+                if (r.history == done.history && r.first <= unread)
+                    to.last = (std::min)(r.last, unread);
+        }
+        return text;
+    }
+
+    perdure::restored_backup restore(std::string const& directory, perdure::restore_point const& to)
+    {
+        auto const& a = arguments_;
+        std::random_device random;
+        error_code ec;
+        auto done = perdure::restore_backup(backend_, directory, to,
+                                            (std::uint64_t{random()} << 32U) + random(), ec);
+        for (auto const& name : done.damaged)
+            std::cerr << name << " is damaged\n";
+        for (auto const& name : done.unreadable)
+            std::cerr << name << " cannot be read\n";
+        if (ec == errors::file_exists)
+            throw failure(exit_code::no,
+                          directory + " is not empty; name a new or empty directory");
+        if (ec == errc::wrong_key)
+            throw failure(exit_code::no, a.backup + " is encrypted; give its keys with --log-keys");
+        if (ec == errc::wrong_type)
+            throw failure(exit_code::no,
+                          a.backup + " holds another type than '" + a.type + "'; check the name");
+        if (ec == errc::no_snapshot) {
+            auto const others = text_of(ranges());
+            throw failure(exit_code::no,
+                          a.backup +
+                              (!a.time.empty() ? " has no state as of that time"
+                               : a.position    ? " has no state at that position"
+                                               : " has no complete state") +
+                              (others.empty() ? "; use another backup"
+                                              : " in history " + std::to_string(done.history) +
+                                                    "; choose from these:\n" + others));
+        }
+        check(ec, "restoring " + a.backup + " into " + directory,
+              "repeat the command, or use another backup");
+        if (done.next_is_undated)
+            std::cerr << "the next entries have no exact time, and may be older than --time; use "
+                         "--position to get them\n";
+        return done;
+    }
+
+    Backend backend_;
+    arguments const& arguments_;
+    perdure::restore_point to_;
+};
 
 } // namespace
 
@@ -305,7 +388,7 @@ std::string store_backup(arguments const& a, backup_source& source)
         .run(source);
 }
 
-std::string restore(arguments const& a)
+std::string read_backup(arguments const& a)
 {
     auto const to = point_of(a);
     bool const is_s3 = a.backup.starts_with(s3_scheme);
@@ -316,12 +399,15 @@ std::string restore(arguments const& a)
     if (names::is_unfinished(objects))
         throw failure(exit_code::no,
                       a.backup + " is a backup that has not finished; use another one");
-    if (!names::is_of_group(objects))
-        throw failure(exit_code::no, a.backup + " has no backup of a group; check the name. "
-                                                "perdure-inspect restores a durable state");
+    auto const histories = names::by_history(objects);
+    if (objects.empty() || !names::any_starts_with(histories.rbegin()->second, "owner-"))
+        throw failure(exit_code::no,
+                      a.backup + " has no backup of a group or a durable state; check the name");
+    bool const is_group = names::is_of_group(histories.rbegin()->second);
     if (is_s3)
-        return restore_from(s3_at(place, {.read_only = true}), a, to);
-    return restore_from(perdure::directory_backend(perdure::posix_files<>(), place), a, to);
+        return backup_reader(s3_at(place, {.read_only = true}), a, to).run(is_group);
+    return backup_reader(perdure::directory_backend(perdure::posix_files<>(), place), a, to)
+        .run(is_group);
 }
 
 } // namespace ctl

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-// `backup` and `restore`, with the objects of docs/formats/backup.md in a directory or in S3.
+// `backup`, `restore`, `times` and `verify`, with the objects of docs/formats/backup.md in a directory or in S3.
 namespace ctl {
 
 /// The member that a backup comes from. Its functions throw failure.
@@ -30,7 +30,7 @@ protected:
 
 /// Both return their message for the operator. @throws failure
 std::string store_backup(arguments const&, backup_source&);
-std::string restore(arguments const&);
+std::string read_backup(arguments const&);
 
 } // namespace ctl
 

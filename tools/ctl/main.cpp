@@ -371,7 +371,7 @@ exit_code run(std::vector<std::string> const& words)
     }
     try {
         auto const a = parse(words);
-        return a.command == "restore" ? succeed(a, restore(a)) : tool(a).run();
+        return a.reads_backup() ? succeed(a, read_backup(a)) : tool(a).run();
     } catch (failure const& f) {
         return fail(f.code, f.what());
     } catch (std::exception const& e) {

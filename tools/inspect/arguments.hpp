@@ -5,6 +5,7 @@
 #define PERDURE_TOOLS_INSPECT_ARGUMENTS_HPP
 
 #include "asked_time.hpp"
+#include "url.hpp"
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/recovery_report.hpp>
 
@@ -39,7 +40,7 @@ looking, also while the log is in use:
 writing a new directory:
   restore BACKUP OUT     a verified copy up to --position N or --time WHEN, which is 2026-12-22T15:04:05Z,
                          '2026-12-22 15:04' by this machine's clock, or the seconds or milliseconds since 1970
-                         BACKUP may be s3://bucket/prefix, with the usual AWS_... variables
+                         BACKUP may be s3://bucket/prefix, with the usual AWS_... variables, --history N and --log-keys ID=FILE,...
   convert DIR OUT        a log with other settings: --checksum crc32c|xxh3, --segment-bytes N
 changing a log that nobody has open; without --apply they say what they would do:
   repair DIR             opens it in --mode salvage (or point_in_time); the damaged files are copied first
@@ -86,6 +87,8 @@ inline constexpr option options[] = {
     {"--seconds", " tail ", "how many seconds"},
     {"--position", " restore cut ", a_record},
     {"--time", " restore ", a_time},
+    {"--history", " restore ", "the number of a history, as perdure-ctl times prints it"},
+    {"--log-keys", " restore ", "ID=FILE,..."},
     {"--checksum", " convert ", "crc32c or xxh3"},
     {"--segment-bytes", " convert ", "how many bytes"},
     {"--from", " repair ", "a directory with another copy of the log"},
@@ -106,6 +109,7 @@ struct arguments {
     std::optional<std::string> from; // Another copy.
     std::optional<std::string> second_directory;
     std::optional<std::string> shared_log;
+    std::string log_keys;
     std::optional<asked_time> time;
     std::optional<perdure::recovery_mode> mode;
     std::optional<perdure::wal_format::checksum_kind> checksum;
@@ -156,6 +160,8 @@ struct arguments {
             second_directory = value;
         else if (o.name == "--shared-log")
             shared_log = value;
+        else if (o.name == "--log-keys")
+            log_keys = value;
         else {
             auto const* const end = value.data() + value.size();
             auto const [after, failure] = std::from_chars(value.data(), end, numbers[o.name]);
@@ -220,6 +226,14 @@ inline arguments parse(std::vector<std::string> const& words)
             throw bad_usage{a.command + " has no option " + name + "; it has " + others};
         a.take(*found, value);
     }
+    if (a.paths.size() == 2 && a.command != "compare" && looks_like_url(a.paths[1]))
+        throw bad_usage{url_refusal(a.paths[1])};
+    if ((a.numbers.contains("--history") || !a.log_keys.empty()) &&
+        (a.paths.empty() || !a.paths[0].starts_with("s3://")))
+        throw bad_usage{"--history and --log-keys are for a backup in S3; perdure-ctl restores one "
+                        "in a directory"};
+    if (auto const history = a.number("--history", 1); history == 0 || history > UINT32_MAX)
+        throw bad_usage{"--history takes a number from 1 to 4294967295"};
     return a;
 }
 

@@ -4,6 +4,7 @@
 #include "from_s3.hpp"
 
 #include "arguments.hpp"
+#include "log_keys.hpp"
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/s3.hpp>
 #include <perdure/standby/restore_backup.hpp>
@@ -44,11 +45,11 @@ std::vector<std::string> prefixes_of(std::string const& name)
 
 } // namespace
 
-perdure::error_code restore_from_s3(std::string const& url, std::string const& directory,
-                                    std::uint64_t last, std::optional<std::uint64_t> unix_ms,
-                                    output& out, std::vector<std::string>& damaged)
+perdure::error_code restore_from_s3(arguments const& a, std::uint64_t last, output& out,
+                                    std::vector<std::string>& damaged)
 {
     namespace errors = boost::system::errc;
+    auto const& url = a.paths[0];
     auto const place = url.substr(std::string_view("s3://").size());
     auto const slash = std::min(place.find('/'), place.size());
     auto const bucket = place.substr(0, slash);
@@ -79,21 +80,31 @@ perdure::error_code restore_from_s3(std::string const& url, std::string const& d
 
     auto from = storage_at(bucket, found.front());
     perdure::restore_point to{.last = last};
-    to.unix_ms = unix_ms.value_or(to.unix_ms);
+    if (a.time)
+        to.unix_ms = a.time->unix_ms;
+    to.history = static_cast<std::uint32_t>(a.number("--history", 0));
+    to.packing.encryption = read_log_keys(a.log_keys, [](bool holds, std::string const& otherwise) {
+        if (!holds)
+            throw bad_usage{otherwise};
+    });
     std::random_device random;
     ec = {};
-    auto const done = perdure::restore_backup(from, directory, to,
+    auto const done = perdure::restore_backup(from, a.paths[1], to,
                                               (std::uint64_t{random()} << 32) + random(), ec);
     damaged = done.damaged;
     for (auto const& name : done.unreadable)
         std::cerr << "perdure-inspect: " << name << " could not be read\n";
+    if (!ec && done.next_is_undated)
+        std::cerr << "perdure-inspect: the next records have no exact time, and may be older than "
+                     "--time; use --position to get them\n";
     if (!ec)
         out.item("copy", {{"from", "s3://" + bucket + '/' + found.front()},
                           {"records", done.records.last + 1 - done.records.first},
                           {"first", done.records.first},
                           {"last", done.records.last},
                           {"sent_ms", done.unix_ms},
-                          {"snapshots", done.snapshots.size()}});
+                          {"snapshots", done.snapshots.size()},
+                          {"history", std::uint64_t{done.history}}});
     return ec;
 }
 

@@ -4,28 +4,26 @@
 #ifndef PERDURE_TOOLS_INSPECT_FROM_S3_HPP
 #define PERDURE_TOOLS_INSPECT_FROM_S3_HPP
 
+#include "arguments.hpp"
 #include "output.hpp"
 #include <perdure/error.hpp>
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <vector>
 
 namespace inspect {
 
-/** Makes a directory of what perdure::basic_backup has sent to `url`, which is s3://bucket/prefix, and prints what it was.
+/** Makes a directory of what perdure::basic_backup has sent to the first path, which is s3://bucket/prefix, and prints what it was.
  *
  *  A slash at the end of the prefix may be left out if there is no other backup that is called so.
  *
  *  @param last     no record after this one
- *  @param unix_ms  nothing that was sent later
  *  @param damaged  gets the names of the objects that were left out
  *  @throws bad_usage if the URL does not say which backup; std::invalid_argument if the variables do not say which server
  */
-perdure::error_code restore_from_s3(std::string const& url, std::string const& directory,
-                                    std::uint64_t last, std::optional<std::uint64_t> unix_ms,
-                                    output& out, std::vector<std::string>& damaged);
+perdure::error_code restore_from_s3(arguments const& a, std::uint64_t last, output& out,
+                                    std::vector<std::string>& damaged);
 
 } // namespace inspect
 

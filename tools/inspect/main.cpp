@@ -62,9 +62,7 @@ public:
             if (args_.mode)
                 throw bad_usage{"--mode is for logs on disk, not for a backup in S3"};
             std::vector<std::string> damaged;
-            ec = restore_from_s3(args_.paths[0], args_.paths[1], last_wanted(),
-                                 args_.time ? std::optional(args_.time->unix_ms) : std::nullopt,
-                                 out_, damaged);
+            ec = restore_from_s3(args_, last_wanted(), out_, damaged);
             for (auto const& name : damaged)
                 std::cerr << "perdure-inspect: " << name << " is damaged and was left out\n";
             return ec ? failed(args_.paths[0], ec) : damaged.empty() ? clean : corruption;

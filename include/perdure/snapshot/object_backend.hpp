@@ -111,24 +111,22 @@ public:
     /// Every object that is there, with those put aside.
     std::vector<stored_object> list(error_code& ec)
     {
-        std::vector<stored_object> all;
         storage_->read_own(ec);
-        if (!ec)
-            for (auto const& e : storage_->catalogue.entries)
-                all.push_back({e.name, e.size, e.put_aside});
-        return all;
+        return ec ? std::vector<stored_object>() : listed();
     }
 
     /// Begins an object; nobody sees it before commit.
     upload create(std::string const& name, error_code& ec)
     {
-        std::uint64_t id = 0;
-        storage_->update(
-            [&](object_catalogue& c, error_code&) {
-                id = c.next_id++;
-                c.pending.push_back({id, 0});
-            },
-            ec);
+        ec = {};
+        auto id = std::exchange(storage_->reserved_id, 0);
+        if (id == 0 || storage_->owner == 0)
+            storage_->update(
+                [&](object_catalogue& c, error_code&) {
+                    id = c.next_id++;
+                    c.pending.push_back({id, 0});
+                },
+                ec);
         upload u;
         u.written_ =
             std::make_unique<detail::object_upload<Client>>(storage_, name, ec ? 0 : id);
@@ -150,24 +148,9 @@ public:
         return o;
     }
 
-    /// Takes an object away; no error if there is none.
-    void remove(std::string const& name, error_code& ec)
-    {
-        ec = {};
-        storage_->make_sure(ec);
-        auto const* const e = storage_->catalogue.find(name);
-        if (ec || e == nullptr || e->put_aside)
-            return;
-        object_catalogue::upload const left{e->id, e->parts()};
-        storage_->update(
-            [&](object_catalogue& c, error_code&) {
-                std::erase_if(c.entries, [&](auto const& x) { return x.name == name; });
-                c.pending.push_back(left); // Until its parts are gone.
-            },
-            ec);
-        if (!ec)
-            storage_->remove_leftovers({left});
-    }
+    /// Takes an object away; no error if there is none. If the store fails to delete its bytes, that is
+    /// an error, and the next removal or opening repeats the deletion.
+    void remove(std::string const& name, error_code& ec) { storage_->remove({&name, 1}, ec); }
 
     /// Hides an object from find and keeps its bytes.
     void put_aside(std::string const& name, error_code& ec)
@@ -187,6 +170,34 @@ public:
     Client& client() { return storage_->client(); }
 
 private:
+    // For backups, which store and remove many small objects.
+    friend void batch_changes(object_backend& b) { b.storage_->batches = true; }
+    friend void remove_together(object_backend& b, std::span<std::string const> names, error_code& ec)
+    {
+        b.storage_->remove(names, ec);
+    }
+    // Lets objects be read without open(), which might take the storage from its owner.
+    friend std::vector<stored_object> list_unlocked(object_backend& b, error_code& ec)
+    {
+        if (b.storage_->owner != 0 || b.storage_->options.read_only)
+            return b.list(ec);
+        b.storage_->read(ec);
+        if (!ec)
+            return b.listed();
+        if (ec == boost::system::errc::no_such_file_or_directory) // An opening would make it.
+            ec = {};
+        return {};
+    }
+
+    std::vector<stored_object> listed() const
+    {
+        std::vector<stored_object> all;
+        all.reserve(storage_->catalogue.entries.size());
+        for (auto const& e : storage_->catalogue.entries)
+            all.push_back({e.name, e.size, e.put_aside});
+        return all;
+    }
+
     void close() noexcept
     {
         if (storage_)

@@ -9,6 +9,7 @@
 
 // Needs OpenSSL 1.1.1 or newer: link perdure::snapshot_s3.
 
+#include <perdure/snapshot/detail/credential_process.hpp>
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
 #include <perdure/snapshot/detail/s3_protocol.hpp>
 #include <perdure/snapshot/http_object_client.hpp>
@@ -71,6 +72,13 @@ struct s3_options {
      *  throws or gives none, the request waits as for a server that is busy.
      */
     std::function<s3_keys()> keys{};
+    /** A shell command that prints expiring keys, as for AWS's setting of this name. For any kind of role,
+     *  use `aws configure export-credentials --format process`. It counts if `access_key` and `keys` are empty.
+     *
+     *  It runs before the first request, and again five minutes before the keys expire. It gets no input, and
+     *  30 seconds (on Windows: no limit). While it gives no valid keys, requests wait as for `keys`.
+     */
+    std::string credential_process{};
 };
 
 /** Options from the variables that Amazon's clients read, as far as they are set; of two on one line the first one counts:
@@ -78,6 +86,9 @@ struct s3_options {
  *  AWS_REGION, AWS_DEFAULT_REGION;
  *  AWS_ACCESS_KEY_ID; AWS_SECRET_ACCESS_KEY; AWS_SESSION_TOKEN;
  *  AWS_CA_BUNDLE, for `authorities`.
+ *
+ *  Without AWS_ACCESS_KEY_ID, it takes `credential_process` from the profile AWS_PROFILE or `default`, in the file
+ *  AWS_CONFIG_FILE or ~/.aws/config.
  */
 inline s3_options s3_options_from_environment()
 {
@@ -91,6 +102,8 @@ inline s3_options s3_options_from_environment()
           std::pair("AWS_CA_BUNDLE", &o.authorities)})
         if (auto const* const value = std::getenv(name); value != nullptr && *value != '\0')
             *to = value;
+    if (o.access_key.empty())
+        o.credential_process = detail::configured_credential_process();
     return o;
 }
 
@@ -269,8 +282,15 @@ private:
     {
     }
 
-    static detail::s3_protocol protocol_of(s3_options const& o)
+    static detail::s3_protocol protocol_of(s3_options o)
     {
+        using namespace std::chrono;
+        if (!o.keys && o.access_key.empty() && !o.credential_process.empty())
+            o.keys = [process = std::make_shared<detail::credential_process>(o.credential_process,
+                                                                             seconds(30))] {
+                auto const k = process->at(floor<seconds>(system_clock::now()));
+                return s3_keys{k.access_key, k.secret_key, k.session_token};
+            };
         s3_keys const given{o.access_key, o.secret_key, o.session_token};
         if (auto const wrong = wrong_with(o.region, o.keys ? s3_keys{"-", "-"} : given);
             !wrong.empty())

@@ -36,10 +36,11 @@ namespace perdure {
  *  machine. To lose nothing, use a standby.
  *
  *  The log keeps all records that the storage lacks, however long the storage is unreachable. The
- *  storage keeps the same history as the directory. It holds the records as plain text, unless the
- *  state sets durable_options::encrypts_copies.
+ *  storage keeps the history of backup_options::keep_for, whatever the directory keeps. It holds the
+ *  records as plain text, unless the state sets durable_options::encrypts_copies. If records are
+ *  lost or damaged, the backup makes the state take a snapshot, and continues from that.
  *
- *  @par Memory         twice backup_options::part_bytes.
+ *  @par Memory         twice backup_options::part_bytes, and up to 1 MiB for the times of commits.
  *  @par Thread safety  async_ functions: any thread. All others: on its executor, which is that
  *                      of the state.
  *
@@ -115,7 +116,8 @@ public:
      *  @par Completion signature        void(error_code)
      *  @par Errors                      wrong_log: the storage has the backup of another directory
      *                                   (even the one that this was restored from), or records that
-     *                                   this one has lost or replaced. closed: the state is not
+     *                                   this one has lost or replaced, or a newer history; see
+     *                                   backup_options::history. closed: the state is not
      *                                   open. The storage's errors; if it is locked, give its back
      *                                   end `take_over`. A failed opening unlocks the storage.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
@@ -132,7 +134,7 @@ public:
      *  `total.applied()` covers all earlier commands, and so does a group's `status().applied`.
      *
      *  @par Completion signature        void(error_code)
-     *  @par Errors                      closed.
+     *  @par Errors                      closed. locked: another writer has taken the storage over.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
@@ -157,7 +159,6 @@ private:
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/standby/detail/backup_runner.hpp>
-#include <perdure/standby/detail/group_backup_runner.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
 

@@ -8,6 +8,7 @@
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -17,7 +18,7 @@
 
 namespace perdure {
 
-/// Options of a continuous backup of a durable state.
+/// Options of a continuous backup of a durable state or a group.
 struct backup_options {
     /** A command reaches the backup after about this time, plus the time to store one object. As
      *  long as the storage answers, only younger commands are lost with the machine.
@@ -25,28 +26,49 @@ struct backup_options {
      */
     std::chrono::nanoseconds every = std::chrono::seconds(1);
     /// The most bytes of the log in one object, unless a single record is longer. Twice this size
-    /// is held in memory.
+    /// is held in memory. More than 1 GiB counts as 1 GiB.
     std::size_t part_bytes = 8U << 20;
-    /// The wall clock for point-in-time restores, in milliseconds since 1970.
+    /// The wall clock for point-in-time restores, in milliseconds since 1970. It is read after each
+    /// batch of commands, and must not throw.
     std::function<std::uint64_t()> unix_time_ms = [] {
         return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(
                                               std::chrono::system_clock::now().time_since_epoch())
                                               .count());
     };
+    /// The retention time: every moment of this time can be restored. With 0, the backup keeps two
+    /// snapshots and the records after the older one.
+    std::chrono::seconds keep_for = std::chrono::hours(72);
+    /** The most bytes in the storage, beside five snapshots. At this limit, or if the storage is full,
+     *  the oldest history is dropped before its time, and backup_status::shortened counts that. The
+     *  newest snapshot and the records after it always stay.
+     */
+    std::uint64_t keep_bytes = std::uint64_t{16} << 30;
+    /** The number of the history (timeline) that this backup writes, from 1.
+     *
+     *  Raise it to continue in the same storage with a restored state or a promoted standby. Writers
+     *  with a lower number then get errc::wrong_log. Their histories can be restored for `keep_for`.
+     */
+    std::uint32_t history = 1;
 };
 
 /// The progress of a backup.
 struct backup_status {
-    position last = 0; ///< The last position in the backup; 0: nothing can be restored yet.
-    std::chrono::nanoseconds age{0}; ///< How long the oldest missing command has waited.
+    position last = 0; ///< The position that a restore reaches now; 0: nothing can be restored.
+    std::chrono::nanoseconds age{0}; ///< The age of the oldest command that a restore would lack.
     std::uint64_t bytes = 0;         ///< The bytes that this object has sent.
     error_code cause{};              ///< Why the last attempt failed; it is tried again.
     std::uint64_t failures = 0;      ///< Attempts that failed, or that left out a damaged object.
+    position first = 0;              ///< Every position from this one to `last` can be restored.
+    /// So can every time from this one on, in milliseconds since 1970. 0 while `last` is 0.
+    std::uint64_t first_unix_ms = 0;
+    std::uint64_t shortened = 0; ///< How often history was dropped early, for lack of space.
 
     /// On one line.
     friend std::ostream& operator<<(std::ostream& out, backup_status const& s)
     {
         out << "backed up to position " << s.last << ", " << s.bytes << " bytes sent";
+        if (s.shortened != 0)
+            out << "; history was dropped early for lack of space";
         if (s.age.count() != 0)
             out << "; the oldest missing command waits for "
                 << std::chrono::duration_cast<std::chrono::milliseconds>(s.age).count() << " ms";
@@ -63,6 +85,9 @@ inline backup_options checked(backup_options o)
     require(o.every >= std::chrono::milliseconds(1), "every", o.every, "at least 1 ms");
     require(o.part_bytes != 0, "part_bytes", 0, "at least 1");
     require(bool(o.unix_time_ms), "unix_time_ms", "empty", "give a clock");
+    require(o.keep_for.count() >= 0, "keep_for", o.keep_for.count(), "at least 0 seconds");
+    require(o.history != 0, "history", 0, "at least 1");
+    o.part_bytes = (std::min)(o.part_bytes, std::size_t{1} << 30);
     return o;
 }
 

@@ -68,6 +68,10 @@ void collect_metrics(metric_set& m, basic_backup<World> const& copy, std::string
             s.cause.failed(), l);
     m.counter("perdure_backup_sent_bytes_total", "Bytes sent to the storage.", s.bytes, l);
     m.counter("perdure_backup_failures_total", "Attempts that failed.", s.failures, l);
+    m.gauge("perdure_backup_oldest_timestamp_seconds",
+            "All times from this one on can be restored.", s.first_unix_ms / 1000, l);
+    m.counter("perdure_backup_shortened_total", "Early drops of history, for lack of space.",
+              s.shortened, l);
 }
 
 } // namespace perdure

@@ -10,6 +10,7 @@
 #include <perdure/standby/restore_options.hpp>
 #include <perdure/world/posix_files.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -28,6 +29,9 @@ namespace perdure {
  *  they are older than the snapshot that the state begins with. restored_backup::unreadable names
  *  them.
  *
+ *  The backup may continue meanwhile. An object_backend or a directory_backend is read without its
+ *  lock, even with `take_over`. Other back ends are opened.
+ *
  *  A restore that fails removes its files. After a crash, no program can open what it has written;
  *  restore again.
  *
@@ -40,26 +44,60 @@ namespace perdure {
  *                    checksum_mismatch and others: an object that it needs is damaged.
  *                    unsupported_version: an object has a newer format; restored_backup::unreadable
  *                    names it. wrong_key: the backup is encrypted, and `to` lacks its key.
- *                    wrong_log: the objects belong to several logs. The errors of the storage and
+ *                    wrong_log: the objects belong to several logs. wrong_type: see restore_point::type.
+ *                    unavailable: the running backup has removed needed objects six times. The errors of the storage and
  *                    the system.
  */
 template <snapshot_backend Backend, world_file_operations Files = posix_files<>>
 restored_backup restore_backup(Backend& from, std::string const& directory, restore_point to,
                                std::uint64_t salt, error_code& ec, Files files = {})
 {
+    detail::backup_storage_of<Backend&> storage(from);
     detail::backup_draft draft(files, directory);
     draft.check(ec);
-    if (!ec)
-        from.open(ec);
-    auto const objects = ec ? std::vector<stored_object>() : from.list(ec);
     restored_backup done;
-    if (!ec)
-        done = detail::restorer(from, files, draft, std::move(to)).run(objects, salt, ec);
+    for (int attempt = 1; !ec; ++attempt) {
+        detail::restorer restorer(storage, files, draft, to, attempt > 2);
+        done = restorer.run(salt, ec);
+        to.history = done.history;
+        if (!ec || !restorer.was_overtaken() || attempt == 6)
+            break;
+        ec = {};
+    }
     if (!ec)
         draft.publish(ec);
     if (ec)
         draft.discard();
     return done;
+}
+
+/** Lists the positions and times that a backup can restore, the oldest first. Blocks.
+ *
+ *  It reads only a few objects, so only a restore proves that they are sound. It works beside the
+ *  running backup, as restore_backup() does.
+ *
+ *  @param packing  the state's `log.packing`. Without the keys of an encrypted backup, each last
+ *                  time is that of the last object's first record.
+ *  @par Errors     unsupported_version, and those of the storage.
+ */
+template <snapshot_backend Backend>
+std::vector<restorable_range> list_backup(Backend& from, error_code& ec,
+                                          log_packing const& packing = {})
+{
+    detail::backup_storage_of<Backend&> storage(from);
+    auto listed = storage.list(ec);
+    for (int attempt = 1; !ec; ++attempt) {
+        auto ranges =
+            detail::backup_reading::read_ranges(storage, listed, packing.encryption.get(), ec);
+        // A running backup may have removed objects meanwhile.
+        error_code unlisted;
+        auto const before = std::exchange(listed, storage.list(unlisted));
+        if (unlisted || attempt == 4 ||
+            std::ranges::includes(listed, before, {}, &stored_object::name, &stored_object::name))
+            return ranges;
+        ec = {};
+    }
+    return {};
 }
 
 } // namespace perdure

@@ -4,11 +4,13 @@
 #ifndef PERDURE_STANDBY_RESTORE_OPTIONS_HPP
 #define PERDURE_STANDBY_RESTORE_OPTIONS_HPP
 
+#include <perdure/snapshot/encryption.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/packing.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -17,22 +19,41 @@ namespace perdure {
 /// The target of a point-in-time restore, and its keys. By default, the whole backup is restored.
 struct restore_point {
     position last = wal_format::position_limit; ///< The last record to restore.
-    /// Leaves out records that were sent after this time, in milliseconds since 1970.
+    /// Leaves out records that were committed after this time, in milliseconds since 1970.
     std::uint64_t unix_ms = ~std::uint64_t{0};
     /// The state's `log.packing`. Its keys decrypt the backup, and encrypt the restored log.
     log_packing packing{};
+    /// See backup_options::history. 0: the newest.
+    std::uint32_t history = 0;
+    /// If not empty, a backup that names another durable_options::type is refused.
+    std::string type{};
+    /// The state's `snapshots.keys`, if it has its own. The restore only checks them.
+    std::shared_ptr<snapshot_keys const> keys_of_snapshots{};
 };
 
 /// The result of restore_backup().
 struct restored_backup {
     position_range records{};  ///< The records of the restored log.
-    std::uint64_t unix_ms = 0; ///< When the last of them was sent, in milliseconds since 1970.
+    std::uint64_t unix_ms = 0; ///< When the last of them was committed, in milliseconds since 1970.
     /// The restored snapshots, each by the position of the first record that it lacks.
     std::vector<position> snapshots{};
     std::vector<std::string> damaged{}; ///< The objects that were left out because of damage.
     /// The objects that this program could not read: their format is newer, their key is missing, or
     /// the storage reported an error.
     std::vector<std::string> unreadable{};
+    std::uint32_t history = 0; ///< The history that was taken; see backup_options::history.
+    /// The next records were left out, but may be older than the wanted time. Their time is unknown,
+    /// because they were committed before their sender started. Restore them by position.
+    bool next_is_undated = false;
+};
+
+/// Positions and times of a backup that can all be restored. Times are milliseconds since 1970.
+struct restorable_range {
+    std::uint32_t history = 0;       ///< See backup_options::history.
+    position first = 0;              ///< The lowest restore_point::last.
+    position last = 0;               ///< The highest.
+    std::uint64_t first_unix_ms = 0; ///< The lowest restore_point::unix_ms. 0: it has no times.
+    std::uint64_t last_unix_ms = 0;  ///< When `last` was committed.
 };
 
 } // namespace perdure

@@ -4,6 +4,7 @@
 /* What s3.sh runs against a real server, which ENDPOINT names:
  *
  *     s3 conform ENDPOINT       checks the back end
+ *     s3 backup ENDPOINT        restores a running backup, and lets the restored state take its prefix
  *     s3 save ENDPOINT FILE     saves snapshots until it is killed, and notes in FILE which were acknowledged. First, and with
  *                               `s3 check ENDPOINT FILE` only, looks whether the last one is there and whole
  *     s3 large ENDPOINT GIB     saves so much, reads it back, and prints how much memory that took at most
@@ -11,6 +12,8 @@
 
 #include <perdure/snapshot/conformance.hpp>
 #include <perdure/snapshot/s3.hpp>
+#include <perdure/standby/backup.hpp>
+#include <perdure/standby/restore_backup.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -19,7 +22,9 @@
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
+#include <future>
 #include <iostream>
+#include <optional>
 #include <sstream>
 #include <string>
 #include <sys/resource.h>
@@ -158,6 +163,62 @@ int large(std::string const& endpoint, std::uint64_t gib)
     return failed || read < gib << 30;
 }
 
+struct counter {
+    long value = 0;
+    long apply(long by) { return value += by; }
+    void serialize(auto& archive, unsigned) { archive& value; }
+};
+
+int back_up(std::string const& endpoint)
+{
+    boost::asio::io_context io;
+    auto const expect = [&io](char const* what, auto operation, error_code const& right = {}) {
+        std::optional<error_code> result;
+        std::move(operation)([&result](error_code ec, auto const&...) { result = ec; });
+        for (io.restart(); !result;)
+            io.run_one();
+        if (*result != right) {
+            std::cout << what << ": " << result->what() << std::endl;
+            std::_Exit(1);
+        }
+    };
+    auto const storage = [&] { return open(endpoint, "backup/", true); };
+    auto const restore = [&](char const* directory, perdure::restore_point const& to) {
+        auto from = storage();
+        error_code ec;
+        auto const done = perdure::restore_backup(from, directory, to, 7, ec);
+        std::cout << directory << ": " << ec.message() << ", position " << done.records.last
+                  << '\n';
+        return ec || !done.damaged.empty() ? 0 : done.records.last;
+    };
+    perdure::durable<counter, long> first(io, {.directory = "first"}),
+        second(io, {.directory = "second"});
+    expect("opening", first.async_open());
+    perdure::backup old(io, first, storage());
+    expect("the backup", old.async_open());
+    std::future<perdure::position> beside;
+    for (int i = 1; i <= 70; ++i) {
+        expect("a command", first.async_execute(1L));
+        if (i % 10 == 0)
+            expect("a snapshot", first.async_snapshot());
+        expect("its copy", old.async_reach(first.applied()));
+        if (i == 30)
+            beside =
+                std::async(std::launch::async, [&] { return restore("second", {.last = 25}); });
+    }
+    if (beside.get() != 25)
+        return 1;
+    expect("the restored state", second.async_open());
+    perdure::backup drill(io, second, storage()), next(io, second, storage(), {.history = 2});
+    expect("a drill", drill.async_open(), perdure::errc::wrong_log);
+    expect("the next history", next.async_open());
+    expect("its copy", next.async_reach(second.applied()));
+    expect("a late command", first.async_execute(1L));
+    expect("the old writer", old.async_reach(first.applied()), perdure::errc::locked);
+    return second.state().value != 25 || restore("new", {}) != 25 ||
+           restore("old", {.history = 1}) != 70;
+}
+
 } // namespace
 
 int main(int argc, char** argv)
@@ -171,8 +232,10 @@ int main(int argc, char** argv)
     }
     if ((what == "save" || what == "check") && argc == 4)
         return save(argv[2], argv[3], what == "check");
+    if (what == "backup")
+        return back_up(argv[2]);
     if (what == "large" && argc == 4)
         return large(argv[2], std::strtoull(argv[3], nullptr, 10));
-    std::cerr << "usage: s3 conform|save|check|large ENDPOINT [FILE|GIB]\n";
+    std::cerr << "usage: s3 conform|backup|save|check|large ENDPOINT [FILE|GIB]\n";
     return 2;
 }

@@ -19,6 +19,7 @@ endpoint=http://127.0.0.1:$port
 if (( $# > 1 )); then "$program" large $endpoint "$2"; exit; fi
 
 "$program" conform $endpoint
+"$program" backup $endpoint
 if [[ $server != versitygw ]]; then exit; fi
 : >acknowledged
 for (( round = 0; round != 5; ++round )); do

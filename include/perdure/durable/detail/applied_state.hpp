@@ -104,7 +104,7 @@ public:
         shown_ = shown();
         coming_ = std::move(image.loaded);
         sessions_ = std::move(image.sessions);
-        complete_ = image.sliced ? image.complete : 0;
+        loaded_complete_ = complete_ = image.sliced ? image.complete : 0;
         sessions_when_complete_ = std::move(image.sessions_when_complete);
         skip(next - 1);
     }
@@ -140,6 +140,8 @@ public:
 
     /// False while a state is loaded that may hold effects of records that it has not reached.
     bool whole() const noexcept { return complete_ == 0; }
+    /// durable_image::complete of the snapshot that was loaded last. 0 if it was not sliced.
+    position loaded_complete() const noexcept { return loaded_complete_; }
     /// The sum of all states' digests; 0 if they have none, or are not whole.
     std::uint64_t digest() const
     {
@@ -388,7 +390,7 @@ private:
     position shown_ = 0;                ///< While coming_ exists: the last record in value_.
     std::shared_ptr<any_state> replaced_;
     /// While the state may hold later records: the position at which it is whole.
-    position complete_ = 0;
+    position complete_ = 0, loaded_complete_ = 0;
     client_sessions sessions_when_complete_;
     record_decoder decode_;
     stored_errors errors_;

@@ -24,7 +24,7 @@
 #include <optional>
 #include <span>
 
-// The interface between a group and its backups: docs/formats/backup.md.
+// The interface between a log and its backups: docs/formats/backup.md.
 
 namespace perdure::detail {
 
@@ -52,12 +52,14 @@ public:
     /// Visits the next entries as records of a backup, until they have about this size.
     /// @returns their number; nothing if the log no longer has the next one.
     virtual std::optional<std::size_t> read(std::size_t bytes, visitor const&) = 0;
+    /// Returns once why a read has found no entries. The next read tries again.
+    virtual error_code take_error() { return {}; }
 };
 
-/// The committed entries of a group's log. They have the same positions on all members.
+/// The committed entries of a log. They have the same positions on all members of a group.
 class committed_log {
 public:
-    /// Names the group in its backups.
+    /// Names the group or the log in its backups.
     virtual wal_format::log_id id() const = 0;
     virtual log_extent entries() const = 0;
     /// Whether this member leads, and has all entries of earlier leaders.

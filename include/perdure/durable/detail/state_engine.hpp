@@ -19,6 +19,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -37,6 +38,14 @@ class durable_parts_of; // parts.hpp
 class durable_snapshots;
 template <class Types>
 struct state_parts;
+
+/// A snapshot that the state has loaded, or that has passed its trial.
+struct proven_snapshot {
+    std::uint64_t id = 0;  ///< 0: there is none.
+    position at = 0;       ///< As in its header.
+    position complete = 0; ///< It may hold effects of all records before this one. 0: it is exact.
+    bool is_scheduled = false; ///< Nobody has asked for it.
+};
 
 /* The engine behind basic_durable and basic_replicated, whose functions have the same names and
  * document these. Its log is a disk, a disk with standbys, or a group. It takes ownership of the
@@ -127,6 +136,9 @@ public:
     {
         snapshot(who);
     }
+    virtual proven_snapshot newest_snapshot() const { return {}; }
+    /// Calls `f` after each batch of commands, until it returns false. It must only read the state.
+    virtual void after_batches(shared_function<bool()> const& /*f*/) {}
     /// A stored snapshot is damaged, so the next one must not share its chunks.
     virtual void distrust_snapshots() {}
     /// Saves the state elsewhere than among its own snapshots. @param resume  see durable_image

@@ -95,6 +95,8 @@ public:
         return saver_.schedule().interval(world_.now());
     }
     bool follow(bool yes) override { return std::exchange(following_, yes); }
+    proven_snapshot newest_snapshot() const override { return saver_.proven(); }
+    void after_batches(shared_function<bool()> const& f) override { batch_listeners_.push_back(f); }
     void distrust_snapshots() override
     {
         if (core_.is_running())
@@ -447,6 +449,8 @@ private:
         }
         post(completed);
         times_.completed(core_.requests(), world_);
+        if (!batch_listeners_.empty())
+            std::erase_if(batch_listeners_, [](auto const& f) { return !f(); });
         tell_watchers();
         PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);
         return false;
@@ -607,6 +611,7 @@ private:
     state_parts<durable_types> parts_;
     state_opening<World> opening_{world_, parts_, *this};
     state_saver<state_runner, World> saver_{world_, parts_, core_};
+    std::vector<shared_function<bool()>> batch_listeners_;
     command_times times_;
     bool asked_to_open_ = false; ///< By open(). Named states only join.
     bool following_ = false;

@@ -14,6 +14,7 @@
 #include <perdure/durable/detail/durable_snapshots.hpp>
 #include <perdure/durable/detail/snapshot_schedule.hpp>
 #include <perdure/durable/detail/state_core.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_opening.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/detail/thrown.hpp>
@@ -55,12 +56,14 @@ public:
     snapshot_schedule const& schedule() const noexcept { return schedule_; }
     /// Of the last snapshot, or of the trim after it.
     error_code error() const noexcept { return error_; }
+    proven_snapshot proven() const noexcept { return proven_; }
 
     void opened(state_opening<World> const& opening)
     {
         auto const& report = opening.report();
         auto const outcome = report.log.outcome;
         last_bytes_ = report.loaded.raw_size;
+        proven_ = {report.loaded.id, report.loaded.position, parts_.state.loaded_complete()};
         schedule_.opened(world_.now(), opening.history(),
                          outcome != recovery_outcome::created && outcome != recovery_outcome::clean,
                          report.log.segments * parts_.options.log.segment_bytes);
@@ -207,6 +210,9 @@ private:
         schedule_.ended(world_.now(), !ec);
         if (!ec)
             last_bytes_ = info.raw_size;
+        if (!ec)
+            proven_ = {info.id, info.position, whole ? 0 : parts_.state.reached() + 1,
+                       callers_.empty()};
         if (!ec && !core_.life().failure())
             parts_.log->snapshot_taken(info.position, whole, parts_.snapshots->kept());
         else
@@ -229,6 +235,7 @@ private:
     bool holds_commands_ = false;  ///< See command_log::holds_commands_in_memory.
     std::uint64_t last_bytes_ = 0; ///< The encoded size of the last snapshot.
     error_code error_;
+    proven_snapshot proven_;
     waiter_queue<void(error_code, snapshot_info)> callers_;
 };
 

@@ -14,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <future>
+#include <span>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -87,6 +88,10 @@ public:
     object_catalogue catalogue;
     std::string tag;
     std::uint64_t owner = 0; // 0: not open
+    // Saves writes of the catalogue: each commit reserves the next id, and removed ids leave the
+    // catalogue with its next change.
+    bool batches = false;
+    std::uint64_t reserved_id = 0; // Pending, and given to no upload yet. 0: none.
 
     std::string catalogue_key() const { return options.prefix + "catalogue"; }
     std::string part_key(std::uint64_t id, std::uint64_t n) const
@@ -144,6 +149,7 @@ public:
             change(next, ec);
             if (ec)
                 return;
+            forget_removed(next);
             next.owner = owner;
             ++next.revision;
             auto const bytes = encode_object_catalogue(next);
@@ -182,17 +188,39 @@ public:
             read_own(ec);
     }
 
+    // Removes an upload that was never published. If this fails, the next opening repeats it.
     void remove_parts(std::uint64_t id, std::uint64_t count)
     {
-        for (std::uint64_t n = 0; n != count; ++n)
-            remove_part(part_key(id, n));
-    }
-    void remove_part(std::string const& key)
-    {
         error_code ignored;
-        if constexpr (pieces_client<Client>)
-            client().drop_pieces(key, ignored);
-        client().remove(key, ignored);
+        for (std::uint64_t n = 0; n != count; ++n)
+            remove_part(part_key(id, n), true, ignored);
+    }
+
+    // Removes objects with one change of the catalogue, and repeats the deletions that have failed.
+    void remove(std::span<std::string const> names, error_code& ec)
+    {
+        ec = {};
+        make_sure(ec);
+        auto const is_named = [&](object_catalogue::entry const& e) {
+            return !e.put_aside && std::ranges::find(names, e.name) != names.end();
+        };
+        if (!ec && std::ranges::any_of(catalogue.entries, is_named))
+            update(
+                [&](object_catalogue& c, error_code&) {
+                    for (auto const& e : c.entries)
+                        if (is_named(e))
+                            c.pending.push_back({e.id, (std::max<std::uint64_t>)(e.parts(), 1)});
+                    std::erase_if(c.entries, is_named);
+                },
+                ec);
+        if (ec || owner == 0)
+            return;
+        for (auto const& u : catalogue.pending) // Uploads in flight have no number of parts.
+            if (u.parts != 0 && std::ranges::count(removed_, u.id) == 0 &&
+                std::ranges::count(leftovers_, u) == 0)
+                leftovers_.push_back(u);
+        if (!leftovers_.empty())
+            remove_leftovers(ec);
     }
 
     /// Takes ownership of the catalogue, and deletes the parts of uncommitted uploads and removed
@@ -226,14 +254,15 @@ public:
             ec = errc::locked;
         if (ec)
             return;
-        auto leftovers = catalogue.pending;
         owner = owner_id_;
-        update([&](object_catalogue& c, error_code&) { leftovers = c.pending; }, ec);
+        reserved_id = 0;
+        update([&](object_catalogue& c, error_code&) { leftovers_ = c.pending; }, ec);
         if (ec) {
             owner = 0;
             return;
         }
-        remove_leftovers(leftovers);
+        error_code later; // The next removal repeats and reports it.
+        remove_leftovers(later);
     }
 
     void close() noexcept
@@ -255,37 +284,54 @@ public:
         owner = 0;
     }
 
-    void remove_leftovers(std::vector<object_catalogue::upload> const& leftovers)
+private:
+    // Stops at the first failure, because the whole store may be away. That upload is tried last then.
+    void remove_leftovers(error_code& ec)
     {
-        for (auto const& u : leftovers) {
-            // An uncommitted upload has an unknown number of parts, so removal continues up to the
-            // first missing one.
-            if (u.parts != 0) {
-                remove_parts(u.id, u.parts);
-                continue;
-            }
-            for (std::uint64_t n = 0;; ++n) {
-                error_code ec;
-                std::byte first;
-                auto const key = part_key(u.id, n);
-                client().get_range(key, 0, {&first, 1}, ec);
-                remove_part(key);
-                if (ec)
-                    break;
-            }
+        while (!ec && !leftovers_.empty()) {
+            auto const u = leftovers_.back();
+            leftovers_.pop_back();
+            // The last part goes first, so that count_parts() finds the others after a failure.
+            for (auto n = u.parts != 0 ? u.parts : count_parts(u.id, ec); !ec && n != 0; --n)
+                remove_part(part_key(u.id, n - 1), u.parts == 0 || !batches, ec);
+            if (ec)
+                leftovers_.insert(leftovers_.begin(), u);
+            else
+                removed_.push_back(u.id);
         }
-        error_code ignored; // If this fails, the next opening only looks for them again.
-        update(
-            [&](object_catalogue& c, error_code&) {
-                std::erase_if(c.pending, [&](auto const& p) {
-                    return std::any_of(leftovers.begin(), leftovers.end(),
-                                       [&](auto const& u) { return u.id == p.id; });
-                });
-            },
-            ignored);
+        error_code ignored; // The next change forgets them too.
+        if (!batches)
+            update([](object_catalogue&, error_code&) {}, ignored);
     }
 
-private:
+    // Of an uncommitted upload. The first missing part counts, because it may have pieces.
+    std::uint64_t count_parts(std::uint64_t id, error_code& ec)
+    {
+        std::uint64_t n = 0;
+        for (std::byte first{}; !ec; ++n)
+            client().get_range(part_key(id, n), 0, {&first, 1}, ec);
+        if (ec == boost::system::errc::no_such_file_or_directory ||
+            ec == boost::system::errc::permission_denied)
+            ec = {};
+        return n;
+    }
+
+    void remove_part(std::string const& key, [[maybe_unused]] bool may_have_pieces, error_code& ec)
+    {
+        if constexpr (pieces_client<Client>)
+            if (error_code ignored; may_have_pieces) // The right to list them is optional.
+                client().drop_pieces(key, ignored);
+        client().remove(key, ec);
+    }
+
+    // `next` will replace the catalogue.
+    void forget_removed(object_catalogue& next)
+    {
+        std::erase_if(removed_, [&](std::uint64_t id) {
+            return std::erase_if(next.pending, [id](auto const& u) { return u.id == id; }) == 0;
+        });
+    }
+
     // Returns whether the lock is released. The conditional write fails after a takeover.
     bool release(error_code& ec)
     {
@@ -293,6 +339,7 @@ private:
         if (owner == 0)
             return true;
         auto free = catalogue;
+        forget_removed(free);
         free.owner = 0;
         ++free.revision;
         return client().put_if(catalogue_key(), tag, encode_object_catalogue(free), ec).stored;
@@ -301,6 +348,8 @@ private:
     Client client_;
     std::uint64_t owner_id_ = 0;   // The owner's number in every attempt to open.
     bool outcome_unknown_ = false; // The stored catalogue may differ from the last one read.
+    std::vector<object_catalogue::upload> leftovers_; // Pending, and their parts must go.
+    std::vector<std::uint64_t> removed_;              // Pending ids whose parts are gone.
     std::future<void> background_;
 };
 

@@ -70,6 +70,8 @@ public:
             store(true, ec);
         if (ec)
             return;
+        auto const revision = storage_->catalogue.revision;
+        std::uint64_t reserved = storage_->reserved_id;
         storage_->update(
             [&](object_catalogue& c, error_code& refused) {
                 if (c.find(name_) != nullptr) {
@@ -79,10 +81,21 @@ public:
                 commit_requested_ = true;
                 std::erase_if(c.pending, [&](auto const& u) { return u.id == id_; });
                 c.add({name_, id_, size_, storage_->part_size(), false});
+                if (storage_->batches && storage_->reserved_id == 0) {
+                    reserved = c.next_id++;
+                    c.pending.push_back({reserved, 0});
+                }
             },
             ec);
-        if (!ec)
+        if (!ec) {
             id_ = 0;
+            storage_->reserved_id = reserved;
+        }
+        // A new owner may have cleared the reserved id before these parts arrived.
+        if (auto const& now = storage_->catalogue;
+            storage_->batches && ec == errc::locked && now.revision > revision &&
+            std::ranges::count(now.entries, id_, &object_catalogue::entry::id) == 0)
+            storage_->remove_parts(id_, parts_);
     }
 
 private:

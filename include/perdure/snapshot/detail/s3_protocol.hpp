@@ -160,6 +160,8 @@ struct s3_protocol {
                                           {"ThrottlingException", 503},
                                           {"RequestLimitExceeded", 503},
                                           {"BandwidthLimitExceeded", 503},
+                                          {"QuotaExceeded", 507},
+                                          {"XMinioAdminBucketQuotaExceeded", 507},
                                           {"PreconditionFailed", 412},
                                           {"ConditionalRequestConflict", 409},
                                           {"NoSuchUpload", 409},

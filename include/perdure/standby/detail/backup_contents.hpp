@@ -4,22 +4,24 @@
 #ifndef PERDURE_STANDBY_DETAIL_BACKUP_CONTENTS_HPP
 #define PERDURE_STANDBY_DETAIL_BACKUP_CONTENTS_HPP
 
-#include <perdure/durable/detail/recoverable.hpp>
 #include <perdure/error.hpp>
+#include <perdure/standby/detail/backup_names.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
+#include <perdure/standby/detail/backup_removals.hpp>
+#include <perdure/standby/restore_options.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <boost/assert.hpp>
 #include <boost/system/errc.hpp>
 
 #include <algorithm>
+#include <array>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <iterator>
 #include <map>
 #include <optional>
-#include <ranges>
 #include <set>
 #include <string>
 #include <utility>
@@ -27,166 +29,261 @@
 
 namespace perdure::detail {
 
-/* Knows the objects of a backup, and decides which to send, merge and remove. It does no I/O.
- *
- * The goal: all snapshots that the state's directory has, and the log from the oldest of them on.
+/* Knows the objects of a backup's history, and what can be restored from them. It decides which to
+ * merge and which to give up, and does no I/O.
  *
  * Invariants:
- *   1. parts do not overlap;
- *   2. a part is removed only after a snapshot or a merged part has taken its place;
+ *   1. parts do not overlap, and snapshots are in the order of their positions;
+ *   2. a part is given up only after a snapshot or a merged part has taken its place;
  *   3. the newest snapshot stays, with its packs and the records after it;
- *   4. a snapshot is sent only after all records whose effects it may hold;
- *   5. an object that fails is tried again last, so it blocks no other work.
+ *   4. only expire() and shorten() make a state unreachable.
  */
 class backup_contents {
 public:
     using parts_type = std::map<position, backup_format::log_part>;
+    static constexpr std::size_t snapshots_max = 5;
 
-    /// A snapshot, or a pack of chunks that snapshots share.
-    struct file {
-        std::uint64_t size = 0;
-        position at = 0;     ///< The snapshot's position. 0: a pack, or the header is damaged.
-        bool is_ours = true; ///< False until it was compared with the directory's file of its name.
-    };
-
-    struct action {
-        enum class kind : std::uint8_t {
-            none,
-            look_again, ///< Ask again at once, with the log's present end.
-            send,       ///< Send the directory's file `name`.
-            compare,    ///< Compare the directory's file `name` with the stored one.
-            remove,     ///< Remove the object `name`.
-            merge,      ///< Read `parts`, and store them as one.
-            probe,      ///< Read the part in `parts`, which has failed before.
-        };
-        kind what = kind::none;
+    struct snapshot {
         std::string name{};
-        parts_type parts{};
+        std::uint64_t size = 0;
+        position at = 0;           ///< The first record that it lacks.
+        position complete = 0;     ///< A state needs all records before this one. At least `at`.
+        std::uint64_t unix_ms = 0; ///< They were committed by then. 0: unknown.
+        std::optional<std::uint32_t> key{};
+        std::set<std::string> packs{};
+        /// Its chunks in packs: the pack, the offset and the checksum. Only the newest keeps them.
+        std::set<std::array<std::uint64_t, 3>> chunks{};
     };
 
     backup_contents() = default;
-    backup_contents(std::vector<stored_object> const& objects, std::map<std::string, file> files)
-        : files_(std::move(files))
+    /// The snapshots among the objects count as unusable, until snapshot_found().
+    backup_contents(std::uint32_t history, std::vector<stored_object> const& objects)
+        : history_(history)
     {
-        parts_ = backup_format::parts_in(objects, redundant_);
+        std::vector<std::string> redundant;
+        parts_ = backup_format::parts_in(objects, redundant);
+        for (auto const& name : redundant)
+            give_up(name);
+        for (auto const& o : objects)
+            if (o.put_aside)
+                aside_.insert(o.name);
+            else if (o.name.ends_with(".pack"))
+                packs_[o.name] = o.size;
+            else if (o.name.ends_with(".snap"))
+                unusable_.insert(o.name);
+    }
+
+    /// Call it for each older history, the oldest first.
+    void add_older_history(std::uint32_t history, std::vector<stored_object> const& objects)
+    {
+        auto& older = older_.emplace_back();
+        // Snapshots go first. Without its records, one would pass for the history's end.
+        for (bool const snapshots : {true, false})
+            for (auto const& o : objects)
+                if (!o.put_aside && is_ours(o.name) && o.name.ends_with(".snap") == snapshots) {
+                    older.names.push_back(backup_names::in_history(history, o.name));
+                    older.bytes += backup_format::range_of(o.name) ? o.size : 0;
+                }
     }
 
     parts_type const& parts() const noexcept { return parts_; }
-    std::map<std::string, file> const& files() const noexcept { return files_; }
+    std::vector<snapshot> const& snapshots() const noexcept { return snapshots_; }
+    std::map<std::string, std::uint64_t> const& packs() const noexcept { return packs_; }
+    backup_removals& removals() noexcept { return removals_; }
+    std::uint64_t shortened() const noexcept { return shortened_; }
+
+    /// Whether the storage has a snapshot of this name, or an object that must not be used.
+    bool is_taken(std::string const& name) const
+    {
+        return aside_.contains(name) || unusable_.contains(name) || is_given_up(name) ||
+               std::ranges::count(snapshots_, name, &snapshot::name) != 0;
+    }
 
     /// The last position that a part or a snapshot has.
     position last() const
     {
-        position end = parts_.empty() ? 0 : parts_.rbegin()->second.last;
-        for (auto const& [name, f] : files_)
-            if (f.at != 0)
-                end = (std::max)(end, f.at - 1);
-        return end;
+        return (std::max)(parts_.empty() ? 0 : parts_.rbegin()->second.last,
+                          snapshots_.empty() ? 0 : snapshots_.back().at - 1);
+    }
+
+    /// The last of the records that follow without a gap from `from` on.
+    position reach(position from) const
+    {
+        auto part = parts_.upper_bound(from);
+        if (part != parts_.begin() && std::prev(part)->second.last >= from)
+            --part;
+        for (; part != parts_.end() && part->first <= from && !is_damaged(part->first); ++part)
+            from = part->second.last + 1;
+        return from - 1;
+    }
+
+    /// The states that can be restored, the oldest first. Their last times are not filled in.
+    std::vector<restorable_range> ranges() const
+    {
+        std::vector<restorable_range> all;
+        if (auto const end = reach(1); end != 0)
+            all.push_back({history_, 1, end, first_record_ms_});
+        for (auto const& s : snapshots_)
+            if (all.empty() || s.at - 1 > all.back().last)
+                if (auto const end = reach(s.at); end + 1 >= s.complete)
+                    all.push_back({history_, s.complete - 1, end, s.unix_ms});
+        return all;
     }
 
     /// Whether a state can be restored that has all records up to `last`.
     bool is_whole(position last) const
     {
-        position from = last + 1;
-        for (auto const& [first, part] : parts_ | std::views::reverse) {
-            if (part.last + 1 != from || is_damaged(first))
-                break;
-            from = first;
-        }
-        log_extent const log{from, last + 1};
-        // A snapshot after `last` needs no records.
-        return reaches_end(1, log) || std::ranges::any_of(files_, [&](auto const& f) {
-                   return reaches_end((std::min)(f.second.at, log.next), log);
-               });
+        auto const all = ranges();
+        return last == 0 || (!all.empty() && all.back().last >= last);
     }
 
-    /// Why a file of the directory is not sent. Older snapshots and records stay while it is there.
-    error_code unsent() const noexcept { return unsent_; }
-    /// Why a part cannot be read. It stays until snapshots have taken its place.
+    /// Whether every object is sound, as far as is known.
+    bool is_sound() const noexcept { return suspects_.empty() && unusable_.empty(); }
+
+    /// Why a part that the newest state needs cannot be read.
     error_code unreadable() const
     {
-        return suspects_.empty() ? error_code() : suspects_.begin()->second.cause;
+        if (suspects_.empty())
+            return {};
+        auto const& [first, s] = *suspects_.rbegin();
+        return snapshots_.empty() || parts_.at(first).last >= snapshots_.back().at ? s.cause
+                                                                                   : error_code();
     }
 
-    /** The next action. Actions are small, so that records need not wait for them.
-     *
-     *  @param here  the names of the directory's snapshots and packs, the oldest first
-     *  @param last  the last record that was sent
-     *  @param end   the log's last record, as of some time after the previous call
-     */
-    action next(std::vector<std::string> const& here, position last, position end,
-                std::size_t bytes_max)
+    /// The size of the parts that have records from this position on.
+    std::uint64_t bytes_from(position at) const
     {
-        using enum action::kind;
-        if (!redundant_.empty())
-            return {remove, redundant_.back()};
-        std::set<std::string> const wanted(here.begin(), here.end());
-        std::erase_if(seen_, [&](auto const& s) { return !wanted.contains(s.first); });
-        std::erase_if(refused_, [&](auto const& r) { return !wanted.contains(r.first); });
-        unsent_ = refused_.empty() ? error_code() : refused_.begin()->second;
-        bool waits = false;
-        for (auto const& name : here) { // A pack comes before the snapshots that need it.
-            if (refused_.contains(name))
-                continue;
-            if (auto const stored = files_.find(name); stored != files_.end()) {
-                if (!stored->second.is_ours)
-                    return {compare, name};
-                continue;
+        std::uint64_t bytes = 0;
+        for (auto p = parts_.rbegin(); p != parts_.rend() && p->second.last >= at; ++p)
+            bytes += p->second.size;
+        return bytes;
+    }
+
+    // -- retention
+
+    /// Gives up what no moment of the last `keep_for` needs. Two snapshots stay, in case of damage.
+    /// @param began_ms  when the older histories ended
+    void expire(std::uint64_t now_ms, std::chrono::seconds keep_for, std::uint64_t began_ms)
+    {
+        auto const is_old = [&](std::uint64_t ms) {
+            return ms <= now_ms && std::cmp_greater_equal((now_ms - ms) / 1000, keep_for.count());
+        };
+        while (is_old(began_ms) && give_up_older_history()) {
+        }
+        for (auto s = next_beginning(); s + 1 < snapshots_.size() && is_old(snapshots_[s].unix_ms);
+             s = next_beginning())
+            begin_with(s);
+    }
+
+    /// Shortens the history until it fits: see backup_options::keep_bytes.
+    void limit(std::uint64_t bytes_max)
+    {
+        while (counted_bytes() > bytes_max && shorten()) {
+        }
+    }
+
+    /// Gives up the oldest history before its time. False if only the newest state is left.
+    bool shorten()
+    {
+        if (!give_up_older_history()) {
+            auto const s = next_beginning();
+            if (s == snapshots_.size())
+                return false;
+            begin_with(s);
+        }
+        ++shortened_;
+        return true;
+    }
+
+    /// Gives up the packs that no stored snapshot needs, except those for one that is being sent.
+    void collect_packs(std::set<std::string> needed)
+    {
+        if (!unusable_.empty()) // Their packs are unknown, and a newer program may read them.
+            return;
+        for (auto const& s : snapshots_)
+            needed.insert(s.packs.begin(), s.packs.end());
+        for (auto const& [name, size] : packs_)
+            if (!needed.contains(name))
+                give_up(name);
+        std::erase_if(packs_, [&](auto const& p) { return !needed.contains(p.first); });
+    }
+
+    void give_up(std::string const& name)
+    {
+        removals_.add(backup_names::in_history(history_, name));
+    }
+
+    // -- parts
+
+    /// The smallest run of parts that is worth merging. Empty if there is none.
+    parts_type next_merge(std::size_t bytes_max)
+    {
+        if (doubtful_ && !is_given_up(backup_format::name_of(*doubtful_)))
+            doubtful_.reset();
+        if (doubtful_ || is_merged_ || parts_.size() < 2 * merged_together)
+            return {};
+        auto best = std::pair(parts_.end(), parts_.end());
+        auto least = ~std::uint64_t{0};
+        for (auto from = parts_.begin(); from != parts_.end(); ++from) {
+            std::uint64_t size = 0, largest = 0;
+            std::size_t count = 0;
+            for (auto at = from; at != parts_.end() && size < least; ++at, ++count) {
+                // Each merge quadruples a part or fills it, so a record is sent only a few times.
+                bool const is_full = size + at->second.size > bytes_max;
+                if ((count >= merged_together && largest <= size / 4) || (is_full && count >= 4) ||
+                    count == 4 * merged_together) {
+                    best = {from, at};
+                    least = size;
+                }
+                if (is_full || suspects_.contains(at->first) ||
+                    (at != from && std::prev(at)->second.last + 1 != at->first))
+                    break;
+                size += at->second.size;
+                largest = (std::max)(largest, at->second.size);
             }
-            auto const [seen, is_new] = seen_.try_emplace(name);
-            if (!is_new && !seen->second)
-                seen->second = end;
-            if (!is_new && last >= *seen->second)
-                return {send, name};
-            waits = true;
         }
-        if (waits)
-            return {last >= end ? look_again : none};
-        if (give_up_one(wanted))
-            return {remove, redundant_.back()};
-        if (auto small = smallest_run(bytes_max); !small.empty())
-            return {merge, {}, std::move(small)};
-        return retry();
+        is_merged_ = best.first == parts_.end();
+        return {best.first, best.second};
     }
 
-    /// For a storage that may be full: all that can go before the missing snapshots are sent.
-    std::vector<std::string> removable(std::vector<std::string> const& here)
+    /// A part whose read has failed, and should be repeated now. The pause doubles while none succeeds.
+    parts_type::value_type const* next_probe()
     {
-        std::set<std::string> const wanted(here.begin(), here.end());
-        while (give_up_one(wanted)) {
-        }
-        auto all = redundant_;
-        all.insert(all.end(), postponed_.begin(), postponed_.end());
-        return all;
+        if (suspects_.empty() || ++idle_ <= pause_)
+            return nullptr;
+        idle_ = 0;
+        pause_ = (std::min)(2 * pause_ + 1, pause_max);
+        auto const next = suspects_.upper_bound(probed_);
+        probed_ = (next == suspects_.end() ? suspects_.begin() : next)->first;
+        return &*parts_.find(probed_);
     }
 
-    // -- the results of actions
+    // -- the results of I/O
 
+    void first_record_dated(std::uint64_t unix_ms) noexcept { first_record_ms_ = unix_ms; }
     void part_stored(position_range r, std::uint64_t size)
     {
         BOOST_ASSERT(r.first != 0 && !r.empty());
         parts_[r.first] = {r.last, size};
+        is_merged_ = false;
     }
-    void file_stored(std::string const& name, file f) { files_[name] = f; }
-    /// The directory's file is damaged, or is not the one that the storage has under its name.
-    void file_refused(std::string const& name, error_code why) { refused_[name] = why; }
-    error_code refusal_of(std::string const& name) const
+    void pack_stored(std::string const& name, std::uint64_t size) { packs_[name] = size; }
+    void snapshot_found(snapshot s)
     {
-        auto const at = refused_.find(name);
-        return at == refused_.end() ? error_code() : at->second;
+        BOOST_ASSERT(s.at != 0 && s.complete >= s.at);
+        unusable_.erase(s.name);
+        auto const place = std::ranges::upper_bound(snapshots_, s.at, {}, &snapshot::at);
+        snapshots_.insert(place, std::move(s));
+        for (std::size_t i = 0; i + 1 != snapshots_.size(); ++i)
+            snapshots_[i].chunks.clear();
     }
-    /// Another object has taken the place of this one.
-    void replaced(std::string name) { redundant_.push_back(std::move(name)); }
-
-    void removed(std::string const& name, error_code const& ec)
+    void snapshot_stored(snapshot s)
     {
-        std::erase(redundant_, name);
-        if (std::erase(postponed_, name) != 0 && !ec)
-            pause_ = 0;
-        if (ec)
-            postponed_.push_back(name);
-        else
-            doubtful_.erase(name);
+        snapshot_found(std::move(s));
+        for (auto const& name : std::exchange(unusable_, {}))
+            give_up(name);
+        while (snapshots_.size() > snapshots_max && thin_out()) {
+        }
     }
 
     void part_read(position first, error_code const& ec)
@@ -211,11 +308,11 @@ public:
     void merged(position_range r, std::uint64_t size, error_code const& ec)
     {
         if (ec) { // The part may be there all the same, and would overlap the next merged one.
-            doubtful_[redundant_.emplace_back(backup_format::name_of(r))] = r;
-            return;
+            doubtful_ = r;
+            return give_up(backup_format::name_of(r));
         }
         for (auto at = parts_.find(r.first); at != parts_.end() && at->first <= r.last;)
-            at = give_up(at);
+            at = give_up_part(at);
         part_stored(r, size);
     }
 
@@ -226,11 +323,12 @@ public:
         for (auto const& [first, part] : parts_)
             if (first <= std::exchange(before, part.last))
                 return 1;
-        for (auto const& name : redundant_)
-            if (auto const r = backup_format::range_of(name))
-                if (auto const p = parts_.find(r->first);
-                    p != parts_.end() && p->second.last == r->last)
-                    return 2;
+        if (!std::ranges::is_sorted(snapshots_, {}, &snapshot::at))
+            return 1;
+        for (auto const& s : snapshots_)
+            for (auto const& pack : s.packs)
+                if (!packs_.contains(pack))
+                    return 3;
         return 0;
     }
 
@@ -250,105 +348,116 @@ private:
         return at != suspects_.end() && at->second.is_damaged;
     }
 
-    parts_type::iterator give_up(parts_type::iterator part)
+    struct older_history {
+        std::vector<std::string> names; ///< As in the storage, in the order of their removal.
+        std::uint64_t bytes = 0;        ///< Of its records.
+    };
+
+    /// A directory may hold other files too.
+    static bool is_ours(std::string const& name)
     {
-        redundant_.push_back(backup_format::name_of({part->first, part->second.last}));
+        return backup_format::range_of(name) ||
+               backup_names::local(name).starts_with("snapshot-") ||
+               name.starts_with("manifest-") || name.starts_with("owner-");
+    }
+
+    bool is_given_up(std::string const& name) const
+    {
+        return removals_.contains(backup_names::in_history(history_, name));
+    }
+
+    parts_type::iterator give_up_part(parts_type::iterator part)
+    {
+        give_up(backup_format::name_of({part->first, part->second.last}));
         suspects_.erase(part->first);
         return parts_.erase(part);
     }
 
-    /// Gives up one object that the directory no longer needs. False if there is none.
-    bool give_up_one(std::set<std::string> const& wanted)
+    void give_up_snapshot(std::size_t index)
     {
-        std::string newest;
-        position oldest = wal_format::position_limit;
-        for (auto const& [name, f] : files_)
-            if (f.at != 0) {
-                newest = name;
-                oldest = (std::min)(oldest, f.at);
-            }
-        if (newest.empty() || wanted.empty() ||
-            std::ranges::any_of(refused_, [&](auto const& r) { return wanted.contains(r.first); }))
+        give_up(snapshots_[index].name);
+        snapshots_.erase(snapshots_.begin() + static_cast<std::ptrdiff_t>(index));
+    }
+
+    /// Older histories stay until this one has a state.
+    bool give_up_older_history()
+    {
+        if (older_.empty() || ranges().empty())
             return false;
-        // Packs go last. Only the directory shows which of them a snapshot needs.
-        bool const knows_packs = wanted.contains(newest) && files_.at(newest).is_ours;
-        for (bool const pack : {false, true})
-            for (auto at = files_.begin(); at != files_.end(); ++at)
-                if (auto const& name = at->first; name.ends_with(".pack") == pack &&
-                                                  !wanted.contains(name) &&
-                                                  (pack ? knows_packs : name != newest)) {
-                    redundant_.push_back(name);
-                    files_.erase(at);
-                    return true;
-                }
-        if (parts_.empty() || parts_.begin()->second.last >= oldest)
-            return false;
-        give_up(parts_.begin());
+        for (auto& name : older_.front().names)
+            removals_.add(std::move(name));
+        older_.erase(older_.begin());
         return true;
     }
 
-    bool may_merge(position first) const
+    /// The oldest snapshot that makes older objects needless. The number of snapshots if none does.
+    std::size_t next_beginning() const
     {
-        return !suspects_.contains(first) && std::ranges::none_of(doubtful_, [&](auto const& d) {
-            return d.second.contains(first);
-        });
+        for (std::size_t i = 0; i != snapshots_.size(); ++i)
+            if (auto const& s = snapshots_[i];
+                (i != 0 || (!parts_.empty() && parts_.begin()->second.last < s.at)) &&
+                (s.complete == s.at || reach(s.at) + 1 >= s.complete))
+                return i;
+        return snapshots_.size();
     }
 
-    /// A state that changes little leaves many small parts. The smallest are merged first, so that
-    /// each record is sent a few times at most.
-    parts_type smallest_run(std::size_t bytes_max) const
+    void begin_with(std::size_t index)
     {
-        if (parts_.size() < 2 * merged_together)
-            return {};
-        auto best = parts_.end();
-        std::uint64_t least = std::uint64_t{bytes_max} + 1;
-        auto const last_start = std::prev(parts_.end(), merged_together);
-        for (auto from = parts_.begin(); from != last_start; ++from) {
-            std::uint64_t size = 0;
-            auto at = from;
-            for (std::size_t i = 0; i != merged_together && size < least; ++i, ++at) {
-                bool const gap = i != 0 && std::prev(at)->second.last + 1 != at->first;
-                size += gap || !may_merge(at->first) ? least : at->second.size;
-            }
-            if (size < least) {
-                least = size;
-                best = from;
+        for (; index != 0; --index)
+            give_up_snapshot(0);
+        while (!parts_.empty() && parts_.begin()->second.last < snapshots_.front().at)
+            give_up_part(parts_.begin());
+    }
+
+    /// Gives up a snapshot that the one before it and the records replace. It takes the one whose
+    /// neighbours are closest, so that the others spread over the history. The newest two stay.
+    bool thin_out()
+    {
+        std::size_t best = 0;
+        auto least = ~position{0};
+        for (std::size_t i = 1; i + 2 < snapshots_.size(); ++i) {
+            auto const& before = snapshots_[i - 1];
+            auto const distance = snapshots_[i + 1].at - before.at;
+            if (distance < least &&
+                reach(before.at) + 1 >= (std::max)(before.complete, snapshots_[i].at)) {
+                best = i;
+                least = distance;
             }
         }
-        return best == parts_.end() ? parts_type()
-                                    : parts_type(best, std::next(best, merged_together));
+        if (best != 0)
+            give_up_snapshot(best);
+        return best != 0;
     }
 
-    /// Tries the failed objects in turn. The pause doubles while none of them succeeds.
-    action retry()
+    /// Each gap in the records needs its own snapshot, so there may be more than snapshots_max.
+    std::uint64_t counted_bytes() const
     {
-        if ((suspects_.empty() && postponed_.empty()) || ++idle_ <= pause_)
-            return {};
-        idle_ = 0;
-        pause_ = (std::min)(2 * pause_ + 1, pause_max);
-        auto next = suspects_.upper_bound(probed_);
-        if (next == suspects_.end()) {
-            if (std::exchange(probed_, 0) != 0 || suspects_.empty())
-                if (!postponed_.empty())
-                    return {action::kind::remove, postponed_.front()};
-            next = suspects_.begin();
+        auto bytes = bytes_from(1);
+        for (auto const& older : older_)
+            bytes += older.bytes;
+        for (std::size_t i = 0; i + snapshots_max < snapshots_.size(); ++i) {
+            bytes += snapshots_[i].size;
+            for (auto const& pack : snapshots_[i].packs)
+                bytes += snapshots_[i + 1].packs.contains(pack) ? 0 : packs_.at(pack);
         }
-        probed_ = next->first;
-        return {action::kind::probe, {}, {*parts_.find(probed_)}};
+        return bytes;
     }
 
+    std::uint32_t history_ = 1;
     parts_type parts_;
-    std::map<std::string, file> files_;
-    std::vector<std::string> redundant_;             ///< Objects to remove.
-    std::deque<std::string> postponed_;              ///< Objects whose removal has failed.
-    std::map<std::string, position_range> doubtful_; ///< Merged parts that may have been stored.
-    std::map<position, suspect> suspects_;           ///< By their first positions.
-    position probed_ = 0;                            ///< The suspect that was read last.
-    unsigned idle_ = 0, pause_ = 0;                  ///< In calls of next() without other work.
-    /// The directory's files that the storage lacks, each with the last record that must precede it.
-    std::map<std::string, std::optional<position>> seen_;
-    std::map<std::string, error_code> refused_; ///< The directory's files that are never sent.
-    error_code unsent_;
+    std::vector<snapshot> snapshots_;
+    std::map<std::string, std::uint64_t> packs_; ///< With their sizes.
+    std::set<std::string> unusable_;             ///< Snapshots that are damaged, or lack a pack.
+    std::set<std::string> aside_;                ///< Objects that cannot be read or removed.
+    std::vector<older_history> older_;
+    backup_removals removals_;
+    std::uint64_t first_record_ms_ = 0, shortened_ = 0;
+
+    bool is_merged_ = false; ///< The parts have not changed since none were to merge.
+    std::optional<position_range> doubtful_; ///< A merged part that may have been stored.
+    std::map<position, suspect> suspects_;   ///< By their first positions.
+    position probed_ = 0;                    ///< The suspect that was read last.
+    unsigned idle_ = 0, pause_ = 0;          ///< In calls of next_probe().
 };
 
 } // namespace perdure::detail

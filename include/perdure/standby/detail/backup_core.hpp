@@ -12,6 +12,8 @@
 #include <perdure/error.hpp>
 #include <perdure/standby/backup_options.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
+#include <perdure/standby/detail/commit_times.hpp>
+#include <perdure/standby/restore_options.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
@@ -29,34 +31,56 @@ namespace perdure::detail {
 
 /// The end of a backup, as an opening finds it.
 struct backup_end {
-    position next = 0;         ///< The position after its last part. 0: there is no part.
-    std::uint64_t unix_ms = 0; ///< When that part was sent.
-    /// The checksums of the records before `next`, if no marks prove that the log has the same ones.
+    position next = 1;         ///< The position after its last part or snapshot.
+    std::uint64_t unix_ms = 0; ///< About when its last records were committed. 0: unknown.
+    /// The checksums of its last records, if no marks prove that the log has the same ones.
     std::vector<std::uint32_t> samples{};
+    position first_sample = 1; ///< `next` if there are none.
 };
 
 /// Records on their way to the storage.
 struct outgoing_part {
-    std::vector<std::byte> bytes;
+    std::vector<std::byte> bytes; ///< Room for the header, and the groups.
     position_range positions;
-    std::uint64_t unix_ms = 0;
+    std::uint32_t groups = 0;
+    backup_format::group last_group{};
+    std::size_t last_group_at = 0;
     bool is_finished = false; ///< An attempt has added the header and the checksum.
+
+    void add(std::span<std::byte const> record, std::uint64_t unix_ms, bool is_undated)
+    {
+        if (groups == 0 && is_undated) // Such records come first, and share one time.
+            begin_group(unix_ms);
+        if (last_group.count == 0 || last_group.unix_ms != unix_ms)
+            begin_group(unix_ms);
+        byte_writer(bytes).sized_bytes(record);
+        store_little(bytes.data() + last_group_at, ++last_group.count);
+        ++positions.last;
+    }
+    void begin_group(std::uint64_t unix_ms)
+    {
+        ++groups;
+        last_group = {0, unix_ms};
+        last_group_at = bytes.size();
+        byte_writer out(bytes);
+        out.u32(0);
+        out.u64(unix_ms);
+    }
 };
 
 /// One visit to the storage: it stores a part, if there is one, and takes one step of other work.
 struct backup_round {
     std::shared_ptr<outgoing_part> part;
-    position last = 0; ///< The last record before that part.
-    position end = 0;  ///< The log's last record.
+    position last = 0; ///< The last record before that part, whether it was sent or skipped.
 
     struct result {
-        bool sent = false;  ///< The storage has the part.
-        bool more = false;  ///< The next round has work even without a part.
-        bool whole = false; ///< A restore reaches the last record that was sent.
-        bool lacks_snapshot =
-            false; ///< It does not, and the group's member has no snapshot that helps.
-        std::uint64_t bytes = 0;
-        error_code unsent{}, unreadable{}; ///< See backup_contents.
+        bool sent = false;             ///< The storage has the part.
+        bool more = false;             ///< The next round has work even without a part.
+        restorable_range restorable{}; ///< It ends with the state that a restore gives now.
+        bool lacks_snapshot = false; ///< Only a new snapshot lets a restore reach the last record.
+        bool distrusts = false;      ///< The next snapshot must share no chunks.
+        std::uint64_t bytes = 0, shortened = 0;
+        error_code trouble{}; ///< A fault that has not stopped the records.
     };
 };
 
@@ -67,7 +91,7 @@ struct backup_round {
  *
  * Invariants:
  *   1. the storage has only records that were read;
- *   2. the pending parts end with the last record that was read;
+ *   2. so have the pending parts;
  *   3. each part begins after those in the storage (checked in every build);
  *   4. one read and one job run at a time;
  *   5. the storage is claimed only after all checks, so a refused opening changes nothing.
@@ -75,10 +99,8 @@ struct backup_round {
 class backup_core {
 public:
     struct effects {
-        bool read = false; ///< Read the log's next records.
-        /// End the opening. Claim the storage for records from first_needed() on, or release it if
-        /// this holds an error.
-        std::optional<error_code> verdict{};
+        bool read = false;  ///< Read the log's next records.
+        bool claim = false; ///< The opening has passed all checks, so claim the storage.
         std::optional<backup_round> round{};
         std::optional<time_point> wake_at{};
     };
@@ -88,18 +110,17 @@ public:
     life_cycle const& life() const noexcept { return life_; }
     /// The log must keep the records from here on.
     position first_needed() const noexcept { return last_ + 1; }
+    /// The position after the last one that was read.
+    position next_read() const noexcept { return read_ + 1; }
+    /// Whether a round has found out what can be restored.
+    bool knows_storage() const noexcept { return knows_storage_; }
     /// Whether a state can be restored that has the record at this position.
-    bool has(position at) const noexcept { return whole_ && at <= last_; }
-
-    backup_status status(time_point now) const
+    bool has(position at) const noexcept
     {
-        backup_status s{whole_ ? last_ : 0, {}, bytes_, cause_, failures_};
-        auto const oldest =
-            std::ranges::find_if(missing_, [&](note const& n) { return n.up_to > last_; });
-        if (oldest != missing_.end())
-            s.age = now - oldest->since;
-        return s;
+        return knows_storage_ && at <= status_.last && (status_.last != 0 || last_ == 0);
     }
+    /// Without the age.
+    backup_status const& status() const noexcept { return status_; }
 
     // -- inputs
 
@@ -111,48 +132,38 @@ public:
         return refused;
     }
 
-    /// Returns the position from which the caller reads the log.
-    position on_inspected(backup_end found, log_extent log, time_point now, std::uint64_t unix_ms)
+    /// The caller then reads the log from next_read() on.
+    void on_inspected(backup_end found, log_extent log)
     {
         busy_ = false;
         found_ = std::move(found);
         last_ = (std::max)(found_.next, log.first) - 1;
-        read_ = (std::max)(first_sample(), log.first) - 1;
+        read_ = (std::max)(found_.first_sample, log.first) - 1;
         wanted_ = last_;
-        // Records that the backup lacks count as being as old as its last part.
-        auto const age =
-            found_.next != 0 && found_.unix_ms < unix_ms ? unix_ms - found_.unix_ms : 0;
-        missing_.push_back({log.next - 1, now - std::chrono::milliseconds(age)});
-        return read_ + 1;
     }
 
-    /// The storage is claimed, or the opening has failed and holds nothing.
-    void on_opened(error_code const& ec, time_point now)
+    void on_claimed()
     {
         busy_ = false;
         found_ = {};
-        cause_ = ec;
-        if (ec)
-            return life_.not_opened();
         life_.opened();
-        ticked_ = now;
-        wanted_ = (std::max)(wanted_, missing_.back().up_to);
-        wants_round_ = true;
     }
 
+    void read_to(position at) noexcept { wanted_ = (std::max)(wanted_, at); }
     /// A caller waits for this position.
     void want(position at) noexcept
     {
-        wanted_ = (std::max)(wanted_, at);
+        read_to(at);
         wants_round_ = true;
         read_failed_ = false;
     }
 
-    void on_record(position at, std::span<std::byte const> record)
+    void on_record(position at, std::span<std::byte const> record, commit_times const& times)
     {
         read_ = at;
         if (at <= last_) {
-            if (found_.samples.at(static_cast<std::size_t>(at - first_sample())) != crc32c(record))
+            if (auto const i = static_cast<std::size_t>(at - found_.first_sample);
+                i < found_.samples.size() && found_.samples[i] != crc32c(record))
                 stop(errc::wrong_log);
             return;
         }
@@ -160,10 +171,19 @@ public:
         if (pending_.empty() || pending_.back().positions.last + 1 != at ||
             pending_.back().bytes.size() >= part_bytes_) {
             pending_.push_back({std::exchange(spare_, {}), {at, at - 1}});
-            pending_.back().bytes.resize(backup_format::front_bytes);
+            pending_.back().bytes.resize(backup_format::header_bytes);
         }
-        byte_writer(pending_.back().bytes).sized_bytes(record);
-        pending_.back().positions.last = at;
+        if (at > run_.last)
+            run_ = times.of(at);
+        pending_.back().add(record, run_.unix_ms, times.is_undated(at));
+    }
+
+    /// A read has found that the log cannot give the records before `next`.
+    void on_skipped(position next)
+    {
+        on_read(errc::log_truncated);
+        read_ = (std::max)(read_, next - 1);
+        want(read_);
     }
 
     /// A read has passed its records to on_record(), or has failed for now.
@@ -171,14 +191,15 @@ public:
     {
         BOOST_ASSERT(reading_);
         reading_ = false;
+        unread_ = ec == errc::log_truncated ? error_code() : ec;
         if (!ec) {
             wants_round_ = wants_round_ || (!busy_ && is_due());
         } else if (life_.is(phase::opening)) {
             stop(ec);
         } else {
             read_failed_ = true;
-            cause_ = ec;
-            ++failures_;
+            status_.cause = ec;
+            ++status_.failures;
         }
     }
 
@@ -187,30 +208,28 @@ public:
         BOOST_ASSERT(busy_);
         BOOST_ASSERT(!r.sent || outgoing_);
         busy_ = false;
-        cause_ = ec ? ec : r.unsent ? r.unsent : r.unreadable;
-        failures_ += cause_.failed();
-        whole_ = r.whole;
-        bytes_ = r.bytes;
+        knows_storage_ = true;
+        status_.cause = ec ? ec : r.trouble ? r.trouble : unread_;
+        status_.failures += ec || r.trouble ? 1U : 0U;
+        status_.first = r.restorable.first;
+        status_.first_unix_ms = r.restorable.first_unix_ms;
+        status_.last = r.restorable.last;
+        status_.bytes = r.bytes;
+        status_.shortened = r.shortened;
         if (r.sent) {
             last_ = outgoing_->positions.last;
             spare_ = std::move(outgoing_->bytes);
             spare_.clear();
             outgoing_.reset();
-            std::erase_if(missing_, [&](note const& n) { return n.up_to <= last_; });
         }
         // After an error, the next tick tries again.
-        wants_round_ = !ec && (wants_round_ || r.more || is_due());
+        wants_round_ = !ec && (wants_round_ || r.more || is_due() || has_only_skipped());
     }
 
-    /// The backup cannot continue. An opening first releases the storage.
-    void stop(error_code const& why) noexcept
-    {
-        life_.fail(why);
-        cause_ = life_.failure();
-    }
-    void abandon() noexcept { life_.closed(); }
+    /// The backup cannot continue.
+    void stop(error_code const& why) noexcept { life_.fail(why); }
 
-    /// @param end  the log's last record
+    /// @param end  the last record that the storage should get
     effects step(time_point now, position end)
     {
         effects e;
@@ -219,13 +238,13 @@ public:
             return e;
         if (opening && (life_.failure() || read_ >= last_)) {
             busy_ = true;
-            e.verdict = life_.failure();
+            e.claim = !life_.failure();
             return e;
         }
         if (!opening) {
             tick(now, end);
-            e.wake_at = after(ticked_, every_);
-            e.round = next_round(end);
+            e.wake_at = next_tick();
+            e.round = next_round();
         }
         // Large batches, instead of a read for each group, because the log writes on the same thread.
         e.read = !reading_ && !read_failed_ && pending_.size() < 2 && read_ < wanted_;
@@ -239,19 +258,21 @@ public:
     {
         if (life_.is(phase::open) && last_ > read_)
             return 1;
-        return !pending_.empty() && pending_.back().positions.last != read_ ? 2 : 0;
+        return !pending_.empty() && pending_.back().positions.last > read_ ? 2 : 0;
     }
 
 private:
     using phase = life_cycle::phase;
 
-    /// The records up to `up_to` have been missing from the backup since that time at most.
-    struct note {
-        position up_to;
-        time_point since;
-    };
+    bool has_only_skipped() const { return !outgoing_ && pending_.empty() && read_ > last_; }
 
-    position first_sample() const noexcept { return found_.next - found_.samples.size(); }
+    /// A long interval does not delay the repetition of a failed attempt.
+    time_point next_tick() const
+    {
+        constexpr std::chrono::nanoseconds retry = std::chrono::seconds(10);
+        return after(ticked_.value_or(time_point()),
+                     status_.cause ? (std::min)(every_, retry) : every_);
+    }
 
     /// Whether the pending records should be sent before the next tick.
     bool is_due() const
@@ -263,15 +284,13 @@ private:
 
     void tick(time_point now, position end)
     {
-        if (now < after(ticked_, every_))
+        if (ticked_ && now < next_tick())
             return;
-        if (end > (missing_.empty() ? last_ : missing_.back().up_to))
-            missing_.push_back({end, ticked_});
         ticked_ = now;
         want(end);
     }
 
-    std::optional<backup_round> next_round(position end)
+    std::optional<backup_round> next_round()
     {
         if (busy_ || !std::exchange(wants_round_, false))
             return std::nullopt;
@@ -283,8 +302,12 @@ private:
             outgoing_ = std::make_shared<outgoing_part>(std::move(pending_.front()));
             pending_.pop_front();
         }
+        if (outgoing_)
+            last_ = outgoing_->positions.first - 1;
+        else if (has_only_skipped())
+            last_ = read_;
         busy_ = true;
-        return backup_round{outgoing_, last_, end};
+        return backup_round{outgoing_, last_};
     }
 
     std::chrono::nanoseconds every_;
@@ -296,16 +319,16 @@ private:
     std::shared_ptr<outgoing_part> outgoing_; ///< It is sent until the storage has it.
     /// The memory of a part that was sent, because new memory costs the loop milliseconds.
     std::vector<std::byte> spare_;
-    std::deque<note> missing_;
-    time_point ticked_{};
+    commit_times::run run_; ///< Of the last record that was read.
+    std::optional<time_point> ticked_;
     position last_ = 0;   ///< The last position that the storage has, or does not need.
     position read_ = 0;   ///< The last position that was read.
     position wanted_ = 0; ///< The last position to read.
-    std::uint64_t bytes_ = 0, failures_ = 0;
-    error_code cause_{};
+    backup_status status_;
+    error_code unread_; ///< Why the last read has failed.
     bool reading_ = false, read_failed_ = false;
     bool busy_ = false, wants_round_ = false;
-    bool whole_ = false;
+    bool knows_storage_ = false;
 };
 
 } // namespace perdure::detail

@@ -9,6 +9,7 @@
 #include <perdure/durable/detail/manifest.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
+#include <perdure/standby/detail/backup_names.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/wal/position.hpp>
 
@@ -43,12 +44,26 @@ struct backup_manifest {
     /// The position of each snapshot, by its name. It is known even if a header is damaged.
     std::map<std::string, position> snapshots{};
 
+    /// The facts about a snapshot that its header lacks.
+    struct snapshot_facts {
+        position complete = 0;     ///< A state needs all records before this one.
+        std::uint64_t unix_ms = 0; ///< They were committed by then.
+        bool has_log_keys = false; ///< The log's keys encrypt it.
+        friend bool operator==(snapshot_facts const&, snapshot_facts const&) = default;
+    };
+    /// By the snapshot's name. Released versions store none.
+    std::map<std::string, snapshot_facts> facts{};
+    /// When this history took the place of an older one. 0: it did not.
+    std::uint64_t began_ms = 0;
+
     friend bool operator==(backup_manifest const&, backup_manifest const&) = default;
 
     /// Whether a released version has continued the backup, and has not updated the manifest.
     bool is_stale(std::vector<stored_object> const& objects) const
     {
-        return std::ranges::find(objects, owner, &stored_object::name) == objects.end();
+        auto const ended = owner + std::string(backup_names::ended_suffix);
+        return std::ranges::none_of(
+            objects, [&](auto const& o) { return o.name == owner || o.name == ended; });
     }
 
     /// Objects cannot be replaced, so each manifest gets a higher number.
@@ -81,7 +96,8 @@ struct backup_manifest {
         byte_writer out(bytes);
         out.bytes(as_bytes(magic));
         out.u16(major_version);
-        out.u16(0);
+        bool const is_extended = !facts.empty() || began_ms != 0;
+        out.u16(is_extended ? 1 : 0);
         out.sized_bytes(manifest_format::encode(state));
         epochs.encode(bytes);
         out.sized_text(owner);
@@ -91,6 +107,16 @@ struct backup_manifest {
         for (auto const& [name, at] : snapshots) {
             out.sized_text(name);
             out.u64(at);
+        }
+        if (is_extended) {
+            out.u64(began_ms);
+            out.u32(static_cast<std::uint32_t>(facts.size()));
+        }
+        for (auto const& [name, f] : facts) {
+            out.sized_text(name);
+            out.u64(f.complete);
+            out.u64(f.unix_ms);
+            out.u8(f.has_log_keys ? 1 : 0);
         }
         out.u32(crc32c(bytes));
         return bytes;
@@ -121,6 +147,13 @@ struct backup_manifest {
         for (auto count = in.u32(); count != 0 && in.ok(); --count) {
             std::string const name(in.sized_text(in.remaining()));
             m.snapshots[name] = in.u64();
+        }
+        if (byte_reader(bytes.subspan(magic.size() + 2)).u16() != 0) {
+            m.began_ms = in.u64();
+            for (auto count = in.u32(); count != 0 && in.ok(); --count) {
+                std::string const name(in.sized_text(in.remaining()));
+                m.facts[name] = {in.u64(), in.u64(), in.u8() != 0};
+            }
         }
         if (!ec && !in.ok())
             ec = errc::malformed;

@@ -10,17 +10,55 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
-// The names of objects that only a group's backup has: docs/formats/backup.md.
+// The names of objects in a backup: docs/formats/backup.md.
 
 namespace perdure::detail::backup_names {
 
 /// `perdure-ctl backup` stores this object first, and removes it last.
 inline constexpr std::string_view unfinished = "unfinished";
 inline constexpr std::string_view group_owner_prefix = "owner-group-";
+
+/// Follows the name of a history's owner once a newer history has begun.
+inline constexpr std::string_view ended_suffix = "-ended";
+inline constexpr std::string_view history_prefix = "history-";
+/// Released versions would take any name that ends with .snap for one of the first history.
+inline constexpr std::string_view history_suffix = ".object";
+
+/// The name in the storage for an object of a history.
+inline std::string in_history(std::uint32_t history, std::string const& name)
+{
+    return history == 1 ? name
+                        : std::string(history_prefix) + std::to_string(history) + '-' + name +
+                              std::string(history_suffix);
+}
+
+/// Splits a storage's objects into their histories, and undoes in_history().
+inline std::map<std::uint32_t, std::vector<stored_object>>
+by_history(std::vector<stored_object> const& objects)
+{
+    std::map<std::uint32_t, std::vector<stored_object>> all;
+    for (auto o : objects) {
+        std::uint32_t n = 1;
+        if (o.name.starts_with(history_prefix) && o.name.ends_with(history_suffix)) {
+            std::from_chars(o.name.data() + history_prefix.size(), o.name.data() + o.name.size(),
+                            n);
+            auto name = o.name.substr(0, o.name.size() - history_suffix.size());
+            name.erase(0, name.find('-', history_prefix.size()) + 1);
+            if (n > 1 && in_history(n, name) == o.name)
+                o.name = std::move(name);
+            else
+                n = 1;
+        }
+        all[n].push_back(std::move(o));
+    }
+    return all;
+}
 
 inline std::string group_owner(wal_format::log_id const& group)
 {

@@ -7,8 +7,8 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/error.hpp>
-#include <perdure/standby/detail/backup_engine.hpp>
 #include <perdure/standby/detail/backup_names.hpp>
+#include <perdure/standby/detail/backup_storage.hpp>
 #include <perdure/world/any_files.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/small_file.hpp>
@@ -41,7 +41,9 @@ public:
         if (ec == boost::system::errc::no_such_file_or_directory)
             ec = {};
         if (!ec && !find(objects))
-            ec = explained(errc::wrong_log, "the storage has the backup of another directory");
+            ec = explained(errc::wrong_log,
+                           "the storage has the backup of another directory; to continue there "
+                           "with a restored or promoted state, raise backup_options::history");
     }
     /// The same for a group.
     backup_owner(wal_format::log_id const& group, std::vector<stored_object> const& objects,
@@ -49,8 +51,9 @@ public:
         : group_(backup_names::group_owner(group)), known_(group_ + '\n')
     {
         if (!find(objects) || backup_names::is_unfinished(objects))
-            ec = explained(errc::wrong_log, "the storage has the backup of another group; give a "
-                                            "restored group a new prefix");
+            ec = explained(errc::wrong_log,
+                           "the storage has the backup of another group; to continue there with a "
+                           "restored group, raise backup_options::history");
     }
 
     /// Valid after claim().
@@ -75,7 +78,7 @@ public:
         }
         for (auto const& other : others_)
             if (!ec)
-                storage.remove(other, ec);
+                storage.remove_one(other, ec);
     }
 
 private:

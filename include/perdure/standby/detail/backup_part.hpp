@@ -38,7 +38,7 @@ inline constexpr std::size_t group_bytes = 12;
 /// The header of a part and of its first group. These bytes are never encrypted.
 inline constexpr std::size_t front_bytes = header_bytes + group_bytes;
 
-/// A batch of records, and when it was sent.
+/// A batch of records, and a time by which they were committed.
 struct group {
     std::uint32_t count = 0;
     std::uint64_t unix_ms = 0;
@@ -63,7 +63,10 @@ inline std::optional<position_range> range_of(std::string const& name)
         return std::nullopt;
     std::from_chars(name.data() + 4, name.data() + 24, r.first);
     std::from_chars(name.data() + 25, name.data() + 45, r.last);
-    return r.first != 0 && name == name_of(r) ? std::optional(r) : std::nullopt;
+    return r.first != 0 && r.first <= r.last && r.last <= wal_format::position_limit &&
+                   name == name_of(r)
+               ? std::optional(r)
+               : std::nullopt;
 }
 
 inline void finish(std::vector<std::byte>& bytes, std::span<std::byte const> front)
@@ -266,6 +269,21 @@ wal_format::log_id read(std::span<std::byte const> bytes, F&& f, error_code& ec)
     else
         ec = errc::malformed;
     return log;
+}
+
+/// Whether an empty group precedes this record of a plain part. Its time is then only a limit.
+inline bool is_undated(std::span<std::byte const> part, position record)
+{
+    byte_reader r(part);
+    r.skip(header_bytes - 8);
+    for (auto at = r.u64(); at <= record && r.ok() && r.remaining() > group_bytes;) {
+        group const g{r.u32(), r.u64()};
+        if (at == record)
+            return g.count == 0;
+        for (std::uint32_t i = 0; i != g.count && r.ok(); ++i, ++at)
+            r.skip(r.u32());
+    }
+    return false;
 }
 
 /// Joins plain parts that follow one another. @par Errors as read().

@@ -7,17 +7,25 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
-#include <perdure/durable/detail/disk_log.hpp>
+#include <perdure/detail/life_cycle.hpp>
+#include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/thrown.hpp>
+#include <perdure/standby/detail/backup_archive.hpp>
 #include <perdure/standby/detail/backup_core.hpp>
 #include <perdure/standby/detail/backup_engine.hpp>
-#include <perdure/standby/detail/backup_mirror.hpp>
-#include <perdure/wal/log_follower.hpp>
+#include <perdure/standby/detail/commit_times.hpp>
+#include <perdure/standby/detail/disk_feed.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/runner.hpp>
 
 #include <boost/asio/error.hpp>
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
+#include <exception>
 #include <map>
 #include <memory>
 #include <optional>
@@ -27,228 +35,455 @@
 
 namespace perdure::detail {
 
-/// Carries out the effects of a backup_core: it follows the state's log, runs the jobs of a
-/// backup_mirror, and answers the callers.
+/* Runs a backup: a backup_core and a backup_archive for each term, which is a time in which this
+ * process leads and has the storage's lock. A durable state has one term, and its backup ends with it.
+ *
+ * A former leader may take the lock before it notices that it was replaced. That does no harm,
+ * because it too sends only committed entries, and the leader then begins a new term.
+ */
 template <class World>
 class backup_runner final : public backup_engine, public runner<backup_runner<World>, World> {
     using base = runner<backup_runner, World>;
-    using base::executor_, base::on_loop, base::run, base::world_;
+    using base::executor_, base::run, base::world_;
     using phase = life_cycle::phase;
 
 public:
-    backup_runner(World world, std::shared_ptr<state_engine> state,
-                  std::unique_ptr<backup_storage> storage, backup_options options)
+    backup_runner(World world, std::shared_ptr<state_engine> const& state, storage_factory connect,
+                  backup_options options, bool is_group)
         : base(std::move(world)),
           apart_(world_.apart()),
-          state_(std::move(state)),
-          mirror_(std::make_shared<backup_mirror>(std::move(storage), options.part_bytes)),
-          options_(std::move(options)),
-          core_(options_)
+          state_(state->host() ? state->host() : state),
+          disk_(is_group ? nullptr : std::make_unique<disk_feed<World>>(*state_)),
+          connect_(std::move(connect)),
+          options_(std::move(options))
     {
     }
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
-    backup_status status() const override { return core_.status(world_.now()); }
     std::string const& directory() const noexcept override { return state_->directory(); }
+
+    backup_status status() const override
+    {
+        auto s = earlier_;
+        if (is_sending()) {
+            s = term_->core.status();
+            s.bytes += earlier_.bytes;
+            s.failures += earlier_.failures;
+            s.shortened += earlier_.shortened;
+        }
+        auto const now = world_.now();
+        s.age = now - missing_since(now);
+        return s;
+    }
 
     void open(waiting<> who) override
     {
-        auto* const log = wal();
-        // The manifest names the log once the state has opened.
-        if (core_.life().is(phase::initial) &&
-            (log == nullptr || state_->manifest().log == wal_format::log_id()))
-            return who->complete_all(errc::closed);
-        if (auto const refused = core_.open())
-            return who->complete_all(refused);
+        error_code ec;
+        if (life_.is(phase::initial) && log() == nullptr)
+            ec = errc::closed;
+        else if (life_.is(phase::initial) && !disk_)
+            ec = check_backup_encryption(state_->options());
+        if (!ec)
+            ec = life_.begin_opening();
+        if (ec)
+            return who->complete_all(ec);
+        times_.begin(committed(), world_.now(), options_.unix_time_ms());
+        undated_since_ = world_.now();
+        state_->after_batches([weak = this->weak_from_this()] {
+            auto const self = weak.lock();
+            if (!self || self->has_ended())
+                return false;
+            self->note_commit(self->state_->applied());
+            return true;
+        });
         opening_ = std::move(who);
-        error_code closed;
-        hold_ = log->hold(log->first_position(), "backup", closed);
-        if (closed)
-            return opened(closed);
-        auto const& o = state_->options();
-        auto const& keys = o.log.packing.encryption;
-        backup_mirror::source from{state_directory(o.directory), keys, o.encrypts_copies && keys};
-        job(
-            [from = std::move(from), state = current_manifest(),
-             next = log->next_position()](backup_mirror& m, any_files& files, error_code& ec) {
-                auto end = m.inspect(files, from, *state, next, ec);
-                if (ec)
-                    m.release();
-                return end;
-            },
-            [this](error_code ec, backup_end end) {
-                if (ec)
-                    opened(ec);
-                else
-                    inspected(std::move(end));
-            });
+        if (disk_)
+            return begin_term();
+        opened(); // A member may never lead, so it does not wait for the storage.
+        this->run_later();
     }
 
     void reach(position at, waiting<> who) override
     {
-        if (auto const refused = core_.life().refusal())
+        if (auto const refused = life_.refusal())
             return who->complete_all(refused);
         reaching_.emplace(at, std::move(who));
-        core_.want(at);
-        run();
+        if (is_sending())
+            term_->core.want(at);
+        this->run_later();
     }
 
     void abandon() override
     {
-        core_.abandon();
-        end(asio::error::operation_aborted);
+        life_.closed();
+        term_ = nullptr;
+        finish(asio::error::operation_aborted);
     }
 
-    bool has_ended() const noexcept { return core_.life().is(phase::closed); }
+    bool has_ended() const noexcept { return life_.is(phase::closed); }
 
     bool step()
     {
-        while (!reaching_.empty() && core_.has(reaching_.begin()->first))
-            reaching_.extract(reaching_.begin()).mapped()->complete_all({});
-        auto* const log = wal();
-        if (log == nullptr)
-            core_.stop(errc::closed);
-        auto e = core_.step(world_.now(), log ? log->next_position() - 1 : 0);
-        if (core_.life().is(phase::failed)) {
-            end(core_.life().failure());
+        if (life_.failure())
+            return false;
+        if (log() == nullptr) {
+            fail(errc::closed);
             return false;
         }
-        if (e.verdict)
-            conclude(*e.verdict);
-        if (e.read)
-            read();
+        auto const now = world_.now();
+        this->run_at(after(now, pause()));
+        note_commit(committed());
+        if (!log()->leads(world_.now_with_suspend())) {
+            end_term({});
+            unknown_since_.reset();
+            answer_all(explained(errc::unavailable,
+                                 "the backup on a member that does not lead; ask the leader"));
+            return false;
+        }
+        if (!unknown_since_ && !(term_ && term_->core.knows_storage()))
+            unknown_since_ = now;
+        if (auto const refusal = log()->refusal()) {
+            if (term_)
+                term_failed(refusal);
+            answer_all(earlier_.cause = refusal);
+        } else if (!term_ && now >= retry_at_) {
+            begin_term();
+        }
+        return term_ && step_term(now);
+    }
+
+private:
+    struct term {
+        explicit term(backup_options const& o) : core(o) {}
+
+        backup_core core;
+        std::shared_ptr<backup_archive> archive; ///< Only jobs use it.
+        std::shared_ptr<manifest const> state;   ///< A copy for jobs, which run on another thread.
+        std::shared_ptr<committed_reader> reader;
+        bool wants_read = false, lacks_snapshot = false;
+    };
+
+    /// Null before the state has opened, and once it has stopped.
+    committed_log* log() const
+    {
+        if (disk_)
+            return disk_->has_log() ? disk_.get() : nullptr;
+        return state_->log() ? state_->log()->committed() : nullptr;
+    }
+    bool is_sending() const { return term_ && term_->core.life().is(phase::open); }
+    std::chrono::nanoseconds pause() const
+    {
+        return (std::min<std::chrono::nanoseconds>)(options_.every, std::chrono::seconds(1));
+    }
+
+    // -- positions and times
+
+    /// A state's own log also has the commands in flight.
+    position committed() const { return disk_ ? state_->applied() : log()->entries().next - 1; }
+    /// The last record that a restore should reach.
+    position last_needed() const { return log()->entries().next - 1; }
+    /// The last record whose effects the newest snapshot may hold.
+    position last_in_snapshot() const
+    {
+        auto const s = state_->newest_snapshot();
+        return (std::max)({s.at + (disk_ ? 0 : 1), s.complete, position{1}}) - 1;
+    }
+
+    void note_commit(position at)
+    {
+        if (at > times_.last())
+            times_.committed(at, world_.now(), options_.unix_time_ms());
+    }
+
+    /// When the oldest command that a restore may lack was committed. Now if there is none.
+    time_point missing_since(time_point now) const
+    {
+        bool const knows = term_ && term_->core.knows_storage();
+        if (!knows && (term_ || !disk_))
+            return unknown_since_.value_or(now);
+        auto const next = (knows ? term_->core.status() : earlier_).last + 1;
+        if (next > times_.last() || (log() && next > last_needed()))
+            return now;
+        return times_.is_undated(next) ? undated_since_ : times_.of(next).began;
+    }
+
+    backup_archive::moment moment()
+    {
+        auto const& m = state_->manifest();
+        if (!term_->state || (disk_ && *term_->state != m)) {
+            auto copy = std::make_shared<manifest>(m);
+            copy->log = log()->id();
+            term_->state = std::move(copy);
+        }
+        note_commit(last_in_snapshot());
+        return {term_->state, state_->newest_snapshot(), times_.of(last_in_snapshot()).unix_ms,
+                options_.unix_time_ms(), world_.entropy()};
+    }
+
+    // -- a term
+
+    /// Runs `work(archive, files, moment, ec)` apart from the state's own jobs, and then
+    /// `f(ec, result)`, unless the term has ended.
+    template <class Work, class F>
+    void job(Work work, F f)
+    {
+        apart_.file_job([a = term_->archive, now = moment(), work = std::move(work)](
+                            any_files& files, error_code& ec) { return work(*a, files, now, ec); },
+                        [weak = this->weak_from_this(), of = std::weak_ptr(term_),
+                         f](error_code ec, auto... result) {
+                            auto const self = weak.lock();
+                            if (!self || of.expired())
+                                return;
+                            if (self->log() != nullptr)
+                                f(ec, std::move(result)...);
+                            self->run();
+                        });
+    }
+
+    void begin_term()
+    {
+        term_ = std::make_shared<term>(options_);
+        auto const& o = state_->options();
+        auto const& keys = o.log.packing.encryption;
+        backup_archive::source const from{state_directory(o.directory), keys,
+                                          o.encrypts_copies && keys, !disk_};
+        try {
+            term_->archive = std::make_shared<backup_archive>(connect_(), from, options_);
+        } catch (...) {
+            return term_failed(code_of(std::current_exception(), errc::unavailable));
+        }
+        auto refused = term_->core.open();
+        if (!refused && disk_)
+            refused = disk_->hold_all();
+        if (refused)
+            return term_failed(refused);
+        job([next =
+                 log()->entries().next](backup_archive& a, any_files& files, auto const& now,
+                                        error_code& ec) { return a.inspect(files, now, next, ec); },
+            [this](error_code ec, backup_end end) {
+                if (ec)
+                    return term_failed(ec);
+                // Undated records that the storage lacks count as being as old as its last part.
+                if (auto const ms = options_.unix_time_ms();
+                    times_.is_undated(end.next) && end.unix_ms != 0 && end.unix_ms < ms)
+                    unknown_since_ = undated_since_ =
+                        world_.now() - std::chrono::milliseconds(ms - end.unix_ms);
+                term_->core.on_inspected(std::move(end), log()->entries());
+                follow();
+            });
+    }
+
+    void follow()
+    {
+        term_->reader =
+            log()->follow(term_->core.next_read(), this->on_loop([this] { this->run_later(); }));
+    }
+
+    /// Returns whether it wants another step at once.
+    bool step_term(time_point now)
+    {
+        auto& core = term_->core;
+        while (!reaching_.empty() && core.has(reaching_.begin()->first))
+            reaching_.extract(reaching_.begin()).mapped()->complete_all({});
+        auto e = core.step(now, (std::max)(last_needed(), last_in_snapshot()));
+        if (auto const ec = core.life().failure()) {
+            term_failed(ec);
+            return false;
+        }
+        if (e.claim)
+            claim();
         if (e.round)
             send(std::move(*e.round));
         if (e.wake_at)
             this->run_at(*e.wake_at);
-        return false;
+        if (term_->lacks_snapshot && now >= snapshot_at_) {
+            snapshot_at_ = (time_point::max)();
+            this->call_last([this] { take_snapshot(); });
+        }
+        term_->wants_read = term_->wants_read || e.read;
+        return term_->wants_read && read();
     }
 
-private:
-    /// Null once the state is destroyed.
-    basic_wal<World>* wal() const
+    void claim()
     {
-        auto* const disk = state_->disk();
-        return disk ? disk->wal() : nullptr;
-    }
-
-    /// A copy for jobs, which run on another thread.
-    std::shared_ptr<manifest const> current_manifest()
-    {
-        if (!manifest_ || *manifest_ != state_->manifest())
-            manifest_ = std::make_shared<manifest const>(state_->manifest());
-        return manifest_;
-    }
-
-    /// Runs `work(mirror, files, ec)` apart from the state's own jobs, and then `f(ec, result)`.
-    template <class Work, class F>
-    void job(Work work, F f)
-    {
-        apart_.async_file_job(
-            [m = mirror_, work = std::move(work)](any_files& files, error_code& ec) mutable {
-                return work(*m, files, ec);
-            },
-            on_loop(std::move(f)));
-    }
-
-    void inspected(backup_end found)
-    {
-        auto* const log = wal();
-        error_code closed = errc::closed;
-        if (log != nullptr)
-            hold_ = log->hold(log->first_position(), "backup", closed);
-        if (closed)
-            return conclude(closed);
-        auto const from =
-            core_.on_inspected(std::move(found), {log->first_position(), log->next_position()},
-                               world_.now(), options_.unix_time_ms());
-        follower_.emplace(*log, from, "backup reads");
-        run();
-    }
-
-    void conclude(error_code const& verdict)
-    {
-        job(
-            [verdict, first = core_.first_needed(),
-             random = world_.entropy() | 1](backup_mirror& m, any_files& files, error_code& ec) {
-                ec = verdict;
-                if (!ec)
-                    m.claim(files, first, random, ec);
+        job([](backup_archive& a, any_files& files, auto const& now,
+               error_code& ec) { a.claim(files, now, ec); },
+            [this](error_code ec) {
                 if (ec)
-                    m.release();
-            },
-            [this](error_code ec) { opened(ec); });
+                    return term_failed(ec);
+                term_->core.on_claimed();
+                if (!reaching_.empty())
+                    term_->core.want(reaching_.rbegin()->first);
+                if (opening_)
+                    opened();
+            });
     }
 
-    void opened(error_code const& ec)
+    void opened()
     {
-        core_.on_opened(ec, world_.now());
-        if (ec)
-            return end(ec);
-        hold_.move_to(core_.first_needed());
+        life_.opened();
         std::exchange(opening_, nullptr)->complete_all({});
-        run();
     }
 
-    void read()
+    /// Returns whether the read has ended.
+    bool read()
     {
-        follower_->async_next(on_loop([this](error_code ec) {
-            if (!follower_)
-                return;
-            if (ec == errc::closed || ec == errc::log_truncated ||
-                ec == asio::error::operation_aborted)
-                core_.stop(ec);
-            if (!ec) {
-                follower_->visit([&](position at, std::span<std::byte const> record) {
-                    core_.on_record(at, record);
-                });
-                follower_->release_read();
-            }
-            core_.on_read(ec);
-            run();
-        }));
+        auto const count = term_->reader->read(
+            options_.part_bytes, [this](position at, std::span<std::byte const> record) {
+                note_commit(at);
+                term_->core.on_record(at, record, times_);
+            });
+        auto const ec = term_->reader->take_error();
+        if (count == std::size_t{0} && !ec)
+            return false;
+        term_->wants_read = false;
+        if (count)
+            term_->core.on_read(ec);
+        else
+            skip();
+        return true;
+    }
+
+    /// The next record is trimmed or damaged. Continues where a snapshot can close the gap.
+    void skip()
+    {
+        auto const lost = term_->core.next_read();
+        auto const kept = log()->entries();
+        auto const covered = state_->newest_snapshot().at + (disk_ ? 0 : 1);
+        auto const next = kept.first > lost ? kept.first
+                          : covered > lost  ? covered
+                                            : committed() + 1;
+        term_->core.on_skipped((std::min)(next, kept.next));
+        follow();
     }
 
     void send(backup_round round)
     {
-        if (round.part && !round.part->is_finished)
-            round.part->unix_ms = options_.unix_time_ms();
-        job([round = std::move(round), state = current_manifest(), random = world_.entropy()](
-                backup_mirror& m, any_files& files,
-                error_code& ec) { return m.run(files, round, *state, random, ec); },
-            [this](error_code ec, backup_round::result r) {
-                if (core_.life().is(phase::failed))
-                    return;
-                core_.on_round(ec, r);
-                hold_.move_to(core_.first_needed());
-                if (r.unsent)
+        job([round = std::move(round)](backup_archive& a, any_files& files, auto const& now,
+                                       error_code& ec) { return a.run(files, round, now, ec); },
+            [this, offered = state_->newest_snapshot().id](error_code ec,
+                                                           backup_round::result const& r) {
+                if (ec == errc::locked || r.trouble == errc::locked)
+                    return term_failed(errc::locked);
+                auto& core = term_->core;
+                core.on_round(ec, r);
+                unknown_since_.reset();
+                bool const has_newer = offered != state_->newest_snapshot().id;
+                term_->lacks_snapshot = r.lacks_snapshot && !has_newer;
+                if (core.has(core.first_needed() - 1))
+                    snapshot_pause_ = {};
+                else if (!ec && has_newer)
+                    core.want(last_in_snapshot());
+                else // The snapshot that closes the gap must not wait for the next interval.
+                    core.read_to(last_in_snapshot());
+                if (disk_)
+                    disk_->hold_from(core.first_needed());
+                if (r.distrusts)
                     state_->distrust_snapshots();
-                run();
             });
     }
 
+    /// Snapshots are costly, so the pause doubles while they do not help.
+    void take_snapshot()
+    {
+        auto taken = [weak = this->weak_from_this()](error_code ec, snapshot_info const&) {
+            if (auto const self = weak.lock(); self && !self->has_ended())
+                self->snapshot_taken(ec);
+        };
+        state_->group_snapshot(make_arriving<snapshot_info>(std::move(taken), executor_), true);
+    }
+    void snapshot_taken(error_code const& ec)
+    {
+        if (ec != errc::overloaded)
+            snapshot_pause_ = std::clamp<std::chrono::nanoseconds>(2 * snapshot_pause_, pause(),
+                                                                   std::chrono::seconds(30));
+        snapshot_at_ = after(world_.now(), (std::max)(snapshot_pause_, pause()));
+        if (!ec && is_sending()) {
+            term_->lacks_snapshot = false;
+            term_->core.want(last_in_snapshot());
+        }
+        run();
+    }
+
+    // -- endings
+
+    void term_failed(error_code const& why)
+    {
+        if (disk_)
+            fail(why);
+        else
+            end_term(why);
+    }
+
+    void end_term(error_code const& why)
+    {
+        auto const s = status();
+        unknown_since_ = missing_since(world_.now());
+        // Another member may change a group's storage from now on.
+        earlier_ = disk_ ? s : backup_status{.bytes = s.bytes, .shortened = s.shortened};
+        earlier_.cause = why;
+        earlier_.failures = s.failures + (why ? 1 : 0);
+        if (!term_)
+            return;
+        // Releasing the lock blocks. A failed opening completes afterwards.
+        apart_.file_job(
+            [a = term_->archive](any_files&, error_code&) {
+                if (a)
+                    a->release();
+            },
+            [weak = this->weak_from_this(), why](error_code) {
+                if (auto const self = weak.lock(); self && self->opening_) {
+                    self->life_.not_opened();
+                    self->finish(why);
+                }
+            });
+        term_ = nullptr;
+        retry_at_ = after(world_.now(), pause());
+    }
+
+    void fail(error_code const& why)
+    {
+        life_.fail(why);
+        end_term(why);
+        unknown_since_.reset();
+        if (!opening_)
+            finish(why);
+    }
+
     /// Releases the log, and answers all callers.
-    void end(error_code const& why)
+    void finish(error_code const& why)
     {
         this->cancel_alarm();
-        follower_.reset();
-        hold_.release();
+        connect_ = nullptr;
+        if (disk_)
+            disk_->release();
         if (auto const who = std::exchange(opening_, nullptr))
             who->complete_all(why);
+        answer_all(why);
+    }
+
+    void answer_all(error_code const& why)
+    {
         for (auto const& [at, who] : std::exchange(reaching_, {}))
             who->complete_all(why);
     }
 
     World apart_;
     std::shared_ptr<state_engine> state_;
-    std::shared_ptr<backup_mirror> mirror_; ///< Only jobs use it.
+    std::unique_ptr<disk_feed<World>> disk_; ///< Null for a group.
+    storage_factory connect_;
     backup_options options_;
-    backup_core core_;
-    std::shared_ptr<manifest const> manifest_;
+    life_cycle life_;
+    commit_times times_;
+    std::shared_ptr<term> term_; ///< Null between two terms.
+    backup_status earlier_;      ///< The sums of earlier terms, and why the last one ended.
+    time_point retry_at_ = (time_point::min)(), snapshot_at_ = (time_point::min)();
+    std::chrono::nanoseconds snapshot_pause_{};
+    time_point undated_since_{}; ///< Stands in for the time of the records from before the opening.
+    /// While this leader does not know the storage: commands may be missing from this time on.
+    std::optional<time_point> unknown_since_;
     waiting<> opening_;
     std::multimap<position, waiting<>> reaching_;
-    std::optional<basic_log_follower<World>> follower_;
-    basic_log_hold<World> hold_;
 };
 
 template <class World>
@@ -256,8 +491,18 @@ std::shared_ptr<backup_engine>
 make_backup_engine(World const& world, std::shared_ptr<state_engine> const& state,
                    std::unique_ptr<backup_storage>& storage, backup_options& options)
 {
-    return std::make_shared<backup_runner<World>>(world, state, std::move(storage),
-                                                  checked(std::move(options)));
+    auto const only = std::make_shared<std::unique_ptr<backup_storage>>(std::move(storage));
+    return std::make_shared<backup_runner<World>>(
+        world, state, [only] { return std::move(*only); }, checked(std::move(options)), false);
+}
+
+template <class World>
+std::shared_ptr<backup_engine> make_backup_engine(World const& world,
+                                                  std::shared_ptr<state_engine> const& state,
+                                                  storage_factory& connect, backup_options& options)
+{
+    return std::make_shared<backup_runner<World>>(world, state, std::move(connect),
+                                                  checked(std::move(options)), true);
 }
 
 } // namespace perdure::detail

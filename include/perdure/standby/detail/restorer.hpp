@@ -6,12 +6,15 @@
 
 #include <perdure/bytes/hash128.hpp>
 #include <perdure/durable/detail/committed_log.hpp>
+#include <perdure/durable/detail/snapshot_cipher.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/standby/detail/backup_draft.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/backup_names.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
+#include <perdure/standby/detail/backup_reading.hpp>
+#include <perdure/standby/detail/backup_storage.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/standby/restore_options.hpp>
 #include <perdure/wal/closed_log.hpp>
@@ -25,7 +28,6 @@
 #include <iterator>
 #include <map>
 #include <optional>
-#include <ranges>
 #include <set>
 #include <span>
 #include <string>
@@ -37,22 +39,32 @@ namespace perdure::detail {
 /// Fills a draft from the objects of a backup. Damage in one object does not make it copy the others again.
 ///
 /// Of a group's backup it copies one snapshot. The member that opens the directory does the rest: see restored_log.
-template <class Backend, class Files>
+template <class Files>
 class restorer {
 public:
-    restorer(Backend& from, Files& files, backup_draft<Files>& draft, restore_point to)
-        : from_(from), files_(files), draft_(draft), to_(std::move(to))
+    /// @param is_slow  a running backup has overtaken earlier attempts, so this one begins with an
+    ///                 older snapshot, which stays longer
+    restorer(backup_storage& from, Files& files, backup_draft<Files>& draft, restore_point to,
+             bool is_slow)
+        : from_(from), files_(files), draft_(draft), to_(std::move(to)), is_slow_(is_slow)
     {
     }
 
+    /// Whether the backup has removed an object since the restore listed it.
+    bool was_overtaken() const noexcept { return was_overtaken_; }
+
     /// Call it once, with a draft that was checked.
-    restored_backup run(std::vector<stored_object> const& objects, std::uint64_t salt,
-                        error_code& ec)
+    restored_backup run(std::uint64_t salt, error_code& ec)
     {
-        if (backup_names::is_unfinished(objects)) {
+        auto histories = backup_names::by_history(from_.list(ec));
+        done_.history =
+            to_.history != 0 || histories.empty() ? to_.history : histories.rbegin()->first;
+        from_.select(done_.history);
+        auto const& objects = histories[done_.history];
+        if (!ec && backup_names::is_unfinished(objects))
             ec = explained(errc::no_snapshot, "perdure-ctl backup has not finished this backup");
+        if (ec)
             return {};
-        }
         is_group_ = backup_names::is_of_group(objects);
         read_manifest(objects, ec);
         std::vector<std::string> redundant;
@@ -65,10 +77,14 @@ public:
                 covered_.push_back(o);
         }
         drop_unconfirmed(objects);
+        list_snapshots(objects, ec);
+        auto const listed = parts_;
         find_records(ec);
         if (!ec)
             draft_.begin(ec);
-        copy_snapshots(objects, ec);
+        copy_snapshots(ec);
+        if (!ec && is_timed())
+            check_time(listed);
         for (bool written = false; !ec && !written;) {
             find_beginning(ec);
             written = !ec && copy_log(salt++, ec);
@@ -85,7 +101,7 @@ private:
 
     /// An object of the storage. It notes its errors, to tell them from those of the directory.
     struct source {
-        typename Backend::object object;
+        backup_object object;
         std::string name;
         std::string* failed;
 
@@ -97,6 +113,25 @@ private:
             return n;
         }
     };
+
+    struct listed_snapshot {
+        stored_object object;
+        position at = 0;                         ///< 0: unknown.
+        backup_manifest::snapshot_facts facts{}; ///< All zero if a released version has sent it.
+        bool is_readable = true;
+    };
+
+    /// Whether the error only means that the running backup has removed this object. It then updates
+    /// `current_`.
+    bool has_vanished(std::string const& name, error_code const& ec)
+    {
+        if (ec != boost::system::errc::no_such_file_or_directory && ec != errc::truncated &&
+            ec != boost::system::errc::permission_denied) // S3's 404 for clients that may not list
+            return false;
+        error_code unlisted;
+        current_ = backup_names::by_history(from_.list(unlisted))[done_.history];
+        return !unlisted && std::ranges::count(current_, name, &stored_object::name) == 0;
+    }
 
     source find(std::string const& name, error_code& ec)
     {
@@ -121,7 +156,12 @@ private:
     {
         if (!ec)
             return true;
-        if (ec == condition::corruption) {
+        if (has_vanished(name, ec)) {
+            was_overtaken_ = true;
+            failed_ = name;
+            ec = explained(errc::unavailable, "the backup removes objects faster than the restore "
+                                              "reads them; raise its keep_for or keep_bytes");
+        } else if (ec == condition::corruption) {
             done_.damaged.push_back(name);
             damage_ = std::exchange(ec, {});
             failed_.clear();
@@ -149,25 +189,19 @@ private:
     /// Released versions write no manifest, so a restore can do without a damaged one.
     void read_manifest(std::vector<stored_object> const& objects, error_code& ec)
     {
-        auto const* const o = backup_manifest::newest_in(objects);
-        if (!o || o->put_aside)
+        manifest_ = backup_reading::read_manifest(from_, objects, ec);
+        if (ec) {
+            auto const& name = backup_manifest::newest_in(objects)->name;
+            failed_ = name;
+            sound(name, ec);
+        }
+        if (!manifest_)
             return;
-        bytes_.resize(static_cast<std::size_t>((std::min)(o->size, backup_manifest::bytes_max)));
-        auto object = find(o->name, ec);
-        if (!ec)
-            read_exactly(object, 0, bytes_, ec);
-        auto m = ec ? backup_manifest() : backup_manifest::decode(bytes_, ec);
-        if (!sound(o->name, ec))
-            return;
-        if (m.encrypted && !to_.packing.encryption)
+        log_ = manifest_->state.log;
+        check_type(manifest_->state.type, ec);
+        if (manifest_->encrypted && !to_.packing.encryption)
             ec = explained(errc::wrong_key,
                            "the backup is encrypted, so restore_point::packing needs its keys");
-        if (m.is_stale(objects)) {
-            m.state.history.clear();
-            m.gap = 0;
-        }
-        log_ = m.state.log;
-        manifest_ = std::move(m);
     }
 
     void write_identity(std::uint64_t salt, error_code& ec)
@@ -184,6 +218,12 @@ private:
     position listed_position(std::string const& name) const
     {
         return manifest_ && manifest_->snapshots.contains(name) ? manifest_->snapshots.at(name) : 0;
+    }
+
+    backup_manifest::snapshot_facts facts_of(std::string const& name) const
+    {
+        return manifest_ && manifest_->facts.contains(name) ? manifest_->facts.at(name)
+                                                            : backup_manifest::snapshot_facts();
     }
 
     /// Drops the records after a gap if the snapshot that leads to them has not arrived.
@@ -211,23 +251,42 @@ private:
         return oldest;
     }
 
+    /// Reads a part into `part_`, or the one into which the running backup has merged it.
+    void load(log_parts::value_type const& wanted, error_code& ec)
+    {
+        std::pair next(wanted.first, wanted.second);
+        while (!part_.records.contains(wanted.first) ||
+               !part_.records.contains(wanted.second.last)) {
+            ec = {};
+            part_ = backup_reading::read_part(from_, next, to_.packing.encryption.get(), ec);
+            if (!has_vanished(backup_format::name_of({next.first, next.second.last}), ec))
+                return;
+            std::vector<std::string> redundant;
+            auto const parts = backup_format::parts_in(current_, redundant);
+            auto const after = parts.upper_bound(wanted.first);
+            if (after == parts.begin() || std::prev(after)->second.last < wanted.second.last)
+                return;
+            next = *std::prev(after);
+        }
+    }
+
     /// Calls `f` for each record, or returns false. A damaged part gives way to those that it was merged from, if they are still there.
     template <class F>
     bool read_part(log_parts::iterator part, F const& f, error_code& ec)
     {
         position_range const range{part->first, part->second.last};
         auto const name = backup_format::name_of(range);
-        bytes_.resize(static_cast<std::size_t>(part->second.size));
-        auto object = find(name, ec);
-        if (!ec)
-            read_exactly(object, 0, bytes_, ec);
-        if (!ec)
-            backup_format::decrypt(bytes_, to_.packing.encryption.get(), ec);
-        if (ec == errc::wrong_key) // An old part may have a key that was retired since.
+        load(*part, ec);
+        if (ec) // An old part may have a key that was retired since.
             failed_ = name;
-        auto const log = ec ? wal_format::log_id() : backup_format::read(bytes_, f, ec);
+        else
+            identify(part_.log, ec);
+        auto const each = [&](position at, std::uint64_t ms, std::span<std::byte const> record) {
+            if (range.contains(at))
+                f(at, ms, record);
+        };
         if (!ec)
-            identify(log, ec);
+            backup_format::read(part_.bytes, each, ec);
         if (sound(name, ec))
             return true;
         if (ec)
@@ -243,10 +302,43 @@ private:
         return false;
     }
 
+    /// Bisects a long history, and forgets most of the parts after the wanted time.
+    void drop_late_parts()
+    {
+        for (std::size_t early = 0; parts_.size() - early > 128;) {
+            auto const middle = (early + parts_.size()) / 2;
+            auto const part = std::next(parts_.begin(), static_cast<std::ptrdiff_t>(middle));
+            error_code ec;
+            load(*part, ec);
+            if (ec)
+                return;
+            if (part_.first_ms > to_.unix_ms && part->first > dated_)
+                parts_.erase(std::next(part), parts_.end());
+            else
+                early = middle;
+        }
+    }
+
+    /// Only the next record proves that a state still held at the wanted time, unless the backup ends there.
+    void check_time(log_parts const& listed)
+    {
+        auto const next = done_.records.last + 1;
+        auto const after = listed.upper_bound(next);
+        bool const has_next = after != listed.begin() && std::prev(after)->second.last >= next;
+        bool const has_later =
+            after != listed.end() ||
+            std::ranges::any_of(listed_snapshots_, [&](auto const& s) { return s.at > next; });
+        if (!has_next && has_later && done_.unix_ms != to_.unix_ms)
+            need(next);
+        done_.next_is_undated = next == undated_ && next <= to_.last;
+    }
+
     /// Finds the last record that is wanted, and how far the parts reach back from there without a gap.
     void find_records(error_code& ec)
     {
         auto const each = [&](position at, std::uint64_t ms, auto) {
+            if (at <= dated_)
+                ms = (std::min)(ms, to_.unix_ms);
             if (at <= to_.last && ms <= to_.unix_ms) {
                 done_.records.last = at;
                 done_.unix_ms = ms;
@@ -257,52 +349,95 @@ private:
         if (!parts_.empty() && !is_timed())
             need(parts_.rbegin()->second.last);
         parts_.erase(parts_.upper_bound(to_.last), parts_.end());
+        if (!ec && is_timed())
+            drop_late_parts();
         while (!ec && !parts_.empty() && done_.records.empty()) {
             auto const newest = std::prev(parts_.end());
             auto const last = newest->second.last;
-            if (!read_part(newest, each, ec))
+            if (!read_part(newest, each, ec)) {
                 need(last);
-            else if (done_.records.empty())
+                continue;
+            }
+            if (auto const next = (std::max)(newest->first, done_.records.last + 1);
+                backup_format::is_undated(part_.bytes, next))
+                undated_ = next;
+            if (done_.records.empty())
                 parts_.erase(newest);
         }
         if (!done_.records.empty())
             done_.records.first = last_run()->first;
     }
 
-    /// Copies the snapshots from which the records continue, the newest first.
-    void copy_snapshots(std::vector<stored_object> const& objects, error_code& ec)
+    /// Finds the positions of the snapshots: in the manifest, or else in their headers.
+    void list_snapshots(std::vector<stored_object> const& objects, error_code& ec)
+    {
+        for (auto o = objects.rbegin(); !ec && o != objects.rend(); ++o) {
+            if (!o->name.ends_with(".snap"))
+                continue;
+            listed_snapshot s{*o, listed_position(o->name), facts_of(o->name), !o->put_aside};
+            if (s.is_readable && s.facts.complete == 0) {
+                auto const header = read_header(*o, ec);
+                s.at = ec ? s.at : header.position + (is_group_ ? 1 : 0);
+                // If the newest snapshot's position is unknown, it may lie after all records.
+                if (ec && s.at == 0 && listed_snapshots_.empty() && !is_timed())
+                    need(to_.last);
+                s.is_readable = sound(o->name, ec);
+                if (!listed_snapshots_.empty())
+                    do_without(ec);
+            }
+            if (is_timed() && s.facts.complete != 0 && s.facts.unix_ms <= to_.unix_ms)
+                dated_ = (std::max)(dated_, s.facts.complete - 1);
+            if (!is_timed() && s.at != 0)
+                need((std::max)(s.at, s.facts.complete) - 1);
+            auto const place =
+                std::ranges::find_if(listed_snapshots_, [&](auto const& x) { return x.at < s.at; });
+            listed_snapshots_.insert(place, std::move(s));
+        }
+    }
+
+    /// Whether the snapshot and the records give a state that is not after the wanted one.
+    bool fits(listed_snapshot const& s) const
+    {
+        auto const& records = done_.records;
+        auto const latest = is_timed() ? (std::max)(records.last, dated_) : to_.last;
+        return s.is_readable && s.at >= records.first && s.at - 1 <= (std::min)(latest, to_.last) &&
+               (s.facts.complete <= s.at || s.facts.complete <= records.last + 1) &&
+               (!is_timed() || latest != 0 ||
+                (s.facts.complete != 0 && s.facts.unix_ms <= to_.unix_ms));
+    }
+
+    /// Copies the newest snapshots from which the records continue. A state keeps two.
+    void copy_snapshots(error_code& ec)
     {
         bool const limited = is_timed() || to_.last != wal_format::position_limit;
-        position latest = (std::min)(to_.last, wal_format::position_limit) + 1;
-        if (is_timed()) // Only the records tell when a snapshot was taken.
-            latest = done_.records.empty() ? 0 : done_.records.last + 1;
-        bool is_newest = true;
-        for (auto const& o : objects | std::views::reverse) {
-            if (ec || !o.name.ends_with(".snap"))
+        need(dated_);
+        auto left =
+            std::ranges::count_if(listed_snapshots_, [this](auto const& s) { return fits(s); });
+        // A running backup soon replaces its newest three.
+        int passed = is_slow_ ? 3 : 0;
+        for (auto const& s : listed_snapshots_) {
+            if (ec || !fits(s) || whole_.contains(s.at))
                 continue;
-            auto const header = o.put_aside ? snapshot_header() : read_header(o, ec);
-            auto const at =
-                ec || o.put_aside ? listed_position(o.name) : header.position + (is_group_ ? 1 : 0);
-            // If the newest snapshot's position is unknown, it may lie after all records.
-            if (!is_timed() && (at != 0 || (is_newest && ec)))
-                need(at != 0 ? at - 1 : to_.last);
-            if (o.put_aside)
+            bool const has_records = !done_.records.empty() && s.at <= done_.records.last + 1;
+            if (has_records && --left > 0 && passed-- > 0)
                 continue;
-            is_newest = false;
-            if (!ec && at >= done_.records.first && at <= latest && !whole_.contains(at)) {
-                if (header.log_id != hash128{}) // One that names no log fits any.
-                    identify({header.log_id.high, header.log_id.low}, ec);
-                // One that was taken in slices may hold effects of records after the last wanted one.
-                if (limited && !done_.records.empty() && at <= done_.records.last + 1 && !reserve_)
-                    reserve_.emplace(at, o);
-                else if (!ec)
-                    copy_snapshot(at, o, ec);
-            }
-            sound(o.name, ec);
-            // Older ones are not tried, because the whole storage may be away.
-            if (!whole_.empty() && (do_without(ec) || is_group_))
+            // One that was taken in slices may hold effects of records after the last wanted one.
+            if (limited && has_records && s.facts.complete == 0 && !reserve_)
+                reserve_.emplace(s.at, s.object);
+            else
+                copy_snapshot(s.at, s.object, ec);
+            if (sound(s.object.name, ec) && !has_records && s.facts.complete != 0)
+                done_.unix_ms = s.facts.unix_ms;
+            // Older ones are not tried after an error, because the whole storage may be away.
+            if (!whole_.empty() && (do_without(ec) || is_group_ || whole_.size() == 2))
                 break;
         }
+        // The history before them stays in the backup.
+        if (whole_.size() == (is_group_ ? 1U : 2U) || (was_overtaken_ && !whole_.empty()))
+            while (parts_.contains(done_.records.first) &&
+                   parts_.at(done_.records.first).last <
+                       (std::min)(whole_.begin()->first, done_.records.last))
+                done_.records.first = parts_.at(done_.records.first).last + 1;
     }
 
     snapshot_header read_header(stored_object const& o, error_code& ec)
@@ -352,10 +487,36 @@ private:
                 pack = open_pack(c.pack, ec);
             return &pack;
         };
+        auto const frame = ec ? snapshot_frame() : read_frame(snapshot, o.size, ec);
         if (!ec)
-            standby_disk::verify_chunks(read_frame(snapshot, o.size, ec), file_of, ec);
+            check_header(o.name, frame.header, ec);
+        standby_disk::verify_chunks(frame, file_of, ec);
         if (ec)
             verified_.erase(place);
+    }
+
+    /// Fails unless the program can load the snapshot, as far as `to_` describes the program.
+    void check_header(std::string const& name, snapshot_header const& header, error_code& ec)
+    {
+        if (header.log_id != hash128{}) // One that names no log fits any.
+            identify({header.log_id.high, header.log_id.low}, ec);
+        if (!manifest_)
+            check_type(header.type, ec);
+        keys_of_log const of_log(to_.packing.encryption);
+        auto const* keys = to_.keys_of_snapshots.get();
+        if (!keys && to_.packing.encryption && facts_of(name).has_log_keys)
+            keys = &of_log;
+        if (!ec && keys) [[maybe_unused]]
+            chunk_cipher const cipher(header, keys, ec);
+        if (ec == errc::wrong_key)
+            failed_ = name;
+    }
+
+    void check_type(std::string const& type, error_code& ec) const
+    {
+        if (!type.empty() && !to_.type.empty() && type != to_.type)
+            ec = explained(errc::wrong_type,
+                           "the backup holds '" + type + "', not '" + to_.type + "'");
     }
 
     auto open_pack(std::uint64_t id, error_code& ec)
@@ -364,7 +525,7 @@ private:
         if (auto const uncopied = uncopied_packs_.extract(name)) {
             copied_packs_.push_back({name, uncopied.mapped()});
             copy(name, uncopied.mapped(), ec);
-            if (ec == condition::corruption)
+            if (ec == condition::corruption && !has_vanished(name, ec))
                 sound(name, ec);
         }
         decltype(files_.open(name, open_mode::read, ec)) pack;
@@ -423,6 +584,7 @@ private:
     {
         wal_options options;
         options.directory = draft_.log();
+        options.type = manifest_ ? manifest_->state.type : std::string();
         options.packing = to_.packing;
         options.record_bytes_max = wal_format::record_bytes_limit; // The original limit is unknown.
         position gap = 0;
@@ -470,16 +632,21 @@ private:
         return 0;
     }
 
-    Backend& from_;
+    backup_storage& from_;
     Files& files_;
     backup_draft<Files>& draft_;
     std::string snapshots_ = draft_.snapshots();
     restore_point to_;
+    bool is_slow_, was_overtaken_ = false;
     restored_backup done_;
     std::optional<backup_manifest> manifest_;
     log_parts parts_;
-    std::vector<stored_object> covered_; ///< Parts that another one has whole.
-    std::vector<std::byte> bytes_;       ///< Of one part.
+    std::vector<stored_object> covered_;            ///< Parts that another one has whole.
+    std::vector<stored_object> current_;            ///< The objects, as they were listed last.
+    backup_reading::plain_part part_;               ///< The part that was read last.
+    std::vector<listed_snapshot> listed_snapshots_; ///< The newest first.
+    position undated_ = 0; ///< The oldest late record whose time is only a limit.
+    position dated_ = 0;   ///< A snapshot proves that the records up to here are not too late.
     wal_format::log_id log_{};
     std::map<position, std::string> whole_; ///< The snapshots that were copied and verified.
     /// The newest snapshot before a restore point, which is copied only if nothing else will do.

@@ -1,0 +1,529 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_STANDBY_DETAIL_BACKUP_ARCHIVE_HPP
+#define PERDURE_STANDBY_DETAIL_BACKUP_ARCHIVE_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/snapshot_cipher.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/standby/detail/backup_contents.hpp>
+#include <perdure/standby/detail/backup_core.hpp>
+#include <perdure/standby/detail/backup_manifest.hpp>
+#include <perdure/standby/detail/backup_owner.hpp>
+#include <perdure/standby/detail/backup_reading.hpp>
+#include <perdure/standby/detail/backup_storage.hpp>
+#include <perdure/standby/detail/backup_upload.hpp>
+#include <perdure/standby/detail/standby_disk.hpp>
+#include <perdure/world/detail/explained.hpp>
+
+#include <boost/system/errc.hpp>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Stores the records and the proven snapshots that a state hands over, and keeps them for the
+ * retention time. It does a backup's blocking I/O, one job at a time.
+ *
+ * Invariants:
+ *   1. the storage has a manifest before the records and snapshots that it describes;
+ *   2. a snapshot is sent only after all records whose effects it may hold;
+ *   3. no fault of a snapshot, a merge or a removal stops the records.
+ */
+class backup_archive {
+public:
+    /// The state whose backup this is.
+    struct source {
+        state_directory directory{""};
+        std::shared_ptr<log_encryption const> keys{}; ///< The log's keys. Null if it has none.
+        bool encrypts = false;
+        bool is_member = false; ///< Its manifest has the group's id in place of the log's.
+    };
+
+    /// The state at the beginning of a job.
+    struct moment {
+        std::shared_ptr<manifest const> state;
+        proven_snapshot snapshot{};
+        std::uint64_t snapshot_ms = 0; ///< Its records were committed by then.
+        std::uint64_t unix_ms = 0;
+        std::uint64_t random = 0;
+    };
+
+    backup_archive(std::unique_ptr<backup_storage> storage, source from, backup_options const& o)
+        : storage_(std::move(storage)),
+          source_(std::move(from)),
+          part_bytes_(o.part_bytes),
+          keep_for_(o.keep_for),
+          keep_bytes_(o.keep_bytes),
+          history_(o.history)
+    {
+    }
+
+    /** Locks and reads the storage, and changes nothing.
+     *
+     *  @param next  the log's next position
+     *  @par Errors  wrong_log: the storage has another directory's backup, or another history.
+     */
+    backup_end inspect(any_files& files, moment const& now, position next, error_code& ec)
+    {
+        auto const& state = *now.state;
+        if (storage_->lists_unlocked()) { // A stranger must not take the lock from the owner.
+            if (auto const listed = storage_->list(ec); !ec)
+                find_history(files, listed, state, ec);
+            if (ec == boost::system::errc::permission_denied) // So may a new prefix answer.
+                ec = {};
+        }
+        auto objects = ec ? object_list() : storage_->open(ec);
+        if (!ec)
+            objects = find_history(files, objects, state, ec);
+        if (!ec)
+            stored_ = backup_reading::sound_manifest(*storage_, objects, ec);
+        if (!ec)
+            read_contents(objects, now.unix_ms, ec);
+        if (ec)
+            return {};
+        auto const last = contents_.last();
+        auto const ours = state.mark_at(last);
+        auto const theirs = stored_ ? stored_->state.mark_at(last) : 0;
+        // A mark that only the directory has proves a fork. If the directory lacks a mark, its disk
+        // may have been too full to save it, so the records decide.
+        bool const forked =
+            ours != 0 && theirs != 0 &&
+            std::ranges::count(stored_->state.history, ours, &history_mark::id) == 0;
+        if (forked || last >= next || (stored_ && stored_->state.log != state.log)) {
+            ec = explained(errc::wrong_log,
+                           "the backup has records that the directory has lost or replaced");
+            return {};
+        }
+        return read_end(state.log, ours == 0 || ours != theirs, ec);
+    }
+
+    /// Ends an opening that has passed all checks.
+    void claim(any_files& files, moment const& now, error_code& ec)
+    {
+        owner_.claim(files, source_.directory, *storage_, now.random | 1, ec);
+        manifest_.owner = owner_.name();
+        manifest_.encrypted = source_.encrypts;
+        if (!older_.empty() && manifest_.began_ms == 0)
+            manifest_.began_ms = now.unix_ms;
+        for (auto& [history, objects] : std::exchange(older_, {})) {
+            if (history == 1)
+                fence_released_writers(objects, ec);
+            contents_.add_older_history(history, objects);
+        }
+    }
+
+    /// Unlocks the storage.
+    void release()
+    {
+        upload_.reset();
+        storage_.reset();
+    }
+
+    /// @param ec  why the manifest or the part was not stored
+    backup_round::result run(any_files& files, backup_round const& round, moment const& now,
+                             error_code& ec)
+    {
+        backup_round::result r;
+        salt_ = now.random;
+        describe(files, *now.state, round.last, ec);
+        if (!ec)
+            store_manifest(ec);
+        if (!ec && round.part) {
+            store_part(*round.part, ec);
+            r.sent = !ec;
+        }
+        auto const last = r.sent ? round.part->positions.last : round.last;
+        error_code unsent, unmerged;
+        if (!ec) {
+            if (!upload_ && now.snapshot.id != judged_)
+                consider(files, now, last, unsent);
+            r.more = upload_ && send_snapshot(last, unsent);
+            r.more = tend_parts(unmerged) || r.more;
+        }
+        bool const lacks_space = is_full(ec) || is_full(unsent); // A merge can wait.
+        if (!ec || lacks_space)
+            r.more = retire(now.unix_ms, lacks_space) || r.more;
+        r.more = r.more && !unsent && !unmerged;
+        for (auto const& fault :
+             {contents_.removals().error(), contents_.unreadable(), refusal_, unmerged, unsent})
+            if (fault && r.trouble != errc::locked)
+                r.trouble = fault;
+        PERDURE_COSTLY_ASSERT(contents_.check_invariants() == 0);
+        r.restorable = restorable();
+        r.lacks_snapshot =
+            !ec && r.restorable.last < last && !upload_ && now.snapshot.id == judged_;
+        r.distrusts = std::exchange(distrusts_, false);
+        r.bytes = bytes_;
+        r.shortened = contents_.shortened();
+        return r;
+    }
+
+private:
+    using object_list = std::vector<stored_object>;
+    using stored_part = backup_contents::parts_type::value_type;
+
+    /// Other errors must not cost history, because an outage would erase all of it.
+    static bool is_full(error_code const& ec)
+    {
+#if defined(EDQUOT)
+        if (ec == error_code(EDQUOT, boost::system::system_category()))
+            return true;
+#endif
+        return ec == boost::system::errc::no_space_on_device;
+    }
+
+    restorable_range restorable() const
+    {
+        auto const all = contents_.ranges();
+        if (all.empty())
+            return {};
+        // A restore ignores the records after a gap that the manifest names, and fails at any other.
+        bool const ends_at_gap = manifest_.gap != 0 && all.back().last + 1 >= manifest_.gap;
+        return all.back().last >= contents_.last() || (ends_at_gap && contents_.is_sound())
+                   ? all.back()
+                   : restorable_range();
+    }
+
+    // -- opening
+
+    /// Checks that this state may write its history, and returns that history's objects.
+    object_list find_history(any_files& files, object_list const& listed, manifest const& state,
+                             error_code& ec)
+    {
+        older_ = backup_names::by_history(listed);
+        auto const newest = older_.empty() ? history_ : older_.rbegin()->first;
+        if (newest > history_)
+            ec = explained(errc::wrong_log, "the storage has history " + std::to_string(newest) +
+                                                ", but backup_options::history is " +
+                                                std::to_string(history_));
+        else if (newest < history_)
+            check_ancestor(newest, state, ec);
+        storage_->select(history_);
+        auto objects = std::move(older_[history_]);
+        older_.erase(history_);
+        if (!ec)
+            owner_ = source_.is_member ? backup_owner(state.log, objects, ec)
+                                       : backup_owner(files, source_.directory, objects, ec);
+        return objects;
+    }
+
+    /// A wrong prefix must not end the backup of another service. A restored group has a new identity.
+    void check_ancestor(std::uint32_t history, manifest const& state, error_code& ec)
+    {
+        storage_->select(history);
+        auto const m = backup_reading::sound_manifest(*storage_, older_.at(history), ec);
+        if (m && (source_.is_member ? !m->state.type.empty() && m->state.type != state.type
+                                    : m->state.log != state.log))
+            ec = explained(errc::wrong_log, "a new history must continue the state that the "
+                                            "storage has; give another state its own prefix");
+    }
+
+    /// They know nothing of histories, but refuse a storage whose owner has another name.
+    void fence_released_writers(object_list& objects, error_code& ec)
+    {
+        storage_->select(1);
+        for (auto& o : objects) {
+            if (ec || !o.name.starts_with("owner-") || o.name.ends_with(backup_names::ended_suffix))
+                continue;
+            auto const before =
+                std::exchange(o.name, o.name + std::string(backup_names::ended_suffix));
+            storage_->put(o.name, as_bytes(o.name), ec);
+            if (!ec)
+                storage_->remove_one(before, ec);
+        }
+        storage_->select(history_);
+    }
+
+    void read_contents(object_list const& objects, std::uint64_t now_ms, error_code& ec)
+    {
+        manifest_ = stored_.value_or(backup_manifest());
+        contents_ =
+            backup_reading::read_contents(*storage_, history_, objects, manifest_, now_ms, ec);
+        for (auto const& s : contents_.snapshots())
+            manifest_.snapshots[s.name] = s.at;
+        if (auto const* const newest = backup_manifest::newest_in(objects))
+            number_ = backup_manifest::number_of(newest->name);
+        std::uint64_t series = 0;
+        for (auto const& o : objects) {
+            series = (std::max)(series, backup_names::number_of_series(o.name));
+            auto const number = backup_manifest::number_of(o.name);
+            if (number == 0 || o.put_aside)
+                continue;
+            if (stored_ && number != number_)
+                contents_.give_up(o.name);
+            else
+                manifests_.push_back(o.name);
+        }
+        // A file that an earlier sender has begun is in its manifest.
+        for (auto const& [name, at] : manifest_.snapshots)
+            series = (std::max)(series, backup_names::number_of_series(name));
+        if (source_.is_member)
+            series_ = backup_names::series(series + 1);
+    }
+
+    /// With `samples`, the result has the checksums of the newest part's records.
+    backup_end read_end(wal_format::log_id const& log, bool samples, error_code& ec)
+    {
+        backup_end end{.next = contents_.last() + 1, .first_sample = contents_.last() + 1};
+        if (contents_.parts().empty())
+            return end;
+        auto const& newest = *contents_.parts().rbegin();
+        end.unix_ms = backup_reading::first_time(*storage_, newest);
+        if (!samples)
+            return end;
+        auto const part =
+            backup_reading::confirming_damage([&] { return read_part(newest, ec); }, ec);
+        if (ec == condition::corruption || ec == errc::wrong_key) { // A snapshot will replace it.
+            ec = {};
+        } else if (!ec && part.log != log) {
+            ec = errc::wrong_log;
+        } else if (!ec) {
+            end.first_sample = newest.first;
+            auto const each = [&](position, std::uint64_t, std::span<std::byte const> record) {
+                end.samples.push_back(crc32c(record));
+            };
+            backup_format::read(part.bytes, each, ec);
+        }
+        return end;
+    }
+
+    // -- the manifest
+
+    /// A primary begins its epoch on an open state, so each round looks at the file.
+    void describe(any_files& files, manifest const& state, position last, error_code& ec)
+    {
+        manifest_.state = state;
+        auto epochs = standby_disk::read_epochs(files, source_.directory.root(), ec);
+        if (!ec)
+            manifest_.epochs = std::move(epochs);
+        else if (ec == condition::corruption) // The stored ones are better than none.
+            ec = {};
+        if (manifest_.gap != 0 && contents_.is_whole(last))
+            manifest_.gap = 0;
+        else if (auto const end = contents_.last(); manifest_.gap == 0 && end != 0 && last > end)
+            manifest_.gap = end + 1;
+    }
+
+    void store_manifest(error_code& ec)
+    {
+        if (stored_ == manifest_)
+            return;
+        std::erase_if(manifest_.snapshots, [&](auto const& s) {
+            return !contents_.is_taken(s.first) && !(upload_ && upload_->snapshot.name == s.first);
+        });
+        std::erase_if(manifest_.facts,
+                      [&](auto const& f) { return !manifest_.snapshots.contains(f.first); });
+        // A failed attempt may have taken effect, so other bytes need another name.
+        stored_.reset();
+        if (auto bytes = manifest_.encode(); bytes != attempt_) {
+            attempt_ = std::move(bytes);
+            manifests_.push_back(backup_manifest::name_of(++number_));
+        }
+        storage_->put(manifests_.back(), attempt_, ec);
+        if (ec)
+            return;
+        stored_ = manifest_;
+        bytes_ += attempt_.size();
+        for (auto const& name : std::exchange(manifests_, {manifests_.back()}))
+            if (name != manifests_.back())
+                contents_.give_up(name);
+    }
+
+    // -- parts
+
+    void store_part(outgoing_part& p, error_code& ec)
+    {
+        if (!std::exchange(p.is_finished, true))
+            backup_format::finish(p.bytes, backup_format::header_of(p.groups, manifest_.state.log,
+                                                                    p.positions.first));
+        if (source_.encrypts && !backup_format::is_encrypted(p.bytes))
+            backup_format::encrypt(p.bytes, *source_.keys, salt_, ec);
+        if (!ec)
+            storage_->put(backup_format::name_of(p.positions), p.bytes, ec);
+        if (ec)
+            return;
+        contents_.part_stored(p.positions, p.bytes.size());
+        if (p.positions.first == 1)
+            contents_.first_record_dated(
+                load_little<std::uint64_t>(p.bytes.data() + backup_format::header_bytes + 4));
+        bytes_ += p.bytes.size();
+    }
+
+    backup_reading::plain_part read_part(stored_part const& part, error_code& ec)
+    {
+        auto plain = backup_reading::read_part(*storage_, part, source_.keys.get(), ec);
+        contents_.part_read(part.first, ec);
+        return plain;
+    }
+
+    /// Merges small parts, or reads one again that has failed. Returns whether it has merged some.
+    bool tend_parts(error_code& ec)
+    {
+        error_code unread; // contents_ reports it.
+        auto const parts = contents_.next_merge(part_bytes_);
+        if (parts.empty()) {
+            if (auto const* const suspect = contents_.next_probe())
+                read_part(*suspect, unread);
+            return false;
+        }
+        bool encrypted = source_.encrypts;
+        std::vector<std::vector<std::byte>> all;
+        for (auto const& part : parts) {
+            auto plain = read_part(part, unread);
+            if (unread)
+                return false;
+            encrypted = encrypted || plain.was_encrypted;
+            all.push_back(std::move(plain.bytes));
+        }
+        auto bytes = backup_format::merged(all, ec);
+        if (!ec && encrypted)
+            backup_format::encrypt(bytes, *source_.keys, ~salt_, ec);
+        if (ec)
+            return false;
+        position_range const range{parts.begin()->first, parts.rbegin()->second.last};
+        storage_->put(backup_format::name_of(range), bytes, ec);
+        contents_.merged(range, bytes.size(), ec);
+        return !ec;
+    }
+
+    /// Applies the retention, and removes some objects. Returns whether it has.
+    bool retire(std::uint64_t now_ms, bool lacks_space)
+    {
+        auto& removals = contents_.removals();
+        contents_.expire(now_ms, keep_for_, manifest_.began_ms);
+        contents_.limit(keep_bytes_);
+        // The objects that were given up may free enough.
+        if (lacks_space && removals.empty())
+            contents_.shorten();
+        contents_.collect_packs(upload_ ? upload_->snapshot.packs : std::set<std::string>());
+        auto const names = removals.due();
+        if (names.empty())
+            return false;
+        error_code ec;
+        auto const gone = storage_->remove(names, ec);
+        removals.done(gone, ec);
+        return !ec;
+    }
+
+    // -- snapshots
+
+    /// Begins to send the state's newest snapshot, if the storage gains enough by it.
+    void consider(any_files& files, moment const& now, position last, error_code& ec)
+    {
+        auto u = std::make_unique<backup_upload>(files, source_.directory.snapshots(),
+                                                 now.snapshot.id, series_, source_.is_member, ec);
+        auto& s = u->snapshot;
+        s.complete = (std::max)(s.at, now.snapshot.complete);
+        s.unix_ms = now.snapshot_ms;
+        if (ec == boost::system::errc::no_such_file_or_directory) { // A newer one has its place.
+            ec = {};
+        } else if (!ec && is_wanted(s, now.snapshot.is_scheduled && contents_.is_whole(last))) {
+            u->prepare(files, *storage_, contents_, ec);
+            if (!ec)
+                upload_ = std::move(u);
+        }
+        if (ec && ec != condition::corruption && ec != errc::wrong_log &&
+            ++attempts_ < attempts_max)
+            return;
+        attempts_ = 0;
+        judged_ = now.snapshot.id;
+        refuse(std::exchange(ec, {}));
+    }
+
+    void refuse(error_code const& why)
+    {
+        refusal_ = why;
+        distrusts_ = why.failed();
+    }
+
+    /// An optional snapshot waits until the records outweigh it, or until retention needs it. Programs
+    /// ask for others to retire old keys and commands, so those are sent at once.
+    bool is_wanted(backup_contents::snapshot const& s, bool is_optional) const
+    {
+        if (contents_.snapshots().empty())
+            return s.at != 0;
+        auto const& newest = contents_.snapshots().back();
+        if (s.at <= newest.at || s.key != newest.key)
+            return s.at >= newest.at && s.key != newest.key;
+        auto const seconds = (s.unix_ms - (std::min)(s.unix_ms, newest.unix_ms)) / 1000;
+        return !is_optional || std::cmp_greater_equal(seconds, keep_for_.count() / 4) ||
+               contents_.bytes_from(newest.at) >= (std::min)(s.size, keep_bytes_ / 4);
+    }
+
+    /// Returns false while the snapshot waits for records.
+    bool send_snapshot(position last, error_code& ec)
+    {
+        auto const& s = upload_->snapshot;
+        if (last + 1 < s.complete)
+            return false;
+        bool const lacks_records = contents_.reach(s.at) + 1 < s.complete;
+        if (!lacks_records) {
+            manifest_.snapshots[s.name] = s.at;
+            manifest_.facts[s.name] = {s.complete, s.unix_ms, s.key && has_log_keys()};
+            store_manifest(ec);
+            if (!ec)
+                bytes_ += upload_->send(*storage_, contents_, part_bytes_, ec);
+        }
+        if (lacks_records || upload_->is_unreadable()) {
+            contents_.give_up(upload_->current());
+            refuse(ec);
+            upload_.reset();
+        } else if (upload_->is_done()) {
+            upload_.reset();
+        }
+        return true;
+    }
+
+    bool has_log_keys() const
+    {
+        error_code ec;
+        keys_of_log const keys(source_.keys);
+        chunk_cipher const cipher(upload_->header(), source_.keys ? &keys : nullptr, ec);
+        return !ec && cipher.encrypts();
+    }
+
+    static constexpr int attempts_max = 3;
+
+    std::unique_ptr<backup_storage> storage_;
+    source source_;
+    std::size_t part_bytes_;
+    std::chrono::seconds keep_for_;
+    std::uint64_t keep_bytes_;
+    std::uint32_t history_;
+    std::map<std::uint32_t, object_list> older_; ///< Other histories, during the opening.
+    backup_owner owner_;
+    backup_contents contents_;
+    std::uint64_t salt_ = 0, bytes_ = 0;
+
+    backup_manifest manifest_;              ///< As the storage should have it.
+    std::optional<backup_manifest> stored_; ///< As the storage has it, if that is known.
+    std::vector<std::string> manifests_;    ///< Those that may be in the storage, the oldest first.
+    std::vector<std::byte> attempt_;        ///< The bytes that were last sent as a manifest.
+    std::uint64_t number_ = 0;              ///< The number of the newest manifest.
+
+    std::string series_; ///< Precedes the names of a member's files.
+    std::unique_ptr<backup_upload> upload_;
+    std::uint64_t judged_ = 0; ///< The id of the last snapshot that was taken or left out.
+    int attempts_ = 0;         ///< To read the next one.
+    error_code refusal_;       ///< Why that snapshot could not be sent.
+    bool distrusts_ = false;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,184 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_STANDBY_DETAIL_BACKUP_STORAGE_HPP
+#define PERDURE_STANDBY_DETAIL_BACKUP_STORAGE_HPP
+
+#include <perdure/detail/shared_function.hpp>
+#include <perdure/snapshot/backend.hpp>
+#include <perdure/snapshot/directory_backend.hpp>
+#include <perdure/snapshot/object_client.hpp>
+#include <perdure/standby/detail/backup_names.hpp>
+
+#include <boost/system/errc.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+namespace perdure {
+
+template <object_client Client>
+class object_backend;
+
+} // namespace perdure
+
+namespace perdure::detail {
+
+/// An object that is being read.
+struct backup_object {
+    shared_function<std::size_t(std::uint64_t, std::span<std::byte>, error_code&)> read_at;
+};
+
+/// Any snapshot_backend. A file and one other object may be sent concurrently. All functions block.
+class backup_storage {
+public:
+    virtual ~backup_storage() = default;
+
+    // -- with the names in the storage
+
+    /// Takes the lock, and lists all objects.
+    virtual std::vector<stored_object> open(error_code&) = 0;
+    /// Whether list() leaves the lock to a writer that has it.
+    virtual bool lists_unlocked() const = 0;
+    /// Lists all objects for reading. It needs no open().
+    virtual std::vector<stored_object> list(error_code&) = 0;
+    /// Returns how many of the first ones are gone.
+    virtual std::size_t remove(std::span<std::string const> names, error_code&) = 0;
+
+    // -- with the names in one history
+
+    void select(std::uint32_t history) noexcept { history_ = history; }
+    std::string stored(std::string const& name) const
+    {
+        return backup_names::in_history(history_, name);
+    }
+    virtual backup_object find(std::string const& name, error_code&) = 0;
+    virtual void put(std::string const& name, std::span<std::byte const>, error_code&) = 0;
+    virtual void begin_file(std::string const& name, error_code&) = 0;
+    virtual void append_to_file(std::span<std::byte const>, error_code&) = 0;
+    virtual void end_file(error_code&) = 0;
+    void remove_one(std::string const& name, error_code& ec)
+    {
+        auto const full = stored(name);
+        remove({&full, 1}, ec);
+    }
+
+private:
+    std::uint32_t history_ = 1;
+};
+
+/// A directory is not listed at one instant, so a list counts when the next one confirms it.
+template <class Files>
+std::vector<stored_object> list_unlocked(directory_backend<Files>& directory, error_code& ec)
+{
+    std::vector<stored_object> objects;
+    for (int attempt = 0; attempt != 8; ++attempt)
+        if (auto const before = std::exchange(objects, directory.list(ec));
+            !ec && before == objects)
+            break;
+    if (ec == boost::system::errc::no_such_file_or_directory) { // An opening would make it.
+        ec = {};
+        objects.clear();
+    }
+    return objects;
+}
+
+/// Whether it is one of perdure's back ends that has list_unlocked(). A derived class is not, because
+/// that would bypass its functions.
+template <class Backend>
+inline constexpr bool is_own_backend = false;
+template <class Files>
+inline constexpr bool is_own_backend<directory_backend<Files>> = true;
+template <class Client>
+inline constexpr bool is_own_backend<object_backend<Client>> = true;
+
+/// `Backend` may be a reference.
+template <class Backend>
+class backup_storage_of final : public backup_storage {
+    using backend_type = std::remove_reference_t<Backend>;
+    static constexpr bool is_own = is_own_backend<backend_type>;
+    static constexpr bool batches = is_own && requires(backend_type& b) { batch_changes(b); };
+
+public:
+    explicit backup_storage_of(Backend b) : backend_(std::forward<Backend>(b)) {}
+
+    std::vector<stored_object> open(error_code& ec) override
+    {
+        if constexpr (batches)
+            batch_changes(backend_);
+        backend_.open(ec);
+        return ec ? std::vector<stored_object>() : backend_.list(ec);
+    }
+    bool lists_unlocked() const override { return is_own; }
+    std::vector<stored_object> list(error_code& ec) override
+    {
+        if constexpr (is_own)
+            return list_unlocked(backend_, ec);
+        else
+            return open(ec);
+    }
+    std::size_t remove(std::span<std::string const> names, error_code& ec) override
+    {
+        if constexpr (batches) {
+            remove_together(backend_, names, ec);
+            return ec ? 0 : names.size();
+        } else {
+            std::size_t gone = 0;
+            for (; gone != names.size(); ++gone)
+                if (backend_.remove(names[gone], ec); ec)
+                    break;
+            return gone;
+        }
+    }
+    backup_object find(std::string const& name, error_code& ec) override
+    {
+        return {[object = backend_.find(stored(name), ec)](
+                    std::uint64_t offset, std::span<std::byte> to, error_code& failed) mutable {
+            return object.read_at(offset, to, failed);
+        }};
+    }
+    void put(std::string const& name, std::span<std::byte const> bytes, error_code& ec) override
+    {
+        auto upload = backend_.create(stored(name), ec);
+        if (!ec)
+            upload.append(std::span(&bytes, 1), ec);
+        if (!ec)
+            upload.commit(ec);
+        if (ec == boost::system::errc::file_exists) // An earlier attempt has taken effect.
+            ec = {};
+    }
+    void begin_file(std::string const& name, error_code& ec) override
+    {
+        file_.reset();
+        auto upload = backend_.create(stored(name), ec);
+        if (!ec)
+            file_.emplace(std::move(upload));
+    }
+    void append_to_file(std::span<std::byte const> bytes, error_code& ec) override
+    {
+        file_->append(std::span(&bytes, 1), ec);
+        if (ec) // An unfinished upload takes space.
+            file_.reset();
+    }
+    void end_file(error_code& ec) override
+    {
+        file_->commit(ec);
+        file_.reset();
+        if (ec == boost::system::errc::file_exists)
+            ec = {};
+    }
+
+private:
+    Backend backend_;
+    std::optional<typename backend_type::upload> file_;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,142 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_STANDBY_DETAIL_BACKUP_UPLOAD_HPP
+#define PERDURE_STANDBY_DETAIL_BACKUP_UPLOAD_HPP
+
+#include <perdure/durable/detail/snapshot_files.hpp>
+#include <perdure/standby/detail/backup_contents.hpp>
+#include <perdure/standby/detail/backup_reading.hpp>
+#include <perdure/standby/detail/backup_storage.hpp>
+#include <perdure/world/any_files.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// A snapshot on its way to the storage, after the packs that the storage lacks. Its files stay open,
+/// because the state may replace them meanwhile. All functions block.
+class backup_upload {
+public:
+    /// Opens a snapshot of the directory, and reads its frame.
+    backup_upload(any_files& files, std::string directory, std::uint64_t id,
+                  std::string const& series, bool is_group, error_code& ec)
+        : directory_(std::move(directory))
+    {
+        auto& own = add(files, 0, series + snapshot_files::name_of({id}), ec);
+        if (!ec)
+            frame_ = read_frame(own.file, own.object.size, ec);
+        snapshot = backup_reading::described(own.object, frame_, is_group);
+    }
+
+    backup_contents::snapshot snapshot;
+    snapshot_header const& header() const noexcept { return frame_.header; }
+
+    /** Opens the packs, and verifies all that will be sent, because the storage gives up older
+     *  objects for it.
+     *
+     *  @par Errors  wrong_log: the storage has other objects under these names, as it does if the
+     *               directory went back.
+     */
+    void prepare(any_files& files, backup_storage& storage, backup_contents const& contents,
+                 error_code& ec)
+    {
+        if (contents.is_taken(snapshot.name) ||
+            std::ranges::any_of(snapshot.packs,
+                                [&](auto const& p) { return contents.is_taken(p); }))
+            ec = errc::wrong_log;
+        auto const local = [&](snapshot_chunk const& c) -> any_files::file* {
+            if (auto const found = files_.find(c.pack); found != files_.end())
+                return &found->second.file;
+            auto const name = backup_reading::pack_of(snapshot.name, c.pack);
+            if (!contents.packs().contains(name))
+                return &add(files, c.pack, name, ec).file;
+            return nullptr;
+        };
+        snapshot_files::verify_chunks(frame_, local, ec);
+        backup_object pack;
+        auto const stored = [&](snapshot_chunk const& c) -> backup_object* {
+            auto const name = backup_reading::pack_of(snapshot.name, c.pack);
+            if (files_.contains(c.pack) || is_verified(contents, name, c))
+                return nullptr;
+            pack = storage.find(name, ec);
+            return &pack;
+        };
+        snapshot_files::verify_chunks(frame_, stored, ec);
+    }
+
+    /// Whether the directory caused the last error of send().
+    bool is_unreadable() const noexcept { return is_unreadable_; }
+    bool is_done() const noexcept { return files_.empty(); }
+    /// The file that is being sent. The storage may have it although its upload has failed.
+    std::string const& current() const { return files_.rbegin()->second.object.name; }
+
+    /// Sends a piece, and returns its size. After an error, its file is sent again from the beginning.
+    std::size_t send(backup_storage& storage, backup_contents& contents, std::size_t bytes_max,
+                     error_code& ec)
+    {
+        auto const id = files_.rbegin()->first;
+        auto& [object, file] = files_.rbegin()->second;
+        std::vector<std::byte> piece(
+            static_cast<std::size_t>((std::min<std::uint64_t>)(bytes_max, object.size - sent_)));
+        read_exactly(file, sent_, piece, ec);
+        is_unreadable_ = ec.failed();
+        if (!ec && sent_ == 0)
+            storage.begin_file(object.name, ec);
+        if (!ec && !piece.empty())
+            storage.append_to_file(piece, ec);
+        sent_ += piece.size();
+        if (!ec && sent_ != object.size)
+            return piece.size();
+        sent_ = 0;
+        if (!ec)
+            storage.end_file(ec);
+        if (ec)
+            return 0;
+        if (id == 0)
+            contents.snapshot_stored(snapshot);
+        else
+            contents.pack_stored(object.name, object.size);
+        files_.erase(id);
+        return piece.size();
+    }
+
+private:
+    struct local_file {
+        stored_object object;
+        any_files::file file;
+    };
+
+    /// Whether the newest stored snapshot has this very chunk. Others are read from the storage.
+    static bool is_verified(backup_contents const& contents, std::string const& pack,
+                            snapshot_chunk const& c)
+    {
+        auto const& all = contents.snapshots();
+        return !all.empty() && all.back().packs.contains(pack) &&
+               all.back().chunks.contains({c.pack, c.offset, c.stored_crc});
+    }
+
+    local_file& add(any_files& files, std::uint64_t pack, std::string const& name, error_code& ec)
+    {
+        auto& f = files_[pack];
+        f.file = files.open(directory_ + '/' + backup_names::local(name), open_mode::read, ec);
+        f.object = {name, ec ? 0 : f.file.size(ec)};
+        return f;
+    }
+
+    std::string directory_;
+    snapshot_frame frame_;
+    std::map<std::uint64_t, local_file> files_; ///< The unsent packs by id, and the snapshot as 0.
+    std::uint64_t sent_ = 0;                    ///< Of the last file.
+    bool is_unreadable_ = false;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,138 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_STANDBY_DETAIL_DISK_FEED_HPP
+#define PERDURE_STANDBY_DETAIL_DISK_FEED_HPP
+
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
+#include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/committed_log.hpp>
+#include <perdure/durable/detail/disk_log.hpp>
+#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/wal/log_follower.hpp>
+
+#include <boost/asio/error.hpp>
+#include <boost/system/errc.hpp>
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <span>
+#include <utility>
+
+namespace perdure::detail {
+
+/// Gives the records of a durable state's own log to a backup, as backup_feed does for a group.
+template <class World>
+class disk_feed final : public committed_log {
+public:
+    /// The state must outlive this object.
+    explicit disk_feed(state_engine const& state) : state_(state) {}
+
+    /// The other functions need this. The manifest names the log once the state has opened.
+    bool has_log() const { return wal() != nullptr && id() != wal_format::log_id(); }
+
+    wal_format::log_id id() const override { return state_.manifest().log; }
+    log_extent entries() const override
+    {
+        return {wal()->first_position(), wal()->next_position()};
+    }
+    bool leads(time_point) const override { return true; }
+    error_code refusal() const override { return *ended_by_; }
+
+    /// Returns null if the log is closed.
+    std::shared_ptr<committed_reader> follow(position from, shared_function<void()> wake) override
+    {
+        // The follower requires an open log, and a hold reports whether it is.
+        [[maybe_unused]] auto const proof = wal()->hold(from, "backup", *ended_by_);
+        return *ended_by_ ? nullptr
+                          : std::make_shared<reader>(*wal(), from, std::move(wake), ended_by_);
+    }
+
+    /// Keeps all records from being trimmed.
+    error_code hold_all()
+    {
+        error_code closed;
+        hold_ = wal()->hold(wal()->first_position(), "backup", closed);
+        return closed;
+    }
+    void hold_from(position first) { hold_.move_to(first); }
+    void release() { hold_.release(); }
+
+private:
+    class reader final : public committed_reader, public std::enable_shared_from_this<reader> {
+    public:
+        reader(basic_wal<World>& log, position from, shared_function<void()> wake,
+               std::shared_ptr<error_code> ended_by)
+            : follower_(log, from, "backup reads"),
+              wake_(std::move(wake)),
+              ended_by_(std::move(ended_by))
+        {
+        }
+
+        std::optional<std::size_t> read(std::size_t, visitor const& visit) override
+        {
+            if (damaged_reads_ == 3) // One odd answer is no proof.
+                return std::nullopt;
+            std::size_t count = 0;
+            if (std::exchange(has_records_, false)) {
+                follower_.visit([&](position at, std::span<std::byte const> record) {
+                    visit(at, record);
+                    ++count;
+                });
+                follower_.release_read();
+            }
+            if (count == 0 && !error_ && !std::exchange(is_reading_, true))
+                follower_.async_next([weak = this->weak_from_this()](error_code ec) {
+                    if (auto const self = weak.lock())
+                        self->arrived(ec);
+                });
+            return count;
+        }
+        error_code take_error() override { return std::exchange(error_, {}); }
+
+    private:
+        void arrived(error_code const& ec)
+        {
+            is_reading_ = false;
+            has_records_ = !ec;
+            error_ = ec;
+            bool const is_damage = ec == condition::corruption ||
+                                   ec == errc::acknowledged_data_lost ||
+                                   ec == boost::system::errc::io_error ||
+                                   ec == boost::system::errc::no_such_file_or_directory;
+            damaged_reads_ = is_damage ? damaged_reads_ + 1 : 0;
+            if (ec == errc::closed || ec == errc::log_truncated ||
+                ec == asio::error::operation_aborted)
+                *ended_by_ = ec;
+            wake_();
+        }
+
+        basic_log_follower<World> follower_;
+        shared_function<void()> wake_;
+        std::shared_ptr<error_code> ended_by_;
+        error_code error_;
+        int damaged_reads_ = 0; ///< In a row.
+        bool is_reading_ = false, has_records_ = false;
+    };
+
+    /// Null once the state is destroyed.
+    basic_wal<World>* wal() const
+    {
+        auto* const disk = state_.disk();
+        return disk ? disk->wal() : nullptr;
+    }
+
+    state_engine const& state_;
+    basic_log_hold<World> hold_;
+    std::shared_ptr<error_code> ended_by_ = std::make_shared<error_code>();
+};
+
+} // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
+
+#endif
