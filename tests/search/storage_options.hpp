@@ -58,9 +58,6 @@ inline void draw(run const& r, cluster& c, perdure::wal_options& o)
         r.draw("log.second_directory", o.second_directory, {"disk2/log"}, 4);
     draw(r, c, o.packing);
     draw(r, c, o.retention);
-    r.draw("backup.keep_for", o.keep_for, {0s, 5s}, 2);
-    r.draw("backup.keep_bytes", o.keep_bytes, {0, 5'000});
-    r.draw("backup.history", o.history, {7});
     o.unix_time_ms = [&c] { return static_cast<std::uint64_t>(c.unix_time() / 1'000'000); };
 }
 
@@ -133,6 +130,9 @@ inline void draw(run const& r, cluster& c, perdure::durable_options& o)
 inline void draw(run const& r, cluster& c, perdure::backup_options& o)
 {
     r.draw("backup.every", o.every, {20ms, 20ms, 1h}, 3);
+    r.draw("backup.keep_for", o.keep_for, {0s, 5s}, 2);
+    r.draw("backup.keep_bytes", o.keep_bytes, {0, 5'000});
+    r.draw("backup.history", o.history, {7});
     r.draw("backup.part_bytes", o.part_bytes, {100, 3'000}, 2);
     o.unix_time_ms = [&c] { return static_cast<std::uint64_t>(c.unix_time() / 1'000'000); };
 }

@@ -324,9 +324,13 @@ private:
                                            (std::max<perdure::position>)(done.records.last, 1)) -
                                 1;
             to = {.last = 0, .packing = to.packing, .history = done.history};
-            for (auto const& r : ranges())
-                if (r.history == done.history && r.first <= unread)
-                    to.last = (std::min)(r.last, unread);
+            auto own = ranges();
+            std::erase_if(own, [&](auto const& r) { return r.history != done.history; });
+            if (own.size() > 1)
+                throw failure(exit_code::no,
+                              arguments_.backup + " has gaps, and restores only:\n" + text_of(own));
+            if (!own.empty() && own.front().first <= unread)
+                to.last = unread;
         }
         return text;
     }

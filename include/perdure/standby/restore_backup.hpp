@@ -57,7 +57,7 @@ restored_backup restore_backup(Backend& from, std::string const& directory, rest
     draft.check(ec);
     restored_backup done;
     for (int attempt = 1; !ec; ++attempt) {
-        detail::restorer restorer(storage, files, draft, to, attempt > 2);
+        detail::restorer restorer(storage, files, draft, to, attempt > 2 ? attempt : 0);
         done = restorer.run(salt, ec);
         to.history = done.history;
         if (!ec || !restorer.was_overtaken() || attempt == 6)

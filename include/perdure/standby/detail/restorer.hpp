@@ -42,11 +42,11 @@ namespace perdure::detail {
 template <class Files>
 class restorer {
 public:
-    /// @param is_slow  a running backup has overtaken earlier attempts, so this one begins with an
-    ///                 older snapshot, which stays longer
+    /// @param passed  so many of the newest snapshots are left out if older ones do, because a running
+    ///                backup replaces them too soon
     restorer(backup_storage& from, Files& files, backup_draft<Files>& draft, restore_point to,
-             bool is_slow)
-        : from_(from), files_(files), draft_(draft), to_(std::move(to)), is_slow_(is_slow)
+             int passed)
+        : from_(from), files_(files), draft_(draft), to_(std::move(to)), passed_(passed)
     {
     }
 
@@ -413,13 +413,11 @@ private:
         need(dated_);
         auto left =
             std::ranges::count_if(listed_snapshots_, [this](auto const& s) { return fits(s); });
-        // A running backup soon replaces its newest three.
-        int passed = is_slow_ ? 3 : 0;
         for (auto const& s : listed_snapshots_) {
             if (ec || !fits(s) || whole_.contains(s.at))
                 continue;
             bool const has_records = !done_.records.empty() && s.at <= done_.records.last + 1;
-            if (has_records && --left > 0 && passed-- > 0)
+            if (has_records && --left > 0 && passed_-- > 0)
                 continue;
             // One that was taken in slices may hold effects of records after the last wanted one.
             if (limited && has_records && s.facts.complete == 0 && !reserve_)
@@ -637,7 +635,8 @@ private:
     backup_draft<Files>& draft_;
     std::string snapshots_ = draft_.snapshots();
     restore_point to_;
-    bool is_slow_, was_overtaken_ = false;
+    int passed_;
+    bool was_overtaken_ = false;
     restored_backup done_;
     std::optional<backup_manifest> manifest_;
     log_parts parts_;
