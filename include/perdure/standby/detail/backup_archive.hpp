@@ -432,7 +432,8 @@ private:
         s.unix_ms = now.snapshot_ms;
         if (ec == boost::system::errc::no_such_file_or_directory) { // A newer one has its place.
             ec = {};
-        } else if (!ec && is_wanted(s, now.snapshot.is_scheduled && contents_.is_whole(last))) {
+        } else if (!ec && leads_to(s, last) &&
+                   is_wanted(s, now.snapshot.is_scheduled && contents_.is_whole(last))) {
             u->prepare(files, *storage_, contents_, ec);
             if (!ec)
                 upload_ = std::move(u);
@@ -451,12 +452,18 @@ private:
         distrusts_ = why.failed();
     }
 
+    /// A snapshot before a gap is of no use. After a restore, it even belongs to the lost group.
+    bool leads_to(backup_contents::snapshot const& s, position last) const
+    {
+        return s.at != 0 && contents_.reach(s.at) >= last;
+    }
+
     /// An optional snapshot waits until the records outweigh it, or until retention needs it. Programs
     /// ask for others to retire old keys and commands, so those are sent at once.
     bool is_wanted(backup_contents::snapshot const& s, bool is_optional) const
     {
         if (contents_.snapshots().empty())
-            return s.at != 0;
+            return true;
         auto const& newest = contents_.snapshots().back();
         if (s.at <= newest.at || s.key != newest.key)
             return s.at >= newest.at && s.key != newest.key;
