@@ -306,7 +306,15 @@ public:
     }
 
     /// What was unpacked so far is not needed any more.
-    void forget() noexcept { used_ = 0; }
+    void forget() noexcept
+    {
+        // Each block keeps its largest size, so a few large groups would enlarge them all in time.
+        if (held_bytes_ > 2 * used_bytes_ + spare_bytes_max) {
+            blocks_.clear();
+            held_bytes_ = 0;
+        }
+        used_ = used_bytes_ = 0;
+    }
 
 private:
     bool has_key(wal_format::segment_header const& h) const
@@ -351,8 +359,9 @@ private:
         auto& block = blocks_[used_++];
         if (block.capacity < n) {
             block.data = std::make_unique_for_overwrite<std::byte[]>(n);
-            block.capacity = n;
+            held_bytes_ += n - std::exchange(block.capacity, n);
         }
+        used_bytes_ += n;
         return {block.data.get(), n};
     }
 
@@ -361,9 +370,12 @@ private:
         std::size_t capacity = 0;
     };
 
+    static constexpr std::size_t spare_bytes_max = std::size_t{2} << 20;
+
     log_packing packing_;
     std::vector<block> blocks_;
     std::size_t used_ = 0;
+    std::size_t held_bytes_ = 0, used_bytes_ = 0;
     detail::cipher_cache cipher_;
 };
 
