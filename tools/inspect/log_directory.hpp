@@ -53,6 +53,7 @@ public:
     }
     void reload(error_code& ec)
     {
+        end_ = lock::peek(files_, path()).end; // The log notes it afterwards, so it is read before.
         auto now = look(ec);
         segments_ = std::move(now.segments);
         written_ = std::move(now.written);
@@ -62,6 +63,7 @@ public:
     }
     /// See recovery_options.
     position removed_before() const { return removed_before_; }
+    perdure::detail::end_note noted_end() const { return end_; }
     /// Whether a program has had the log open since it was loaded, as far as that shows. The test
     /// takes the lock for a moment.
     bool is_in_use()
@@ -169,6 +171,7 @@ private:
     perdure::detail::log_directories in_;
     bool loaded_ = false, settled_ = false, in_use_ = false;
     position removed_before_ = 0;
+    perdure::detail::end_note end_;
     std::vector<perdure::stored_segment> segments_;
     std::map<std::uint64_t, std::uint64_t> written_;
     files::file file_;
@@ -208,6 +211,7 @@ perdure::recovered_log read_log(log_directory& source, perdure::recovery_mode mo
     // Of a log in use the last group may be half written, and a segment half made: a moment later it is whole.
     for (int attempt = 0;; ++attempt) {
         options.removed_before = source.removed_before();
+        options.end = source.noted_end();
         log = recovery.emplace(source, options).run();
         bool const doubtful = log.error || log.report.reason != wal_damage::none;
         if (!doubtful || attempt == 4 || !source.changed())

@@ -75,7 +75,7 @@ public:
         found_.load(source_.segments().empty() ? 0 : source_.segments().back().sequence);
         recovery_.emplace(source_, recovery_options{recovery_mode::salvage, true, notes.log,
                                                     options_.packing, options_.type, &found_,
-                                                    notes.removed_before});
+                                                    notes.removed_before, false, notes.end});
         log_ = recovery_->run();
         second.judge(recovery_mode::salvage, log_);
         ec = source_.shortage() ? source_.shortage() : log_.error;

@@ -31,6 +31,13 @@ enum class wal_damage : std::uint8_t {
     unreadable,     ///< The disk reports an error for bytes at the end, which may hold records.
 };
 
+/// How many writes that may have been acknowledged are lost at the end of a log.
+enum class tail_damage : std::uint8_t {
+    none,      ///< The last write is whole, or a crash or a full disk has interrupted it.
+    one_write, ///< The last write looks complete, but damaged.
+    unknown,   ///< Damage hides how many writes there were.
+};
+
 /// In a few words, for people.
 constexpr std::string_view to_string(wal_damage d) noexcept
 {

@@ -10,6 +10,7 @@
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/directory_source.hpp>
+#include <perdure/wal/detail/earlier_damage.hpp>
 #include <perdure/wal/detail/log_operation.hpp>
 #include <perdure/wal/detail/log_view.hpp>
 #include <perdure/wal/log_reader.hpp>
@@ -37,7 +38,8 @@ namespace perdure {
  *
  *  It holds the log's records from where release_read() was called last, so that a trim does not
  *  take away what it has yet to read: log.holds() names it. Records are passed only when they are on
- *  disk; none is passed twice, none is left out.
+ *  disk; none is passed twice, none is left out. It passes over damage in earlier groups, if the
+ *  rest of their segment is intact from the seal before its first record on.
  *
  *  @par Complexity     every byte is read once, in pieces of half a MiB; the first read begins at the
  *                      begin of the segment with the first position.
@@ -194,7 +196,7 @@ private:
             auto job = [reader = &me->reader, directory = me->view.directories()](
                            any_files& files, error_code& read_ec) {
                 detail::directory_source source(files, directory);
-                while (reader->advance(source, read_ec))
+                while (detail::earlier_damage::advance(*reader, source, read_ec))
                     if (reader->has_records())
                         return true;
                 return false;

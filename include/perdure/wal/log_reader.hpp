@@ -13,6 +13,10 @@
 
 namespace perdure {
 
+namespace detail {
+struct earlier_damage;
+} // namespace detail
+
 /** Reads a log forward from a position, as many groups at a time as a window holds.
  *
  *  The chain says what there is to read, and everything in it is verified again; what does not
@@ -155,6 +159,8 @@ public:
     wal_damage damage() const noexcept { return damage_; }
 
 private:
+    friend detail::earlier_damage;
+
     static constexpr std::size_t chunk = 512 * 1024;
 
     bool fail(wal_damage d, error_code& ec)

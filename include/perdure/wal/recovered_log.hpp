@@ -5,6 +5,7 @@
 #define PERDURE_WAL_RECOVERED_LOG_HPP
 
 #include <perdure/wal/chain.hpp>
+#include <perdure/wal/detail/end_note.hpp>
 #include <perdure/wal/found_records.hpp>
 #include <perdure/wal/packing.hpp>
 #include <perdure/wal/recovery_report.hpp>
@@ -59,6 +60,8 @@ struct recovery_options {
     /// Salvage takes the positions in recovery_report::uncertain for lost, and keeps none of their
     /// records.
     bool drops_uncertain = false;
+    /// The log must reach at least this far. Its lock file has it.
+    detail::end_note end{};
 };
 
 } // namespace perdure

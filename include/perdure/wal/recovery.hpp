@@ -138,6 +138,7 @@ private:
         BOOST_ASSERT(head_ < items().size());
         return items()[head_];
     }
+    detail::log_end<Source> end_of_log() { return {*source_, survey_, unpacker_, options_.end}; }
     static std::string name_of(std::uint64_t sequence)
     {
         return wal_format::segment_name(sequence);
@@ -162,6 +163,8 @@ private:
             if (i.damage == wal_damage::none)
                 out_.record_bytes_max = (std::max)(out_.record_bytes_max, i.header.record_bytes_max);
         }
+        // A lost segment's number is not used again, so that a stale note cannot name the new one.
+        out_.sequence_max = (std::max)(out_.sequence_max, options_.end.sequence);
         if (options_.log)
             out_.log = *options_.log;
         if (items().empty()) {
@@ -256,8 +259,7 @@ private:
     void judge_end()
     {
         BOOST_ASSERT(out_.chain.size() == path_.size());
-        auto const verdict =
-            detail::log_end<Source>(*source_, survey_, unpacker_).judge(head_, head_scan_);
+        auto const verdict = end_of_log().judge(head_, head_scan_);
         damage_at_ = head_scan_.end;
         bool const clean = head_scan_.footer && head_scan_.footer->next_sequence == 0;
         // Bytes that cannot be read look like no bytes, or like a torn write.
@@ -282,6 +284,7 @@ private:
         if (verdict.damage.proof == recovery_proof::none) {
             out_.report.outcome = recovery_outcome::torn_tail;
             out_.report.bytes_lost = verdict.used_bytes;
+            out_.report.tail = end_of_log().examine(verdict.damage);
         } else {
             damage_step_ = path_.size() - 1;
         }
@@ -289,7 +292,7 @@ private:
 
     void judge_headless()
     {
-        auto const verdict = detail::log_end<Source>(*source_, survey_, unpacker_).judge_headless();
+        auto const verdict = end_of_log().judge_headless();
         blame(verdict.damage);
         for (item const& i : items())
             path_.push_back({&i, i.file.sequence, i.file.size, std::nullopt});
@@ -330,10 +333,14 @@ private:
         position const expected = (std::max)(damage_at_.last + 1, out_.front);
         if (has_head())
             found.claim(head_scan_.durable, head().file.sequence);
+        auto const noted = options_.end.durable_with(has_head() ? head().file.sequence : 0);
+        auto const witness = noted > found.durable ? std::string(wal_format::lock_name)
+                                                   : name_of(found.durable_sequence);
+        found.claim(noted, options_.end.sequence);
         report.durable = found.durable;
         if (found.durable >= expected) {
             report.proof_durable = found.durable;
-            report.proof_segment = name_of(found.durable_sequence);
+            report.proof_segment = witness;
         }
         report.bytes_lost = found.used_bytes - (std::min)(found.used_bytes, found.intact_bytes);
         if (mode == recovery_mode::strict || mode == recovery_mode::tail) {
@@ -349,9 +356,9 @@ private:
 
         report.outcome = recovery_outcome::damaged;
         report.end_reason = report.reason;
+        report.tail = tail_damage::unknown;
         if (mode == recovery_mode::salvage && has_head())
-            detail::log_end<Source>(*source_, survey_, unpacker_)
-                .judge_after_damage(head_, head_scan_, report);
+            end_of_log().judge_after_damage(head_, head_scan_, report);
         bool const in_head = has_head() && damage_step_ + 1 == path_.size() &&
                              (dropped_.empty() || out_.chain.size() == path_.size());
         if (in_head)
@@ -374,6 +381,9 @@ private:
             if (is_end_unreadable_) {
                 ++out_.last;
                 detail::add_range(report.lost, {out_.last, out_.last});
+                report.tail = tail_damage::unknown;
+            } else if (detail::lacks_end(report)) {
+                report.tail = end_of_log().after_salvage(out_.last);
             }
             salvage_ = true;
             salvage_step_ = damage_step_;
@@ -528,6 +538,7 @@ private:
         }
         report.outcome = recovery_outcome::damaged;
         report.end_reason = report.reason;
+        report.tail = tail_damage::unknown;
         out_.next_link.reason = wal_format::link_reason::recovered;
     }
 
@@ -572,7 +583,8 @@ private:
                              std::max<std::uint64_t>(offset, wal_format::page_bytes),
                              (std::min)(end, survey_.data_end(i.file, offset)), unpacker_, found, ec, f);
             survey_.note(ec);
-            is_end_unreadable_ |= ec && has_head() && i.file.sequence >= head().file.sequence;
+            is_end_unreadable_ |= ec && found.is_end_unreadable && has_head() &&
+                                  i.file.sequence >= head().file.sequence;
             if (options_.mode == recovery_mode::salvage)
                 ec = {};
         };

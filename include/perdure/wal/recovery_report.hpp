@@ -138,6 +138,9 @@ struct recovery_report {
     /// The file with the bad last write. Empty unless a crash may explain `end_reason`.
     std::string end_segment{};
     std::uint64_t end_offset = 0; ///< Where that write begins.
+    /// With the outcomes `torn_tail` and `damaged`: whether the log's end looks damaged, and not
+    /// merely unfinished. Acknowledged records may then be gone that `lost` does not list.
+    tail_damage tail = tail_damage::none;
 
     /// How many positions are in `lost`.
     std::uint64_t positions_lost() const noexcept
@@ -169,6 +172,13 @@ namespace detail {
 inline bool lacks_second_directory(recovery_report const& r) noexcept
 {
     return r.proof == recovery_proof::lost_file && r.segment.empty() && !r.detail.empty();
+}
+
+/// Whether no crash explains the end of a log that has opened, and nothing says how much it lacks.
+inline bool lacks_end(recovery_report const& r) noexcept
+{
+    return r.outcome == recovery_outcome::damaged && r.end_segment.empty() &&
+           r.tail == tail_damage::unknown;
 }
 
 } // namespace detail
@@ -219,6 +229,8 @@ PERDURE_DECL std::string to_string(recovery_report const& r)
     }
     if (r.bytes_lost != 0)
         out += "; lost " + detail::counted(r.bytes_lost, "byte");
+    if (r.outcome == recovery_outcome::torn_tail && r.tail != tail_damage::none)
+        out += "; they look damaged and not unfinished, so they may have been acknowledged";
     if (!r.lost.empty()) {
         out += r.positions_lost() == 1 ? "; lost position" : "; lost positions";
         std::size_t shown = 0;

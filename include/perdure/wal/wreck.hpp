@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_WRECK_HPP
 #define PERDURE_WAL_WRECK_HPP
 
+#include <perdure/wal/detail/readable_pages.hpp>
 #include <perdure/wal/detail/wreck_group.hpp>
 #include <perdure/wal/packing.hpp>
 #include <perdure/wal/segment_scanner.hpp>
@@ -73,6 +74,8 @@ struct wreck_findings {
     position_set readable;        ///< The positions of intact records, and those given up earlier.
     std::uint64_t used_bytes = 0; ///< Bytes seen, up to the last one that is not zero.
     std::uint64_t intact_bytes = 0; ///< Bytes of intact frames.
+    /// The last search could not read some bytes after its last seal or footer.
+    bool is_end_unreadable = false;
 
     /// A seal, link or footer of that segment says that everything up to `p` was durable.
     void claim(position p, std::uint64_t sequence)
@@ -86,7 +89,8 @@ struct wreck_findings {
 
 /** Looks through a segment from `offset` to `end` for intact frames, adds to `found` what they tell,
  *  and calls `f(position, bytes)` for every record that the seal of its group does not belie. Packed
- *  ones count as intact only if `unpacker` can unpack them.
+ *  ones count as intact only if `unpacker` can unpack them. The search continues after a page that
+ *  the disk cannot read, and `ec` reports that at the end.
  *
  *  @par Model  Checksums keep out what is damaged, and mistakes. Bytes that a user wrote into a record
  *              are taken for a frame only where the record's true header is unreadable, if they have
@@ -101,9 +105,10 @@ void search_wreck(Source& source, wal_format::segment_header const& header, std:
                   error_code& ec, F&& f)
 {
     using wal_format::frame_type;
-    segment_window<Source> window(source, header.sequence, end);
+    detail::readable_pages<Source> pages{source};
+    segment_window window(pages, header.sequence, end);
     // Follows behind the first one: the frames of a group are read again when it is judged.
-    segment_window<Source> judged(source, header.sequence, end);
+    segment_window judged(pages, header.sequence, end);
     wreck_scanner scanner(header, offset);
     detail::wreck_group group;
     auto believe = [&](std::uint64_t at, wal_format::frame_header const& h) {
@@ -113,6 +118,9 @@ void search_wreck(Source& source, wal_format::segment_header const& header, std:
         if (ec || frame.size() < h.frame_size())
             return;
         auto const payload = frame.subspan(wal_format::frame_bytes, h.size);
+        // A page may fail only at this second read.
+        if (pages.hidden && wal_format::payload_checksum(header.checksum, payload) != h.checksum)
+            return;
         if (h.type == frame_type::packed) {
             unpacker.forget();
             auto const records = unpacker.unpack(header, payload);
@@ -138,19 +146,12 @@ void search_wreck(Source& source, wal_format::segment_header const& header, std:
         }
         found.intact_bytes += h.frame_size();
     };
-    for (;;) {
-        auto const bytes =
-            window.at(scanner.offset(), std::max<std::size_t>(scanner.wanted(), 1), ec);
-        if (ec)
-            return;
-        auto const status = scanner.next(bytes, window.at_end());
-        if (status == wreck_scanner::status::end)
-            break;
-        if (status == wreck_scanner::status::more)
-            continue;
+    auto sealed_end = offset;
+    found.is_end_unreadable = true;
+    while (detail::find_frame(scanner, window, ec)) {
         auto const& h = scanner.header();
         auto const at = scanner.offset() - h.frame_size();
-        if (h.type == frame_type::seal && h.size >= wal_format::seal_bytes) {
+        if (detail::is_seal(h)) {
             found.intact_bytes += h.frame_size();
             auto const seal = wal_format::decode_seal(scanner.payload());
             if (seal.durable > h.at)
@@ -162,6 +163,7 @@ void search_wreck(Source& source, wal_format::segment_header const& header, std:
             found.claim(seal.durable, header.sequence);
             found.front = (std::max)(found.front, seal.front);
             found.sealed = (std::max)(found.sealed, h.at);
+            sealed_end = scanner.offset();
         } else if (h.type == frame_type::footer && h.size >= wal_format::footer_bytes) {
             found.intact_bytes += h.frame_size();
             auto const footer = wal_format::decode_footer(scanner.payload());
@@ -169,11 +171,17 @@ void search_wreck(Source& source, wal_format::segment_header const& header, std:
                 continue;
             found.claim(footer.durable, header.sequence);
             found.sealed = (std::max)(found.sealed, footer.durable);
+            sealed_end = scanner.offset();
         } else {
             group.add({at, h, scanner.payload().data() - wal_format::frame_bytes});
         }
     }
+    if (ec)
+        return;
     group.take(believe);
+    found.is_end_unreadable = ec || pages.unreadable_end > sealed_end;
+    if (!ec)
+        ec = pages.hidden;
     if (scanner.last_used() > offset)
         found.used_bytes += scanner.last_used() - offset;
 }

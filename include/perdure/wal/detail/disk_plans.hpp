@@ -57,7 +57,7 @@ struct write_result {
     /// A continuation that a shortage has kept from beginning. It still has the group.
     std::shared_ptr<group_plan> postponed;
     std::vector<chain_segment> begun; ///< If that was to be done: see group_plan::begins.
-    bool may_count = false; ///< A write found no space, and neither did the erasure of its seal.
+    bool may_count = false;  ///< A write found no space, and neither did the erasure of its seal.
     bool lacks_next = false; ///< There was no space for the next segment.
 };
 
@@ -88,6 +88,7 @@ struct group_plan {
     std::shared_ptr<std::vector<group_builder>> unsynced;
     bool keeps = false; ///< This group comes to it.
     bool sync = false;
+    bool is_idle_seal = false;
     bool gives_up = false; ///< The segment in use has failed, and gets no footer.
     /// The log has no segment to write to, because there was no space when it was opened. It gets one, and the group comes back
     /// to be planned.

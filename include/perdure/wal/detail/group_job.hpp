@@ -83,6 +83,8 @@ private:
             disk->sync(ec);
             r.synced = !ec;
             r.failed = r.failed || ec;
+            if (r.synced)
+                disk->note_end(seal.claimed, is_idle_seal);
         } else if (!ec) {
             disk->leave();
         }

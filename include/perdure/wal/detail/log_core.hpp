@@ -161,6 +161,7 @@ public:
                                        : writing_.plan_beginning(front, now_ms);
         if (job.begins || flight().records == 0)
             job.trimmed = first_segments(removable_without_seal());
+        job.is_idle_seal = std::exchange(is_idle_, false) && flight().records == 0;
         return job;
     }
 
@@ -376,7 +377,8 @@ public:
         auto const due = next_deadline();
         if (!due || now < *due)
             return false;
-        if (!working_)
+        is_idle_ = !working_;
+        if (is_idle_)
             return true;
         stalled_ = true;
         add_event(wal_event_kind::disk_stalled, {}, now - began_);
@@ -478,7 +480,8 @@ private:
     std::uint64_t lacked_ = 0;
     bool working_ = false;
     bool stalled_ = false;
-    time_point began_; ///< The job that is under way, or the last one.
+    bool is_idle_ = false; ///< timeout() has asked for the next group.
+    time_point began_;     ///< The job that is under way, or the last one.
     time_point ended_;
     latency_histogram sync_times_;
     fifo<wal_event> events_;

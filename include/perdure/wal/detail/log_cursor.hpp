@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_CURSOR_HPP
 #define PERDURE_WAL_DETAIL_LOG_CURSOR_HPP
 
+#include <perdure/wal/detail/earlier_damage.hpp>
 #include <perdure/wal/log_reader.hpp>
 
 #include <algorithm>
@@ -42,7 +43,7 @@ public:
             if (!more || reader_->next_position() > wanted.last)
                 return more;
             window_ = reader_->next_position();
-            if (!reader_->advance(source, ec)) {
+            if (!earlier_damage::advance(*reader_, source, ec)) {
                 reader_.reset();
                 return true;
             }

@@ -4,7 +4,10 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_END_HPP
 #define PERDURE_WAL_DETAIL_LOG_END_HPP
 
+#include <perdure/wal/detail/end_note.hpp>
+#include <perdure/wal/detail/last_write.hpp>
 #include <perdure/wal/detail/log_path.hpp>
+#include <perdure/wal/detail/readable_pages.hpp>
 #include <perdure/wal/packing.hpp>
 #include <perdure/wal/recovery_report.hpp>
 #include <perdure/wal/segment_survey.hpp>
@@ -34,8 +37,9 @@ template <segment_source Source>
 class log_end {
 public:
     /// All outlive this object.
-    log_end(Source& source, segment_survey<Source>& survey, group_unpacker& unpacker) noexcept
-        : source_(&source), survey_(&survey), unpacker_(&unpacker)
+    log_end(Source& source, segment_survey<Source>& survey, group_unpacker& unpacker,
+            end_note const& noted) noexcept
+        : source_(&source), survey_(&survey), unpacker_(&unpacker), noted_(noted)
     {
     }
 
@@ -82,7 +86,7 @@ public:
                                     : wal_format::page_bytes;
             };
             if (later.damage != wal_damage::none) {
-                if (!later.blank)
+                if (!later.blank || was_used(i))
                     accuse(later.damage, recovery_proof::lost_header, later.file.sequence);
                 continue;
             }
@@ -104,6 +108,11 @@ public:
                 damage.offset = wal_format::page_bytes;
             }
         }
+        if (noted_.sequence > file.sequence && damage.proof == recovery_proof::none &&
+            found.durable <= s.end.last)
+            damage = loss_of(noted_.sequence);
+        if (noted_.sequence == file.sequence && damage.proof == recovery_proof::none)
+            found.claim(noted_.durable, file.sequence);
         if (found.durable > s.end.last) {
             damage.proof = recovery_proof::later_seal;
             if (damage.reason == wal_damage::none)
@@ -112,20 +121,58 @@ public:
         return {damage, found.used_bytes, found.front};
     }
 
+    /// Examines the bad write at the end, which judge() has found without a proof of a loss.
+    tail_damage examine(log_damage const& end)
+    {
+        if (end.reason == wal_damage::none || end.reason == wal_damage::blank ||
+            end.reason == wal_damage::ends_inside)
+            return tail_damage::none;
+        auto const& segment = survey_->all()[survey_->index_of(end.sequence)];
+        error_code ec;
+        auto const verdict = examine_last_write(*source_, segment, end.offset,
+                                                survey_->data_end(segment.file, end.offset), ec);
+        note(ec);
+        return verdict;
+    }
+
     /// Reports what follows the last intact seal or footer, whatever damage comes before that.
     void judge_after_damage(std::size_t head, segment_scan s, recovery_report& report)
     {
-        auto const& newest = survey_->all()[head];
-        if (!s.footer)
-            skip_to_last_seal(newest, s);
-        if (!s.footer)
-            s.damage = damage_at(newest, s.end);
-        auto const end = judge(head, s).damage;
+        auto const end = after_last_seal(head, s);
         report.end_reason = has_failed_ ? wal_damage::unreadable : end.reason;
-        if (!has_failed_ && end.reason != wal_damage::none && end.proof == recovery_proof::none) {
+        if (has_failed_ || end.proof != recovery_proof::none)
+            return;
+        report.tail = examine(end);
+        if (end.reason != wal_damage::none) {
             report.end_segment = wal_format::segment_name(end.sequence);
             report.end_offset = end.offset;
         }
+    }
+
+    /// Whether records may have followed `last`, where salvage ends. It also saves the segments
+    /// after the head, which have lost their links.
+    tail_damage after_salvage(position last)
+    {
+        auto const& items = survey_->all();
+        auto i = items.size() - 1;
+        while (i != 0 && survey_->is_blank(items[i]))
+            --i;
+        auto const& newest = items[i];
+        if ((newest.damage != wal_damage::none && !newest.guessed) || survey_->is_blank(newest) ||
+            noted_.sequence > newest.file.sequence)
+            return tail_damage::unknown;
+        segment_scan s;
+        s.end.last = last;
+        auto const end = after_last_seal(i, s);
+        if (has_failed_)
+            return tail_damage::unknown;
+        if (end.proof == recovery_proof::none)
+            return examine(end);
+        auto const footer_end = s.end.offset + wal_format::frame_bytes + wal_format::footer_bytes;
+        bool const is_only_footer =
+            (s.damage == wal_damage::frame_header || s.damage == wal_damage::payload) &&
+            newest.file.size == wal_format::ended_length(newest.header, footer_end);
+        return is_only_footer ? tail_damage::none : tail_damage::unknown;
     }
 
     /// No segment has a readable link, though the first one was made with it.
@@ -167,23 +214,48 @@ private:
                length > s.end.offset + wal_format::frame_bytes + wal_format::footer_bytes;
     }
 
+    /// Whether a newer segment was made while this one was in use, so that it is no spare.
+    bool was_used(std::size_t index) const
+    {
+        auto const& items = survey_->all();
+        for (auto i = index + 1; i != items.size(); ++i)
+            if (items[i].header.after == items[index].file.sequence)
+                return true;
+        return false;
+    }
+
+    /// The damage of a segment whose link was durable, and cannot be read.
+    log_damage loss_of(std::uint64_t sequence)
+    {
+        if (!exists(sequence))
+            return {wal_damage::missing, recovery_proof::lost_file, sequence, 0};
+        auto const& segment = survey_->all()[survey_->index_of(sequence)];
+        if (segment.damage != wal_damage::none)
+            return {segment.damage, recovery_proof::lost_header, sequence, 0};
+        return {survey_->first_group_damage(segment), recovery_proof::later_seal, sequence,
+                wal_format::page_bytes};
+    }
+
+    log_damage after_last_seal(std::size_t index, segment_scan& s)
+    {
+        auto const& segment = survey_->all()[index];
+        if (!s.footer)
+            skip_to_last_seal(segment, s);
+        if (!s.footer)
+            s.damage = damage_at(segment, s.end);
+        return judge(index, s).damage;
+    }
+
     /// Continues a scan as if all groups up to the last intact seal or footer were good.
     void skip_to_last_seal(surveyed_segment const& segment, segment_scan& s)
     {
         using namespace wal_format;
-        segment_window<Source> window(*source_, segment.file.sequence,
-                                      survey_->data_end(segment.file, s.end.offset));
-        for (wreck_scanner scanner(segment.header, s.end.offset); !s.footer;) {
-            error_code ec;
-            auto const bytes =
-                window.at(scanner.offset(), std::max<std::size_t>(scanner.wanted(), 1), ec);
-            note(ec);
-            auto const status =
-                ec ? wreck_scanner::status::end : scanner.next(bytes, window.at_end());
-            if (status == wreck_scanner::status::end)
-                return;
-            if (status == wreck_scanner::status::more)
-                continue;
+        readable_pages<Source> pages{*source_};
+        segment_window window(pages, segment.file.sequence,
+                              survey_->data_end(segment.file, s.end.offset));
+        wreck_scanner scanner(segment.header, s.end.offset);
+        error_code ec;
+        while (!s.footer && find_frame(scanner, window, ec)) {
             auto const& h = scanner.header();
             if (h.type == frame_type::footer && h.size >= wal_format::footer_bytes) {
                 auto const footer = decode_footer(scanner.payload());
@@ -191,13 +263,14 @@ private:
                     continue;
                 s.footer = footer;
                 s.end = {footer.used_bytes, h.at};
-            } else if (h.type == frame_type::seal && h.size >= seal_bytes) {
+            } else if (is_seal(h)) {
                 s.end = {scanner.offset(), h.at, decode_seal(scanner.payload()).digest};
             } else {
                 continue;
             }
             s.damage = wal_damage::none;
         }
+        note(ec);
     }
 
     /// Why no good group begins at `end`. None if zeros or a footer follow.
@@ -240,6 +313,7 @@ private:
     Source* source_;
     segment_survey<Source>* survey_;
     group_unpacker* unpacker_;
+    end_note noted_;
     bool has_failed_ = false; ///< Some bytes could not be read.
 };
 

@@ -197,6 +197,7 @@ public:
         }
         BOOST_ASSERT(made.link.last <= plan.last && made.positions.last == plan.given);
         go_on_in(std::move(f), plan.header);
+        note_end(plan.given, false);
         plan.chain = log.chain;
         plan.chain.push_back(made);
         // What is left over by a failure here is removed by the next opening.
@@ -369,6 +370,16 @@ public:
     /// Allows remove() for the segments before `front`, if there is no space for a seal.
     void note_front(position front, error_code& ec) { lock_.write_front(front, ec); }
 
+    /// Call it after a sync, with what its seal claims. The lock file gets each new segment, and
+    /// the position at which the log falls idle, because that seal shares its records' page.
+    void note_end(position durable, bool is_idle)
+    {
+        bool const is_new = std::exchange(noted_, in_use_.sequence) != in_use_.sequence;
+        // A log that has left its first disk must not wait for it.
+        if ((is_new || is_idle) && segments_.directory() == segments_.directories().first)
+            lock_.write_end({noted_, durable}, is_idle);
+    }
+
     void close_all()
     {
         active_ = {};
@@ -411,6 +422,7 @@ private:
         auto out = std::move(opening_->out);
         if (opening_->segment.is_open())
             go_on_in(std::move(opening_->segment), out.chain.back().header);
+        noted_ = in_use_.sequence;
         opening_.reset();
         return out;
     }
@@ -479,6 +491,7 @@ private:
     // Touched by whoever writes: one at a time.
     file active_;
     wal_format::segment_header in_use_;
+    std::uint64_t noted_ = 0; // The segment that the lock file names.
     std::optional<log_opening<Files>> opening_; // Until the log has a segment to write to.
     std::uint64_t written_ = 0;
     write_back write_back_;

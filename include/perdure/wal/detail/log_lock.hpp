@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/shortage.hpp>
+#include <perdure/wal/detail/end_note.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/world/files.hpp>
@@ -28,6 +29,7 @@ struct lock_notes {
     std::uint64_t second_token = 0; ///< See second_directory. 0: the log has never had one.
     bool uses_second = false;       ///< Segments may be in the second directory.
     position removed_before = 0;    ///< See recovery_options.
+    end_note end{};
     friend bool operator==(lock_notes const&, lock_notes const&) = default;
 };
 
@@ -82,7 +84,7 @@ public:
     {
         ec = {};
         lock_notes notes;
-        std::array<std::byte, owner_offset> bytes{};
+        std::array<std::byte, end_offset + entry_bytes> bytes{};
         if (file_.is_open())
             file_.read_at(0, bytes, ec);
         auto const entry_at = [&](std::size_t n) {
@@ -99,10 +101,13 @@ public:
                 notes.removed_before = front->first;
                 next_front_ = n == front_entry ? 1 : 0;
             }
+        if (auto const end = entry_at(end_offset / entry_bytes);
+            end && notes.log && end->second <= wal_format::position_limit)
+            notes.end = {end->first, end->second};
         return notes;
     }
 
-    /// Writes all entries, so that write_front() needs no space.
+    /// Writes all entries but the end, so that write_front() needs no space.
     void write(lock_notes const& notes, error_code& ec)
     {
         std::array<std::byte, owner_offset> bytes{};
@@ -127,11 +132,23 @@ public:
             next_front_ ^= 1;
     }
 
-    void write_owner(std::string const& owner, error_code& ec)
+    /// A failure loses only the proof, so it is ignored.
+    void write_end(end_note const& end, bool syncs)
+    {
+        std::array<std::byte, entry_bytes> bytes{};
+        encode({end.sequence, end.durable}, bytes.data());
+        error_code ec;
+        file_.write_at(end_offset, bytes, ec);
+        if (!ec && syncs)
+            file_.sync(sync_mode::data, ec);
+    }
+
+    void write_owner(std::string const& owner, end_note const& end, error_code& ec)
     {
         std::array<std::byte, 512> bytes{};
         span_writer w(bytes);
         w.sized_text(owner);
+        encode({end.sequence, end.durable}, &bytes[end_offset - owner_offset]);
         file_.write_at(owner_offset, bytes, ec);
     }
 
@@ -150,6 +167,8 @@ private:
     static constexpr std::size_t entry_bytes = 64, checked_bytes = entry_bytes - 4;
     static constexpr std::size_t identity_entry = 0, second_entry = 1, front_entry = 2;
     static constexpr std::size_t owner_offset = 512;
+    /// In the owner's sector, so that a version that does not update the note erases it.
+    static constexpr std::size_t end_offset = 960;
     static constexpr std::string_view magic = "PERDLCK\n";
 
     static std::optional<entry> decode(std::span<std::byte const, entry_bytes> bytes)

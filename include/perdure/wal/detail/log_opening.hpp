@@ -236,7 +236,8 @@ private:
         reading_ = new_shared<log_reading<Files>>(
             std::move(source),
             recovery_options{o_.mode, o_.verify_everything, notes_.log, o_.packing, o_.type,
-                             salvage_.found, notes_.removed_before, salvage_.drops_uncertain});
+                             salvage_.found, notes_.removed_before, salvage_.drops_uncertain,
+                             notes_.end});
         auto& log = reading_->log();
         // The loss of the second directory leaves nothing to salvage.
         is_salvaged_ =
@@ -281,8 +282,10 @@ private:
                                 " finds other bytes there";
         if (ec)
             return;
-        error_code ignored; // The owner is only informational.
-        lock_->write_owner(o_.owner, ignored);
+        error_code ignored; // The log works without both.
+        lock_->write_owner(
+            o_.owner, segment.is_open() ? end_note{made.header.sequence, out.last} : notes_.end,
+            ignored);
         if (!segment.is_open())
             return;
         BOOST_ASSERT(made.used_bytes > wal_format::page_bytes && made.positions.last == out.last);

@@ -84,6 +84,7 @@ public:
             report.outcome = recovery_outcome::damaged;
             report.end_reason = wal_damage::missing;
             report.end_segment.clear();
+            report.tail = tail_damage::unknown;
         }
         if (mode == recovery_mode::strict || mode == recovery_mode::tail) {
             log.error = is_needed_ ? errc::segment_missing : errc::wrong_log;

@@ -19,75 +19,10 @@
 #include <string>
 #include <vector>
 
-/* File jobs that tell a damaged tail of a member's log from a torn one.
- *
- * The log drops both alike, because nothing later proves that they were durable. But a torn write
- * was never acknowledged, while damage may hit a write that was. A crash leaves a sector of the
- * write blank. A full disk may end it at any byte, but then no seal follows. Any other bad frame
- * counts as damaged, and group_beginning.hpp has the consequences. A damaged record that itself
- * fills a sector with zeros cannot be told from a torn one.
- */
+// The files in which a member remembers that its log has dropped a damaged tail.
 namespace perdure::detail {
 
-/// How many writes that may have been acknowledged are lost at the end of a log.
-enum class tail_damage : std::uint8_t { none, one_write, unknown };
-
-/// Examines the bad group that begins at `group`. An unfinished write is no damage.
-template <class File>
-tail_damage examine_group(File& file, std::uint64_t group, error_code& ec)
-{
-    using namespace wal_format;
-    constexpr std::uint64_t sector = 512, seal_reserved = 8;
-    auto const size = file.size(ec);
-    auto const read = [&](std::uint64_t from, std::uint64_t to) {
-        std::vector<std::byte> bytes(static_cast<std::size_t>(to - from));
-        if (!ec)
-            file.read_at(from, bytes, ec);
-        return bytes;
-    };
-    auto const is_blank = [&](std::uint64_t from, std::uint64_t to) {
-        constexpr std::uint64_t piece = 65536;
-        for (; from < to && !ec; from += piece)
-            if (!std::ranges::all_of(read(from, (std::min)(from + piece, to)),
-                                     [](std::byte b) { return b == std::byte{}; }))
-                return false;
-        return true;
-    };
-    auto frame = group, end = group;
-    bool ends_write = false;
-    std::uint64_t zeros = 0; // These end the frame in any case, so their sector proves nothing.
-    for (;; frame = end) {
-        end = frame + frame_bytes;
-        auto const header = decode_frame(read(frame, end).data());
-        if (ec || !header)
-            break;
-        end = frame + header->frame_size();
-        if (end > size)
-            break;
-        ends_write = header->type == frame_type::seal || header->type == frame_type::footer;
-        auto const payload = read(frame + frame_bytes, frame + frame_bytes + header->size);
-        if (header->type == frame_type::seal)
-            zeros = seal_reserved;
-        if (header->type == frame_type::seal ||
-            (payload_checksum(checksum_kind::crc32c, payload) != header->checksum &&
-             payload_checksum(checksum_kind::xxh3, payload) != header->checksum))
-            break;
-    }
-    for (auto at = frame / sector * sector; at < end - zeros && end <= size && !ec; at += sector)
-        if (is_blank((std::max)(at, group), at + sector))
-            return tail_damage::none;
-    if (end > size || (!ends_write && is_blank(end, size)))
-        return tail_damage::none;
-    // A bad header hides where its write ends. But no other write fits into the size of a seal.
-    while (!ec && frame + frame_bytes <= size) {
-        auto const header = decode_frame(read(frame, frame + frame_bytes).data());
-        if (!header || header->type == frame_type::seal)
-            break;
-        frame += header->frame_size();
-    }
-    return is_blank(frame + frame_bytes + seal_bytes, size) ? tail_damage::one_write
-                                                            : tail_damage::unknown;
-}
+using perdure::tail_damage;
 
 /// The directories of a log; see wal_options.
 struct log_paths {
@@ -102,24 +37,13 @@ inline bool ends_with_gap(recovery_report const& found)
 
 /// Finds the losses at the end of a log that the replay cannot see.
 template <class Files>
-tail_damage examine_tail(Files& files, log_paths const& log, recovery_report const& found,
-                         error_code& ec)
+tail_damage examine_tail(Files&, log_paths const&, recovery_report const& found, error_code&)
 {
-    auto const examine = [&](wal_damage reason, std::string const& name, std::uint64_t offset) {
-        if (reason == wal_damage::blank || reason == wal_damage::ends_inside)
-            return tail_damage::none;
-        auto file = files.open(log.directory + '/' + name, open_mode::read, ec);
-        if (ec == boost::system::errc::no_such_file_or_directory && !log.second_directory.empty())
-            file = files.open(log.second_directory + '/' + name, open_mode::read, ec);
-        return ec ? tail_damage::none : examine_group(file, offset, ec);
-    };
     if (found.outcome == recovery_outcome::torn_tail)
-        return examine(found.reason, found.segment, found.offset);
+        return found.tail;
     if (found.end_reason == wal_damage::none || ends_with_gap(found))
         return tail_damage::none;
-    return found.end_segment.empty()
-               ? tail_damage::unknown
-               : examine(found.end_reason, found.end_segment, found.end_offset);
+    return found.end_segment.empty() ? tail_damage::unknown : found.tail;
 }
 
 /// Whether the log may have lost acknowledged records at its end, which the replay cannot see.
