@@ -69,6 +69,17 @@ durable_options options()
     return o;
 }
 
+/// From 1 to 3: the options with which a log accepts losses.
+durable_options lenient(int kind)
+{
+    auto o = options();
+    if (kind == 3)
+        o.lost_ranges = [](perdure::position_range, auto const& done) { done(errc::closed, {}); };
+    else if (kind != 0)
+        o.log.mode = kind == 1 ? recovery_mode::point_in_time : recovery_mode::salvage;
+    return o;
+}
+
 /// One life of a process.
 struct process {
     using world = perdure::simulation::basic_disk_world<disk_files>;
@@ -217,7 +228,7 @@ TEST_CASE("opening: damage that a snapshot covers costs nothing", "[durable][sim
     fill(d);
     auto o = options();
     o.log.mode = GENERATE(recovery_mode::tail, recovery_mode::point_in_time);
-    o.log.verify_everything = true;
+    o.log.verify_everything = GENERATE(false, true); // Otherwise only the replay finds it.
     damage_entry(d, GENERATE(3, 20));
     for (int const entries : {30, 31}) {
         process p(d, o);
@@ -300,11 +311,77 @@ TEST_CASE("opening: a state whose log is gone does not begin anew", "[durable][s
     fill(d);
     remove_all(d, "d/log/");
     remove_all(d, "d/snapshots/");
-    auto const ec = process(d).open();
+    auto const ec = process(d, lenient(GENERATE(0, 1, 2, 3))).open();
     CHECK(ec == errc::acknowledged_data_lost);
     CHECK(ec.what().find("remove the manifest") != std::string::npos);
     remove_all(d, "d/manifest");
     CHECK(!process(d).open());
+}
+
+TEST_CASE("opening: no option accepts a log without its end", "[durable][sim]")
+{
+    disk d;
+    {
+        process p(d);
+        REQUIRE(!p.open());
+        p.write(4);
+        REQUIRE(!p.close());
+    }
+    auto const o = lenient(GENERATE(1, 2, 3));
+    auto const path = paths_with(d, ".seg").front();
+    auto const bytes = d.contents(path);
+    SECTION("the segment is cut short")
+    {
+        d.put(path, std::span(bytes).first(5000));
+        auto const before = image_of(d);
+        CHECK(process(d, o).open() == errc::acknowledged_data_lost);
+        CHECK((image_of(d) == before));
+    }
+    SECTION("a damaged link or footer hides no command")
+    {
+        d.flip(path, GENERATE(false, true) ? bytes.size() - 20 : 4140);
+        process p(d, o);
+        REQUIRE(!p.open());
+        CHECK(p.entries() == 4);
+    }
+}
+
+TEST_CASE("opening: a state with a read-only log takes no snapshot", "[durable][sim]")
+{
+    disk d;
+    fill(d);
+    auto const before = paths_with(d, ".snap");
+    auto o = options();
+    o.log.read_only = true;
+    o.skip_commands = {25}; // This asks for one.
+    process p(d, o);
+    REQUIRE(!p.open());
+    CHECK(p.snapshot() == errc::read_only);
+    CHECK(paths_with(d, ".snap") == before);
+}
+
+TEST_CASE("opening: skip_commands spares a later command at its position", "[durable][sim]")
+{
+    disk d;
+    auto o = options();
+    auto const entries_after = [&](int count) {
+        remove_all(d, "d/snapshots/");
+        process p(d, o);
+        REQUIRE(!p.open());
+        p.write(count);
+        return p.entries();
+    };
+    CHECK(entries_after(3) == 3);
+    o.skip_commands = {3};
+    CHECK(entries_after(0) == 2);
+    CHECK(entries_after(0) == 2);
+    disk_files files(d);
+    auto log = o.log;
+    log.directory = "d/log";
+    error_code ec;
+    REQUIRE(perdure::cut_log(files, log, 2, "", 99, ec).count() == 1);
+    CHECK(entries_after(1) == 3);
+    CHECK(entries_after(0) == 3);
 }
 
 TEST_CASE("opening: a close at any step ends closed, and releases the directory", "[durable][sim]")

@@ -135,7 +135,7 @@ private:
         if (!has_joined(n))
             return;
         auto const status = n.copy()->status();
-        if (status.age && status.last != 0)
+        if (status.age)
             require(n.state()->state().length() >= model_.length_at(now() - *status.age - 1ms),
                     "a standby is older than its age; ", status);
     }

@@ -34,7 +34,7 @@ enum class durable_event_kind : std::uint8_t {
     differs,
     /// A snapshot was taken, but old records could not be removed. The next snapshot tries again.
     trim_failed,
-    /// A group's member could not read older commands from its log. The member or backup that needs
+    /// A member or a primary could not read older commands from its log. The copy that needs
     /// them gets a snapshot instead. After a shortage of descriptors or memory, the read is repeated.
     read_failed,
 };

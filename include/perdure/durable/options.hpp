@@ -142,7 +142,8 @@ struct durable_options {
     /** Records that a replay passes over, as if their commands had never been given: the way on after an opening that was
      *  refused at one (durable_report::refused).
      *
-     *  Name a record until an opening with it has succeeded and a snapshot was taken, which begins at once.
+     *  Name a record until an opening with it has succeeded and a snapshot was taken, which begins at once. A position means the
+     *  command that it had when you first named it, and none that gets it later.
      */
     std::vector<position> skip_commands{};
 

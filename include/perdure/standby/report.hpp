@@ -104,9 +104,11 @@ struct standby_place {
 
 /// The status of a primary.
 struct primary_status {
-    primary_epoch epoch{};                 ///< This primary's epoch.
-    position last = 0;                     ///< The last position on its own disk.
-    position settled = 0;                  ///< The last acknowledged position.
+    primary_epoch epoch{}; ///< This primary's epoch.
+    position last = 0;     ///< The last position on its own disk.
+    /// The last acknowledged position. Commands from before this primary was opened count only
+    /// once the standbys that it waits for have confirmed them.
+    position settled = 0;
     std::vector<standby_place> standbys{}; ///< All configured standbys.
     error_code refusal{}; ///< Why it refuses commands; no error if it accepts them.
 

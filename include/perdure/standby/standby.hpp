@@ -141,10 +141,11 @@ public:
     }
 
     /** Completes when the copy has applied the command at a position. To read your own writes, pass
-     *  the primary's `total.applied()` from after the command.
+     *  the primary's `total.applied()` from after the command. After an opening, it waits until
+     *  the primary has answered, because the copy may have another command at that position.
      *
      *  @par Completion signature        void(error_code)
-     *  @par Errors                      closed.
+     *  @par Errors                      closed. stale_epoch: the copy was promoted without the command.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>

@@ -18,6 +18,7 @@
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
+#include <perdure/wal/detail/earlier_damage.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/wal/recovery_report.hpp>
 #include <perdure/world/detail/run_on.hpp>
@@ -119,54 +120,13 @@ public:
         report_ = &report;
         started_ = std::move(done);
         newest_snapshot_ = next;
-        // Another copy can give lost records, but the log must not give their positions out anew.
-        if (!reaches_end(next, {lost_ranges_ ? 1 : records_->first_position(), extent().next})) {
-            report.detail =
-                "the state needs the log from position " + std::to_string(next) + ", and it has " +
-                counted(position_range{records_->first_position(), records_->next_position() - 1});
-            return started(report.snapshots.candidates != 0 && !report.loaded.id
-                               ? errc::no_good_snapshot
-                               : errc::acknowledged_data_lost);
-        }
-        auto const& uncertain = report.log.uncertain;
-        if (!uncertain.empty() && !lost_ranges_ && (is_second_scan_ || uncertain.last >= next)) {
-            report.detail = "damage hides where a segment ends, so commands that were cut off "
-                            "could count again: restore a backup";
-            return started(errc::acknowledged_data_lost);
-        }
-        if (is_second_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
-            return refuse_gap();
-        // Salvage also accepts the loss of a second directory, whose records it cannot list.
-        bool const is_own_salvage =
-            lost_ranges_ || (is_second_scan_ && options_.mode == recovery_mode::tail);
-        if (is_own_salvage && lacks_second_directory(report.log)) {
-            report.detail = report.log.detail;
-            return started(errc::segment_missing);
-        }
-        gaps_.begin(next);
-        auto const first = (std::max)(next, records_->first_position());
-        if (first == records_->next_position())
-            return replayed({});
-        if (!owner_->progress(durable_progress::stage::replaying, records_->next_position()))
-            return;
-        // The records come on the loop, a piece at a time, so that it gets to its other work.
-        records_->replay(
-            first,
-            [self = this->shared_from_this()](position at, std::span<std::byte const> record) {
-                // A log of the program's own may have kept its uncertain records.
-                if (self->owner_ && !self->report_->log.uncertain.contains(at) &&
-                    self->gaps_.accept(at, record))
-                    self->pass_on(at, record);
-            },
-            [self = this->shared_from_this()](error_code ec, position) { self->replayed(ec); });
+        replay_after_snapshot();
     }
 
     error_code identify(std::optional<manifest> const& stored, manifest& m,
                         durable_report& report) override
     {
-        bool const accepts_loss = options_.mode == recovery_mode::point_in_time ||
-                                  options_.mode == recovery_mode::salvage;
-        if (stored && report.log.outcome == recovery_outcome::created && wal() && !accepts_loss) {
+        if (stored && report.log.outcome == recovery_outcome::created && wal()) {
             report.detail = "the manifest names a log, but " + options_.directory +
                             " has none: mount it, or remove the manifest to begin anew";
             return errc::acknowledged_data_lost;
@@ -266,10 +226,21 @@ public:
     /// The first position that was not in the log when it was opened.
     position opened_at() const noexcept { return opened_at_; }
 
+    /// Returns whether a read for another machine has failed for good, and then tells the program.
+    bool report_unreadable(position at, error_code ec)
+    {
+        if (!owner_ || !is_unreadable(ec))
+            return false;
+        owner_->not_read(at, ec);
+        return true;
+    }
+
     // -- snapshots
 
     std::optional<std::vector<std::byte>> resume_point() override
     {
+        if (options_.read_only)
+            return std::nullopt;
         return std::vector<std::byte>();
     }
     /// The only place that deletes records.
@@ -415,15 +386,24 @@ private:
     {
         report.log = found;
         bool const is_damaged =
-            ec ? ec == errc::acknowledged_data_lost
-               : !found.lost.empty() && found.lost.front().first < extent().next;
-        bool const may_look =
-            options_.mode == recovery_mode::tail || options_.mode == recovery_mode::point_in_time;
-        if (is_second_scan_ || !is_damaged || !may_look || options_.read_only || !wal())
-            return done(ec ? blame_first_scan(ec, report) : ec);
+            ec ? ec == errc::acknowledged_data_lost : found.outcome == recovery_outcome::damaged;
+        if (is_damaged && may_scan_again())
+            return scan_again(ec, report, done);
+        done(ec ? blame_first_scan(ec, report) : ec);
+    }
+
+    bool may_scan_again()
+    {
+        return !is_second_scan_ && !options_.read_only && wal() &&
+               (options_.mode == recovery_mode::tail ||
+                options_.mode == recovery_mode::point_in_time);
+    }
+
+    void scan_again(error_code ec, durable_report& report, done_function const& done)
+    {
         is_second_scan_ = true;
         first_error_ = ec;
-        first_report_ = found;
+        first_report_ = report.log;
         records_->close([self = this->shared_from_this(), &report, done](error_code) {
             if (self->stopped_)
                 return;
@@ -441,6 +421,55 @@ private:
             return ec;
         report.log = first_report_;
         return first_error_ ? first_error_ : ec;
+    }
+
+    void replay_after_snapshot()
+    {
+        auto& report = *report_;
+        auto const next = newest_snapshot_;
+        // Another copy can give lost records, but the log must not give their positions out anew.
+        if (!reaches_end(next, {lost_ranges_ ? 1 : records_->first_position(), extent().next})) {
+            report.detail =
+                "the state needs the log from position " + std::to_string(next) + ", and it has " +
+                counted(position_range{records_->first_position(), records_->next_position() - 1});
+            return started(report.snapshots.candidates != 0 && !report.loaded.id
+                               ? errc::no_good_snapshot
+                               : errc::acknowledged_data_lost);
+        }
+        auto const& uncertain = report.log.uncertain;
+        if (!uncertain.empty() && !lost_ranges_ && (is_second_scan_ || uncertain.last >= next)) {
+            report.detail = "damage hides where a segment ends, so commands that were cut off "
+                            "could count again: restore a backup";
+            return started(errc::acknowledged_data_lost);
+        }
+        if (is_second_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
+            return refuse_gap();
+        // The lost commands cannot be counted, so neither a snapshot nor lost_ranges can replace them.
+        if (lacks_second_directory(report.log)) {
+            report.detail = report.log.detail;
+            return started(errc::segment_missing);
+        }
+        if (lacks_end(report.log)) {
+            report.detail = "the end of the log is lost, and a state skips no commands in any "
+                            "mode: restore a backup";
+            return started(errc::acknowledged_data_lost);
+        }
+        gaps_.begin(next);
+        auto const first = (std::max)(next, records_->first_position());
+        if (first == records_->next_position())
+            return replayed({});
+        if (!owner_->progress(durable_progress::stage::replaying, records_->next_position()))
+            return;
+        // The records come on the loop, a piece at a time, so that it gets to its other work.
+        records_->replay(
+            first,
+            [self = this->shared_from_this()](position at, std::span<std::byte const> record) {
+                // A log of the program's own may have kept its uncertain records.
+                if (self->owner_ && !self->report_->log.uncertain.contains(at) &&
+                    self->gaps_.accept(at, record))
+                    self->pass_on(at, record);
+            },
+            [self = this->shared_from_this()](error_code ec, position) { self->replayed(ec); });
     }
 
     void refuse_gap()
@@ -473,6 +502,12 @@ private:
     {
         if (!owner_)
             return;
+        // The first scan does not read all records, so the replay may be the first to meet damage.
+        if (ec == errc::acknowledged_data_lost && newest_snapshot_ != 1 &&
+            gaps_.stands_at(newest_snapshot_) && may_scan_again())
+            return scan_again(ec, *report_, [self = this->shared_from_this()](error_code failed) {
+                failed ? self->started(failed) : self->replay_after_snapshot();
+            });
         if (ec)
             return started(ec);
         gaps_.finish(records_->next_position());

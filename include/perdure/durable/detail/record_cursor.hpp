@@ -7,6 +7,7 @@
 #include <perdure/error.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/directory_source.hpp>
+#include <perdure/wal/detail/earlier_damage.hpp>
 #include <perdure/wal/detail/log_directories.hpp>
 #include <perdure/wal/detail/log_view.hpp>
 #include <perdure/wal/log_reader.hpp>
@@ -45,7 +46,7 @@ public:
     void read(any_files& files, F const& visit, error_code& ec)
     {
         directory_source source(files, directories_);
-        if (reader_.advance(source, ec))
+        if (earlier_damage::advance(reader_, source, ec))
             reader_.visit(visit);
         else if (!ec)
             ec = errc::position_out_of_range;

@@ -28,6 +28,8 @@ public:
     using bytes = Bytes;
 
     void begin(position next) { next_ = next; }
+    /// Whether no record from this position on has come yet.
+    bool stands_at(position next) const noexcept { return next_ == next && held_.empty(); }
 
     /// Whether the record may be applied now; otherwise it is kept.
     bool accept(position at, std::span<std::byte const> record)

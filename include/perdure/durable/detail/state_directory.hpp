@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/skipped_commands.hpp>
 #include <perdure/durable/detail/snapshot_files.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/closed_log.hpp>
@@ -31,6 +32,7 @@ namespace perdure::detail {
  *
  *     manifest     the identity of the data
  *     commands     a copy of the manifest's list of commands, which perdure 0.2 and 0.3 check
+ *     skipped      see skipped_commands
  *     log/         the log. Its lock is the lock of the whole directory
  *     snapshots/
  *     epochs       the primaries of the log, if it has standbys
@@ -77,6 +79,7 @@ public:
         std::optional<detail::manifest> manifest;
         std::vector<listed_command> commands;
         bool has_commands_file = false;
+        std::vector<std::byte> skipped{}; ///< The file of skipped_commands.
     };
 
     /// @par Errors  those of reading, unsupported_version, and locked until finish_switch() has run.
@@ -96,6 +99,8 @@ public:
             if (damaged == errc::unsupported_version)
                 ec = damaged;
         }
+        if (auto bytes = ec ? std::nullopt : read(files, skipped_commands::name, ec))
+            found.skipped = std::move(*bytes);
         if (ec)
             return {};
         // A released version updates only this file.

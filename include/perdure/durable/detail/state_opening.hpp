@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/epochs_file.hpp>
 #include <perdure/durable/detail/failure_history.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
@@ -27,6 +28,7 @@
 #include <cstdint>
 #include <exception>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -62,10 +64,12 @@ public:
     /// Whether the disk had no space for the manifest.
     bool manifest_is_unsaved() const noexcept { return manifest_is_unsaved_; }
 
-    void begin(std::shared_ptr<void> const& runner, done_function done)
+    /// @param follows  the state takes only records of a primary, until a promotion begins an epoch
+    void begin(std::shared_ptr<void> const& runner, bool follows, done_function done)
     {
         BOOST_ASSERT(!done_);
         runner_ = runner;
+        follows_ = follows;
         done_ = std::move(done);
         since_ = world_.now();
         auto places = world_.blocking_files();
@@ -138,9 +142,14 @@ public:
     void save_manifest(done_function done)
     {
         world_.file_job(
-            [directory = directory(), m = parts_.manifest,
+            [directory = directory(), m = parts_.manifest, life = own_life_, skipped = skipped_,
              with_commands = commands_changed_](auto& files, error_code& ec) {
-                directory.write_manifest(files, m, with_commands, ec);
+                if (life)
+                    epochs_file::begin_life(files, directory.root(), *life, ec);
+                if (!ec && skipped)
+                    write_small_file(files, directory.root(), skipped_commands::name, *skipped, ec);
+                if (!ec)
+                    directory.write_manifest(files, m, with_commands, ec);
                 // A program's own log and store need no directory.
                 if (ec == boost::system::errc::no_such_file_or_directory)
                     ec = {};
@@ -198,6 +207,9 @@ private:
         if (auto const ec = recovery_.check_commands(commands))
             return end(ec);
         commands_changed_ = !stored_.has_commands_file || commands != stored_.commands;
+        if (auto file = recovery_.choose_skipped(stored_.manifest, stored_.skipped);
+            file != stored_.skipped && !file.empty())
+            skipped_ = std::move(file);
         load_snapshot();
     }
 
@@ -272,6 +284,8 @@ private:
             m.type = stored_.manifest->type;
         if (auto const ec = parts_.log->identify(stored_.manifest, m, report_))
             return end(ec);
+        if (!follows_ && !m.history.empty())
+            own_life_ = m.history.back();
         if (parts_.options.log.read_only)
             return start();
         parts_.log->begin_writing(report_, then("/log", [this] { write_manifest(); }));
@@ -319,6 +333,9 @@ private:
     state_recovery<durable_types> recovery_{parts_.options, parts_.codec, parts_.state};
     durable_report& report_ = recovery_.report;
     state_directory::identity stored_;
+    bool follows_ = false;
+    std::optional<history_mark> own_life_;          ///< Nothing for a standby or a member.
+    std::optional<std::vector<std::byte>> skipped_; ///< That file, if it must be written.
     bool commands_changed_ = false;
     bool manifest_is_unsaved_ = false;
     failure_history history_;

@@ -7,6 +7,7 @@
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/skipped_commands.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
@@ -14,6 +15,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -48,6 +50,15 @@ public:
         return errc::wrong_type;
     }
 
+    /// Decides which records skip() passes over. Returns the new contents of the `stored` file.
+    std::vector<std::byte> choose_skipped(std::optional<manifest> const& m,
+                                          std::span<std::byte const> stored)
+    {
+        auto chosen = skipped_commands::of(options_.skip_commands, m, stored);
+        skipped_ = std::move(chosen.positions);
+        return std::move(chosen.file);
+    }
+
     /// Returns the first position that the snapshot lacks.
     position load(durable_image&& image, snapshot_info const& info)
     {
@@ -60,8 +71,7 @@ public:
     /// Passes over the record if the options say so, and then returns true.
     bool skip(position at)
     {
-        auto const& skipped = options_.skip_commands;
-        if (std::find(skipped.begin(), skipped.end(), at) == skipped.end())
+        if (!contains(skipped_, at))
             return false;
         ++report.commands_skipped;
         state_.skip(at);
@@ -76,6 +86,9 @@ public:
         auto const ec = state_.replay(command, at, record, reason, refused);
         if (refused) {
             report.detail = "record " + std::to_string(at) + " of the log " + reason;
+            if (contains(options_.skip_commands, at))
+                report.detail += "; skip_commands named this position before it had this command, "
+                                 "so remove the file `skipped` to skip this one";
             report.refused = at;
         } else {
             ++report.commands_replayed;
@@ -84,9 +97,15 @@ public:
     }
 
 private:
+    static bool contains(std::vector<position> const& all, position at)
+    {
+        return std::find(all.begin(), all.end(), at) != all.end();
+    }
+
     durable_options const& options_;
     durable_codec const& codec_;
     applied_state<Types>& state_;
+    std::vector<position> skipped_;
 };
 
 } // namespace perdure::detail

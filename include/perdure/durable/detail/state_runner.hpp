@@ -128,7 +128,7 @@ public:
             return;
         auto const self = this->shared_from_this();
         saver_.attach(self);
-        opening_.begin(self, [this](error_code ec) { recovered(ec); });
+        opening_.begin(self, following_, [this](error_code ec) { recovered(ec); });
     }
 
     void close(arriving<>& who) override
@@ -232,6 +232,8 @@ public:
         auto const inside = this->enter();
         if (auto const ec = core_.is_saving() ? errc::overloaded : core_.read_refusal())
             return refuse(who, ec, snapshot_info());
+        if (options().log.read_only)
+            return refuse(who, errc::read_only, snapshot_info());
         saver_.take(who);
     }
     void group_snapshot(arriving<snapshot_info>& who, bool may_be_ahead) override
@@ -282,7 +284,7 @@ private:
             return not_opened(ec);
         saver_.opened(opening_);
         // Fetched records are durable here only with a snapshot.
-        if (opening_.report().commands_fetched == 0)
+        if (opening_.report().commands_fetched == 0 || options().log.read_only)
             return opened();
         saver_.take(true, [this](error_code failed) {
             opening_.conclude(failed, "/snapshots");

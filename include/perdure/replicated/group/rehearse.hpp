@@ -295,6 +295,7 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
     durable_codec const codec{types, options.archive,
                               is_member ? snapshot_layout::of_member() : snapshot_layout()};
     rehearsal all(codec, options, state_every, digests);
+    all.recovery().choose_skipped(stored.manifest, stored.skipped);
     if (all.recovery().check_commands(stored.commands)) {
         all.refuse((std::max)(first, position{1}),
                    "cannot be read: " + all.recovery().report.detail);

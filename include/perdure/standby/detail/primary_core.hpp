@@ -96,7 +96,8 @@ public:
         BOOST_ASSERT(!log.epochs.empty());
         life_.opened();
         log_id_ = log.id;
-        last_ = committed_ = log.last;
+        last_ = committed_ = recovered_ = log.last;
+        advance_settled();
         epochs_ = std::move(log.epochs);
         manifest_ = std::move(log.manifest);
         opened_at_ = now;
@@ -156,6 +157,11 @@ public:
 
     /// The log has no records before `first` any more.
     void on_trimmed(position first) noexcept { first_ = (std::max)(first_, first); }
+    /// A record that cannot be read counts as trimmed, as far as a snapshot can replace it. The
+    /// extent of the damage is unknown, so that snapshot must be a new one.
+    void on_unreadable() noexcept { on_trimmed(committed_ + 1); }
+    /// The first record that can be sent.
+    position first() const noexcept { return first_; }
 
     void on_message(member_id from, std::span<std::byte const> message, time_point now)
     {
@@ -259,7 +265,7 @@ public:
 
     primary_status status(time_point now, bool has_lease) const
     {
-        primary_status out{epochs_.newest(), last_, committed_, {}, refusal(now, has_lease)};
+        primary_status out{epochs_.newest(), last_, settled_, {}, refusal(now, has_lease)};
         for (auto const id : settings_.members) {
             auto& place = out.standbys.emplace_back(standby_place{id, false, 0});
             if (auto const at = standbys_.find(id); at != standbys_.end())
@@ -341,6 +347,24 @@ private:
         if (copied > last_)
             return fail(PERDURE_BROKEN_INVARIANT);
         committed_ = (std::max)(committed_, copied);
+        advance_settled();
+    }
+
+    /// The state has applied all recovered records, but only standbys can show that they count.
+    void advance_settled()
+    {
+        auto copied = committed_;
+        if (committed_ == recovered_ && settings_.wait_for != standbys::none) {
+            position least = committed_, most = 0;
+            for (auto const id : settings_.members) {
+                auto const at = standbys_.find(id);
+                position const match = at == standbys_.end() ? 0 : at->second.match;
+                least = (std::min)(least, match);
+                most = (std::max)(most, match);
+            }
+            copied = (std::min)(most, settings_.wait_for == standbys::one ? committed_ : least);
+        }
+        settled_ = (std::max)(settled_, copied);
     }
 
     /// In the order of the log, for failed records too.
@@ -508,9 +532,10 @@ private:
     }
 
     /// Drops the records that were sent to all followers, and those beyond the cache's size.
+    /// Uncommitted ones stay, because no snapshot can replace them if the log cannot be read.
     void evict()
     {
-        position wanted = last_ + 1;
+        position wanted = (is_open() ? committed_ : last_) + 1;
         for (auto const& [id, s] : standbys_)
             if (s.following)
                 wanted = (std::min)(wanted, s.next);
@@ -528,6 +553,8 @@ private:
     position first_ = 1; ///< The first record that can be sent.
     position last_ = 0;  ///< The last record on the own disk.
     position committed_ = 0;
+    position recovered_ = 0; ///< The last record from before this primary.
+    position settled_ = 0;   ///< See primary_status.
 
     std::deque<standbys> proposed_; ///< The standbys that each record needs, until it is logged.
     std::deque<primary_effects::commit> uncommitted_;

@@ -188,7 +188,7 @@ private:
                                       {},
                                       manifest_format::encode(guards_of(state_->manifest()))};
         primary_epoch const epoch{options_.lease.epoch(), options_.self,
-                                  static_cast<std::uint32_t>(world_.entropy())};
+                                  epochs_file::life_of(state_->manifest().history.back())};
         auto const next = facts.last + 1;
         world_.file_job(
             [directory = state_->directory(), epoch, opened = log->opened_at(),
@@ -306,6 +306,8 @@ private:
         s.reader->async_next(input([this, &s, r, number = s.readers](error_code ec) {
             if (!s.reader || s.readers != number)
                 return;
+            if (log_->report_unreadable(r.from, ec))
+                core_.on_unreadable();
             if (ec)
                 return core_.on_read_failed(r.to);
             record_batch batch(r.from);
@@ -325,7 +327,8 @@ private:
         bool const starts = r.part.file == 0 && r.part.offset == 0;
         if (r.needs_snapshot || !s.snapshot || (starts && !s.snapshot->is_preparing()))
             s.snapshot = std::make_shared<snapshot_sender<World>>(
-                world_.apart(), state_, "copy for standby " + std::to_string(r.to.member));
+                world_.apart(), state_, core_.first(),
+                "copy for standby " + std::to_string(r.to.member));
         s.snapshot_of = r.to;
         s.snapshot->read(r.part, input([this, to = r.to](standby_format::copy_part const& part) {
                              core_.on_copy_part(to, part);

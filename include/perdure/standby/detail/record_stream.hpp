@@ -72,6 +72,9 @@ public:
             fresh_ = std::exchange(asked_, 0);
     }
 
+    /// The state is closed, so its age says nothing about the next one.
+    void forget_age() noexcept { asked_ = fresh_ = 0; }
+
     void report_soon() noexcept { must_report_ = true; }
     /// The message for the primary, if one is due.
     std::optional<standby_format::progress> take_report(position applied, time_point now) noexcept

@@ -43,8 +43,10 @@ class snapshot_sender : public driver<snapshot_sender<World>, World> {
 public:
     using part_function = std::function<void(standby_format::copy_part)>;
 
-    snapshot_sender(World world, std::shared_ptr<state_engine> const& state, std::string hold_name)
-        : base(std::move(world)), state_(state), hold_name_(std::move(hold_name))
+    /// @param first  the snapshot must have all earlier records, because they cannot be sent
+    snapshot_sender(World world, std::shared_ptr<state_engine> const& state, position first,
+                    std::string hold_name)
+        : base(std::move(world)), state_(state), first_(first), hold_name_(std::move(hold_name))
     {
     }
 
@@ -144,9 +146,9 @@ private:
                     state_->distrust_snapshots();
                 else if (!log)
                     ec = errc::closed;
-                else if (found->from != 0)
+                else if (found->from >= first_)
                     hold_ = log->hold(found->from, hold_name_, ec);
-                if (ec || found->from == 0) {
+                if (ec || found->from < first_) {
                     if (may_take)
                         return take();
                     on_part_ = nullptr;
@@ -159,7 +161,7 @@ private:
             });
     }
 
-    /// Takes a snapshot, because the newest one is missing, damaged or already replaced.
+    /// Takes a snapshot, because the newest one is missing, damaged, too old or already replaced.
     void take()
     {
         state_->snapshot(make_arriving<snapshot_info>(
@@ -168,6 +170,7 @@ private:
     }
 
     std::shared_ptr<state_engine> state_;
+    position first_;
     std::string hold_name_;
     standby_format::copy_ask asked_{};
     part_function on_part_; ///< For `asked_`, while it prepares.

@@ -155,7 +155,7 @@ public:
     /// Whether the state is open, and has applied the primary's record at this position.
     bool has_reached(position at) const noexcept
     {
-        return is_active() && follower_.is_state_open() && at <= follower_.last();
+        return is_active() && follower_.is_state_open() && at <= follower_.last_shared();
     }
     epoch_history const& epochs() const noexcept { return follower_.epochs(); }
 

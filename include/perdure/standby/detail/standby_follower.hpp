@@ -298,6 +298,8 @@ public:
     bool is_state_open() const noexcept { return is_state_open_; }
     /// The last record from the primary that is applied.
     position last() const noexcept { return is_state_open_ ? state_->last : 0; }
+    /// The same, but 0 until a primary has found the records to be of its own history.
+    position last_shared() const noexcept { return is_compared_ ? last() : 0; }
     /// The state has all that the primary had at its welcome.
     bool has_caught_up() const noexcept { return streams() && last() >= welcome_.last; }
     /// As they are on disk.
@@ -348,6 +350,10 @@ private:
         BOOST_ASSERT(is_idle());
         has_job_ = true;
         is_state_open_ = std::holds_alternative<standby_effect::store_epochs>(job);
+        if (!is_state_open_) {
+            is_compared_ = false;
+            stream_.forget_age();
+        }
         session_.enter(stage::busy);
         effects_.push_back(std::move(job));
     }
@@ -456,6 +462,7 @@ private:
             return fail(errc::wrong_type, std::move(why));
         note({}, {});
         welcome_ = m;
+        is_compared_ = is_state_open_ && last() <= m.common;
         if (damage_ == damage::needs_repair)
             start_job(standby_effect::begin_repair{m.common, has_diverged()});
         else if (damage_ == damage::needs_copy || last() > m.common)
@@ -574,6 +581,7 @@ private:
 
     std::optional<state_end> state_; ///< Nothing until a log was found.
     bool is_state_open_ = false, has_job_ = false, must_recover_ = false, is_new_copy_ = false;
+    bool is_compared_ = false; ///< See last_shared().
     damage damage_ = damage::none;
     error_code opening_error_, broken_by_;
     epoch_history epochs_;

@@ -90,7 +90,7 @@ public:
     {
         if (!core_.is_active())
             who->complete_all(errc::closed);
-        else if (core_.has_reached(at))
+        else if (has_reached(at))
             who->complete_all({});
         else
             reaching_.emplace(at, std::move(who));
@@ -187,8 +187,7 @@ private:
         }
         for (auto& effect : core_.step(at))
             std::visit([this](auto& e) { this->perform(std::move(e)); }, effect);
-        while (!reaching_.empty() && core_.has_reached(reaching_.begin()->first))
-            reaching_.extract(reaching_.begin()).mapped()->complete_all({});
+        complete_reached();
         tell_watchers();
         if (auto const next = core_.deadline(); next == (time_point::max)())
             this->cancel_alarm();
@@ -522,6 +521,18 @@ private:
 
     // -- callers
 
+    /// The core does not see the commands of a promoted state.
+    bool has_reached(position at) const
+    {
+        return core_.is_promoted() ? at <= state_->applied() : core_.has_reached(at);
+    }
+
+    void complete_reached()
+    {
+        while (!reaching_.empty() && has_reached(reaching_.begin()->first))
+            reaching_.extract(reaching_.begin()).mapped()->complete_all({});
+    }
+
     void perform(standby_effect::complete_opening e)
     {
         auto const report = core_.report();
@@ -533,8 +544,17 @@ private:
 
     void perform(standby_effect::complete_promotion e)
     {
-        if (!e.ec)
+        if (!e.ec) {
             state_->follow(false);
+            state_->watch([weak = this->weak_from_this()] {
+                if (auto const self = weak.lock())
+                    self->complete_reached();
+            });
+            // These callers wait for commands of the old primary, whose positions now get others.
+            complete_reached();
+            for (auto const& [at, who] : std::exchange(reaching_, {}))
+                who->complete_all(errc::stale_epoch);
+        }
         std::exchange(promoting_, nullptr)
             ->complete_all(e.ec, e.ec ? primary_epoch() : core_.epochs().newest());
     }

@@ -1,0 +1,124 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// Copies that have other commands at the same positions, or cannot read some of theirs.
+
+#include "standby/machines.hpp"
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+using namespace standby_machines;
+
+namespace {
+
+using commands = std::vector<std::uint64_t>;
+
+/// A primary and its standby, which both have the command 1.
+struct two_copies : machines<journal> {
+    two_copies() : machines(1, 2)
+    {
+        storage.on_event = [this](durable_event const& e) {
+            failed_reads += e.kind == durable_event_kind::read_failed ? 1 : 0;
+        };
+        start();
+        REQUIRE(opened(0));
+        REQUIRE(opened(1));
+        REQUIRE(!execute(0, 1));
+    }
+    commands const& values(unsigned i) { return at(i)->state()->state().values; }
+    void restart(unsigned i)
+    {
+        cluster.kill(name(i));
+        cluster.restart(name(i));
+        REQUIRE(opened(i));
+    }
+
+    int failed_reads = 0;
+};
+
+} // namespace
+
+TEST_CASE("history: commands that a standby took alone are put aside", "[standby][sim]")
+{
+    two_copies m;
+    m.at(1)->copy.reset();
+    m.cluster.run_for(1s);
+    m.at(1)
+        ->own.emplace(m.cluster.world_of("b"), durable_options{.directory = "state"})
+        .async_open([](error_code, durable_report const&) {});
+    m.cluster.run_for(1s);
+    REQUIRE(!m.execute(1, 7));
+    CHECK(m.execute(0, 2, 1s) == errc::timed_out);
+    m.restart(1);
+    CHECK(m.values(1) == commands{1, 2});
+    REQUIRE(m.at(1)->report.aside.size() == 1);
+    CHECK(m.at(1)->report.aside.front().positions == position_range{2, 2});
+}
+
+TEST_CASE("history: a restart of the primary acknowledges nothing", "[standby][sim]")
+{
+    two_copies m;
+    m.cluster.isolate("b");
+    CHECK(m.execute(0, 2, 1s) == errc::timed_out);
+    m.restart(0);
+    CHECK(m.at(0)->lead->status().settled <= 1);
+    m.cluster.heal();
+    CHECK(m.wait([&] { return m.at(0)->lead->status().settled == 2; }, 60s));
+}
+
+TEST_CASE("history: async_reach takes no other command for the wanted one", "[standby][sim]")
+{
+    std::optional<error_code> lost, own, reached;
+    two_copies m;
+    m.cluster.isolate("a");
+    CHECK(m.execute(0, 7, 1s) == errc::timed_out);
+    m.at(1)->copy->async_reach(2, [&](error_code ec) { lost = ec; });
+    m.leading.wait_for = standbys::none;
+    m.promote(1, [](error_code) {});
+    REQUIRE(m.wait([&] { return m.at(1)->leads; }));
+    m.at(1)->copy->async_reach(2, [&](error_code ec) { own = ec; });
+    REQUIRE(!m.execute(1, 2));
+
+    m.restart(0);
+    CHECK((lost == error_code(errc::stale_epoch)));
+    CHECK((own == error_code()));
+    m.at(0)->copy->async_reach(2, [&](error_code ec) { reached = ec; });
+    CHECK(!m.wait([&] { return reached.has_value(); }, 1s));
+    m.cluster.heal();
+    REQUIRE(m.wait([&] { return reached.has_value(); }, 60s));
+    CHECK(m.values(0) == commands{1, 2});
+}
+
+TEST_CASE("history: a damaged record of the primary stops no standby", "[standby][sim]")
+{
+    constexpr std::uint64_t marked = 0x4847464544434241;
+    two_copies m;
+    bool const is_needed = GENERATE(false, true);
+    m.cluster.run_for(1s);
+    if (!is_needed)
+        REQUIRE(!m.execute(0, marked));
+    m.cluster.isolate("b");
+    m.cluster.run_for(30s);
+    m.at(0)->lead->wait_for(standbys::none);
+    REQUIRE(!m.execute(0, is_needed ? marked : 2));
+    auto& disk = m.cluster.disk("a");
+    auto const path = "state/log/" + wal_format::segment_name(1);
+    disk.flip(path, as_text(disk.contents(path)).find("ABCDEFGH"));
+    m.at(0)->lead->wait_for(standbys::one);
+    CHECK(m.execute(0, 3, 1s) == errc::timed_out);
+
+    m.cluster.heal();
+    bool has_false_age = false;
+    REQUIRE(m.wait(
+        [&] {
+            has_false_age |= m.at(1)->copy->status().age && m.values(1).empty();
+            return m.values(0).back() == 3;
+        },
+        60s));
+    CHECK(!has_false_age);
+    CHECK(m.values(1) == m.values(0));
+    CHECK(m.failed_reads == (is_needed ? 1 : 0));
+}
