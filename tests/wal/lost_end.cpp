@@ -149,7 +149,9 @@ TEST_CASE("lost end: a zeroed page does not hide the records before an idle seal
     CHECK(!s.opened());
     CHECK(s.error == errc::acknowledged_data_lost);
     CHECK(s.report.proof_segment == wal_format::lock_name);
-    REQUIRE(s.open(recovery_mode::salvage));
+    REQUIRE(s.opened(recovery_mode::salvage).has_value());
+    CHECK(s.report.tail == tail_damage::unknown);
+    REQUIRE(s.open(recovery_mode::point_in_time));
     CHECK(s.read().size() + s.report.positions_lost() == 40);
     CHECK(s.append("next") == 41);
     CHECK(s.open());

@@ -336,10 +336,12 @@ private:
         auto const noted = options_.end.durable_with(has_head() ? head().file.sequence : 0);
         auto const witness = noted > found.durable ? std::string(wal_format::lock_name)
                                                    : name_of(found.durable_sequence);
-        found.claim(noted, options_.end.sequence);
+        // Salvage lists only losses whose extent it knows, and reports this one as `end_reason`.
+        if (mode != recovery_mode::salvage)
+            found.claim(noted, options_.end.sequence);
         report.durable = found.durable;
-        if (found.durable >= expected) {
-            report.proof_durable = found.durable;
+        if (auto const claimed = (std::max)(found.durable, noted); claimed >= expected) {
+            report.proof_durable = claimed;
             report.proof_segment = witness;
         }
         report.bytes_lost = found.used_bytes - (std::min)(found.used_bytes, found.intact_bytes);
