@@ -38,6 +38,8 @@ void put(printer&, command_queue const&);
 void put(printer&, read_queue const&);
 void put(printer&, detail::discovery const&);
 void put(printer&, detail::log_retention const&);
+void put(printer&, detail::append_queue const&);
+void put(printer&, detail::disk_watch const&);
 void put(printer&, detail::catch_up const&);
 void put(printer&, detail::command_forwarder const&);
 void put(printer&, after_write<outgoing_message> const&);
@@ -107,8 +109,8 @@ private:
             message::fields(io, v);
             io(v.entries);
         } else if constexpr (std::is_same_v<T, member_report>) {
-            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = v;
-            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
+            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s] = v;
+            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s);
         } else if constexpr (std::is_same_v<T, follower_progress>) {
             auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, is_spare] =
                 v; // No effect here.
@@ -182,10 +184,15 @@ template struct fields<pulse, &pulse::reports_, &pulse::initial_round_, &pulse::
 template struct fields<election, &election::timeout_, &election::random_, &election::leader_,
                        &election::quorum_contact_, &election::unreachable_since_, &election::turn_,
                        &election::leased_to_, &election::leased_until_>;
+using aq = detail::append_queue;
+template struct fields<aq, &aq::queued_, &aq::filtered_, &aq::filtered_bytes_, &aq::end_,
+                       &aq::pending_, &aq::pending_bytes_, &aq::pending_max_, &aq::queued_max_>;
+using dw = detail::disk_watch;
+template struct fields<dw, &dw::timed_, &dw::began_, &dw::delay_, &dw::is_stalled_>;
 using ls = leadership;
 template struct fields<ls, &ls::phase_, &ls::ballot_, &ls::transferred_by_, &ls::followers_,
                        &ls::highest_commit_, &ls::best_log_, &ls::best_first_, &ls::best_entries_,
-                       &ls::inherited_, &ls::to_append_, &ls::end_of_log_, &ls::transfer_target_,
+                       &ls::inherited_, &ls::to_append_, &ls::transfer_target_,
                        &ls::transfer_index_, &ls::due_for_all_, &ls::has_transferred_,
                        &ls::owes_commit_, &ls::holds_entries_, &ls::leased_since_>;
 template struct fields<following, &following::message_bytes_, &following::owes_promise_,
@@ -209,7 +216,7 @@ template struct fields<cf, &cf::has_caught_up_, &cf::last_route_, &cf::relay_,
                        &cf::applied_at_tick_, &cf::stalled_ticks_>;
 using r = replica;
 template struct fields<
-    r, &r::options_, &r::random_, &r::started_at_, &r::log_, &r::retention_, &r::outbox_,
+    r, &r::options_, &r::random_, &r::started_at_, &r::log_, &r::retention_, &r::outbox_, &r::disk_,
     &r::effects_, &r::applied_, &r::quorum_, &r::is_member_, &r::was_just_removed_,
     &r::recent_commit_indexes_, &r::heartbeats_, &r::last_heartbeat_, &r::next_tick_, &r::ticks_,
     &r::election_, &r::no_campaign_before_, &r::role_, &r::commit_delay_, &r::spare_delay_,

@@ -67,7 +67,7 @@ struct member {
     std::chrono::milliseconds sync_time{0};
     time_point synced_at{};
     std::size_t messages_sent = 0;
-    bool reads_messages = true, has_closed = false;
+    bool has_closed = false;
     std::vector<error_code> commands; ///< The outcomes of its own.
     std::map<std::uint64_t, error_code> changes;
     std::uint64_t confirmed_reads = 0, overdue_reads = 0;
@@ -113,7 +113,7 @@ public:
             for (auto const& [from, to, bytes] : std::exchange(network_, {}))
                 if (delays_changes && bytes[0] == std::byte{4})
                     delayed_.push_back({from, to, bytes});
-                else if (to <= members_.size() && !at(to).is_cut_off && at(to).reads_messages)
+                else if (to <= members_.size() && !at(to).is_cut_off)
                     at(to).core.receive(from, static_cast<detail::group_message::kind>(bytes[0]),
                                         std::span(bytes).subspan(1), now);
             for (auto& m : members_)
@@ -162,8 +162,7 @@ private:
             m.synced_at = now + m.sync_time;
         }
         if (!m.disk_stalls && m.written != m.syncing && now >= m.synced_at) {
-            m.core.on_written({}, m.written + 1, static_cast<std::size_t>(m.syncing - m.written),
-                              now);
+            m.core.on_written({}, m.written + 1, static_cast<std::size_t>(m.syncing - m.written));
             m.written = m.syncing;
         }
         auto const& todo = m.core.step(now, m.disk_is_full);
@@ -185,7 +184,6 @@ private:
         m.appended += todo.records.size();
         m.trimmed = (std::max)(m.trimmed, todo.trim);
         m.reads.insert(m.reads.end(), todo.reads.begin(), todo.reads.end());
-        m.reads_messages = todo.reading.value_or(m.reads_messages);
         for (auto const& [number, ec] : todo.changes)
             CHECK(m.changes.emplace(number, ec).second);
         for (auto const& d : todo.decided)
@@ -831,37 +829,168 @@ TEST_CASE("member sender: a batch arrives as the entries that it holds", "[repli
     CHECK(network.got == expected);
 }
 
-TEST_CASE("group core: records that pile up stop the reading of messages", "[replicated][core]")
+TEST_CASE("group core: a member that cannot store neither leads nor takes entries",
+          "[replicated][core]")
+{
+    bool const shares_heartbeats = GENERATE(false, true);
+    group g(shares_heartbeats);
+    auto& stalled = GENERATE(false, true) ? g.leader() : g.follower();
+    auto& caller = g.at(stalled.options.self % 3 + 1);
+    auto& third = g.at(caller.options.self % 3 + 1);
+    auto const& own = stalled.core.consensus();
+    auto const work = [&] {
+        for (int i = 0; i != 20; ++i, g.run(election_timeout / 2))
+            REQUIRE(!g.propose(caller));
+    };
+    stalled.disk_stalls = true;
+    if (!shares_heartbeats) { // At first the group cannot do without it.
+        third.is_cut_off = true;
+        work();
+        CHECK(!own.is_stalled());
+        third.is_cut_off = false;
+    }
+    work();
+    CHECK(own.is_stalled());
+    CHECK(caller.core.consensus().others().find(stalled.options.self)->is_stalled);
+    CHECK(&g.leader() != &stalled);
+
+    auto const appended = stalled.appended;
+    caller.commands.clear();
+    REQUIRE(!g.propose(stalled));
+    work();
+    g.run(patience);
+    CHECK(caller.commands == outcomes(20));
+    CHECK(stalled.commands == outcomes{errc::unavailable});
+    CHECK(stalled.appended == appended);
+
+    stalled.disk_stalls = false;
+    auto const sent = stalled.messages_sent;
+    g.run(2ms);
+    CHECK(stalled.messages_sent - sent < 40); // No repetitions have piled up.
+    g.run(10 * election_timeout);
+    CHECK(progress_of(stalled, g.leader()).through == caller.core.consensus().log().length());
+}
+
+TEST_CASE("group core: a group whose disks are all slow keeps its leader, and commits",
+          "[replicated][core]")
 {
     group g;
-    auto& slow = g.follower();
-    auto const send_bytes = [&](std::size_t thousands) {
-        for (; thousands != 0; --thousands) {
-            REQUIRE(!g.propose(g.leader(), 1000));
-            g.run(1ms);
+    auto const& log = g.follower().core.consensus().log();
+    auto const elected = log.promised();
+    for (member_id id = 1; id <= 3; ++id)
+        g.at(id).sync_time = 7 * election_timeout;
+    for (int i = 0; i != 10; ++i, g.run(3 * election_timeout))
+        REQUIRE(!g.propose(g.follower()));
+    g.run(patience);
+    CHECK(log.promised() == elected);
+    CHECK(g.follower().commands == outcomes(10));
+
+    auto& lost = g.leader(); // All three take part in the next election.
+    lost.is_cut_off = true;
+    g.run(3 * election_timeout);
+    lost.is_cut_off = false;
+    g.run(100 * election_timeout);
+    REQUIRE(!g.propose(lost));
+    g.run(patience);
+    CHECK(lost.commands == outcomes(1));
+}
+
+TEST_CASE("group core: a hand-over to a member that cannot store fails", "[replicated][core]")
+{
+    group g;
+    auto &caller = g.leader(), &stalled = g.follower();
+    stalled.disk_stalls = true;
+    change_request request;
+    request.what = change_request::kind::hand_over;
+    request.who = stalled.options.self;
+    auto const number = caller.core.change(request, g.now);
+    g.run(patience + 1ms);
+    CHECK(caller.changes.at(number) == errc::timed_out);
+    CHECK(g.leader().core.consensus().lead().leading());
+}
+
+TEST_CASE("group core: any evidence of a higher ballot ends leadership", "[replicated][core]")
+{
+    group g;
+    auto leader = g.leader().core.consensus();
+    auto const higher = leader.log().promised().next(g.follower().options.self % 3 + 1);
+    SECTION("a member has promised it")
+    {
+        auto const kind =
+            GENERATE(message_kind::ask, message_kind::accepted, message_kind::learned);
+        auto m = message_of(g.follower(), kind, 1);
+        m.attempt = higher;
+        leader.receive(m, g.now);
+    }
+    SECTION("a member knows of its leader")
+    {
+        detail::heartbeat_response const response{
+            .round = leader.others().round(), .heartbeat_sent_at = g.now, .known_leader = higher};
+        leader.receive(response.into(message_of(g.follower(), message_kind::answer, 1)), g.now);
+    }
+    SECTION("a snapshot has entries that the leader has not committed")
+    {
+        auto point = leader.point();
+        ++point.index;
+        REQUIRE(leader.install(point));
+    }
+    CHECK(!leader.lead().leading());
+}
+
+TEST_CASE("group core: a leader limits its pending entries and its queue", "[replicated][core]")
+{
+    constexpr std::size_t size = 100;
+    detail::append_queue queue;
+    queue.set_limits(
+        {.bytes_under_way = size, .bytes_waiting_max = 8 * size, .command_bytes_max = 1});
+    replicated_log log;
+    log_point applied;
+    applied.members.members = {{.id = 1, .disk = 7}};
+    auto const submit = [&](std::uint64_t last) {
+        for (std::uint64_t number = 1; number <= last; ++number) {
+            log_entry e;
+            e.from = {.disk = 7, .number = number, .boot = 1};
+            e.bytes = shared_bytes(std::vector<std::byte>(size - detail::entry_overhead));
+            queue.push({e});
         }
-        g.run(10ms);
+        queue.filter(applied, log);
     };
-    slow.disk_stalls = true;
-    SECTION("a full disk, as soon as the limit is reached")
-    {
-        slow.disk_is_full = true;
-        send_bytes(5);
-        CHECK(slow.reads_messages);
-        send_bytes(6);
-    }
-    SECTION("a slow disk, only after four election timeouts")
-    {
-        send_bytes(11);
-        CHECK(slow.reads_messages);
-        g.run(4 * election_timeout);
-        send_bytes(1);
-        g.run(2 * election_timeout); // The leader has given up on it, so it fetches the entry.
-    }
-    CHECK(!slow.reads_messages);
-    slow.disk_stalls = slow.disk_is_full = false;
+    auto const length_after_commit = [&](log_index committed) {
+        queue.release(committed);
+        queue.drain(log, [&](log_entry const& e) { log.append(e); });
+        return log.length();
+    };
+    submit(3);
+    submit(3); // Copies take no room.
+    submit(20);
+    CHECK(length_after_commit(0) == 5);
+    CHECK(length_after_commit(0) == 5);
+    CHECK(length_after_commit(5) == 8);
+    submit(20); // The dropped ones come again.
+    CHECK(length_after_commit(8) == 13);
+    CHECK(log[13].from.number == 13);
+}
+
+TEST_CASE("group core: a budget's request lasts until a snapshot has met it", "[replicated][core]")
+{
+    group g;
+    auto& m = g.leader();
+    REQUIRE(!g.propose(m));
     g.run(1ms);
-    CHECK(slow.reads_messages);
+    m.core.reclaim_log(g.now);
+    CHECK(!m.core.wants_snapshot()); // It would not have the command.
+    g.run(10ms);
+    REQUIRE(m.core.wants_snapshot());
+    m.core.begin_saving();
+    m.core.on_not_saved();
+    g.run(1s);
+    CHECK(!m.core.wants_snapshot());
+    g.run(10s);
+    REQUIRE(m.core.wants_snapshot());
+    m.core.begin_saving();
+    m.core.on_saved({});
+    g.run(election_timeout);
+    CHECK(m.core.consensus().log().memory() == 0);
 }
 
 TEST_CASE("group core: a failed member ends all requests, and then is silent", "[replicated][core]")
@@ -870,7 +999,7 @@ TEST_CASE("group core: a failed member ends all requests, and then is silent", "
     auto& m = g.follower();
     REQUIRE(!g.propose(m));
     auto const change = m.core.change({.what = change_request::kind::remove, .who = 3}, g.now);
-    m.core.on_written(errc::log_failed, 0, 0, g.now);
+    m.core.on_written(errc::log_failed, 0, 0);
     auto const before = std::pair(m.appended, m.messages_sent);
     g.run(1s);
     REQUIRE(m.failed);

@@ -253,7 +253,7 @@ TEST_CASE("operation: a new disk gets its vote under load, although it always la
     delay = [] {};
 }
 
-TEST_CASE("operation: a member whose disk stalls stops reading")
+TEST_CASE("operation: a member whose disk stalls stops taking entries")
 {
     site s(3, [](replicated_options& o) { o.consensus.bytes_waiting_max = 10'000; });
     s.occupy_disk(3, 8'000, [] {});

@@ -59,21 +59,21 @@ TEST_CASE("release checks: the log is trimmed only up to a safe snapshot", "[rep
     detail::group_effects out;
     SECTION("records that nobody wrote")
     {
-        CHECK(writer.on_written(10, 1, {}) == errc::broken_invariant);
+        CHECK(writer.on_written(10, 1) == errc::broken_invariant);
         writer.trim(4, out);
         CHECK(out.trim == 0);
     }
     SECTION("more records than were written")
     {
-        writer.write(todo, {}, out);
-        CHECK(writer.on_written(10, 2, {}) == errc::broken_invariant);
+        writer.write(todo, out);
+        CHECK(writer.on_written(10, 2) == errc::broken_invariant);
         writer.trim(4, out);
         CHECK(out.trim == 0);
     }
     SECTION("the right records")
     {
-        writer.write(todo, {}, out);
-        CHECK(!writer.on_written(10, 1, {}));
+        writer.write(todo, out);
+        CHECK(!writer.on_written(10, 1));
         writer.trim(4, out);
         CHECK(out.trim == 9);
     }

@@ -810,6 +810,32 @@ TEST_CASE("shared log: groups survive power cuts of all their members", "[replic
     CHECK(!c.disk(1).exists("1/snapshots/LOCK"));
 }
 
+TEST_CASE("shared log: open members write again what damage keeps from being moved",
+          "[replicated][sim]")
+{
+    three_groups c(
+        [part = GENERATE(0U, 1U)](replicated_options& o) { o.consensus.rewrite_bytes = part; });
+    REQUIRE(c.add(1, 0, "<needed>") == 1);
+    REQUIRE(c.add(1, 1, "<dead>") == 1);
+    REQUIRE(c.add(1, 0) == 2);
+    c.machines.run_for(100ms);
+    damage(c.disk(2), GENERATE(true, false) ? "<dead>" : "<needed>");
+    auto const has_first_records = [&] {
+        return std::ranges::any_of(files_of(c.disk(2), "shared/"), [](auto const& file) {
+            return as_text(file.second).find("dead>") != std::string::npos;
+        });
+    };
+    for (int i = 0; i != 500 && has_first_records(); ++i, c.machines.run_for(20ms))
+        REQUIRE(c.add(1, 1, std::string(1000, 'x')) != 0);
+    CHECK(!has_first_records());
+
+    c.machines.crash("1"); // The group now needs the vote of that log.
+    c.machines.crash("2");
+    c.machines.restart("2");
+    c.machines.run_for(2s);
+    CHECK(c.add(2, 0) == 3);
+}
+
 TEST_CASE("shared log: snapshots limit the entries in memory", "[replicated][sim]")
 {
     auto const budget = std::make_shared<memory_budget>(std::size_t{1} << 30); // It only counts.

@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/detail/append_queue.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
@@ -148,7 +149,7 @@ public:
             next.back().is_spare = false; // The quorum may need it now.
         }
         followers_ = std::move(next);
-        end_of_log_.reset();
+        to_append_.forget_filtered();
     }
 
     /// Sends a prepare to the members that have not responded yet.
@@ -224,6 +225,7 @@ public:
         }
         BOOST_ASSERT(log.accepted() == ballot_);
         inherited_ = log.length();
+        to_append_.inherit(log);
         phase_ = phase::leading;
         return true;
     }
@@ -231,47 +233,30 @@ public:
     // -- phase 2
 
     /// Queues commands from any member for the log.
-    void take(std::vector<log_entry> commands)
-    {
-        if (to_append_.empty())
-            to_append_ = std::move(commands);
-        else
-            to_append_.insert(to_append_.end(), std::make_move_iterator(commands.begin()),
-                              std::make_move_iterator(commands.end()));
-    }
+    void take(std::vector<log_entry> commands) { to_append_.push(std::move(commands)); }
 
-    /// Drops the queued commands that would have no effect after those in the log: above all the
-    /// copies that members resend while nothing commits. The log would grow without bound, and
-    /// its uncommitted part must fit into one message. `applied` is the point of this member's state.
+    /// Drops the queued commands that would have no effect, such as the copies that members resend
+    /// while nothing commits. `applied` is the point of this member's state.
     void drop_duplicates(log_point const& applied, replicated_log const& log)
     {
-        if (to_append_.empty() || !may_append(log))
-            return;
-        if (!end_of_log_) {
-            end_of_log_ = applied;
-            for (auto i = applied.index; i++ < log.length();)
-                advance_end_of_log(log.at(i).kind(), log.at(i).from(), log.at(i).bytes());
-        }
-        std::erase_if(to_append_, [this](log_entry const& e) {
-            return !advance_end_of_log(e.kind, e.from, e.bytes.view());
-        });
+        to_append_.filter(applied, log);
     }
 
-    /// Appends the queued commands to the log. @returns the size of the new entries.
+    /// Appends the queued commands to the log, as far as it has room.
+    /// @returns the size of the new entries.
     std::size_t append_queued(replicated_log& log)
     {
         if (to_append_.empty() || !may_append(log))
             return 0;
-        std::size_t bytes = 0;
-        for (auto& e : std::exchange(to_append_, {})) {
+        return to_append_.drain(log, [&](log_entry& e) {
             e.proposed = ballot_;
             if (e.from.disk != log.disk())
                 note_forwarded(e.from.disk, log.length() + 1);
             log.append(e);
-            bytes += detail::entry_overhead + e.bytes.size();
-        }
-        return bytes;
+        });
     }
+    /// For perdure's own use: the queued commands, and their limits.
+    detail::append_queue& queue() { return to_append_; }
 
     /// Appends the queued commands, and replicates the log: sends each follower the entries that
     /// it lacks, and the commit index. `size` is the approximate size of a message. `most` limits
@@ -419,18 +404,6 @@ private:
         return !log.changes_members() && !waits_for_transfer();
     }
 
-    // Advances end_of_log_ by an entry. Returns whether that entry takes effect.
-    bool advance_end_of_log(entry_kind kind, command_source const& from,
-                            std::span<std::byte const> bytes)
-    {
-        if (kind == entry_kind::command)
-            return end_of_log_->take(from);
-        error_code ec;
-        if (auto members = decode_configuration(bytes, ec); !ec)
-            end_of_log_->members = std::move(members);
-        return !ec;
-    }
-
     bool waits_for_transfer() const
     {
         return std::any_of(followers_.begin(), followers_.end(),
@@ -539,8 +512,7 @@ private:
     log_index best_first_ = 0;
     std::vector<log_entry> best_entries_;
     log_index inherited_ = 0;
-    std::vector<log_entry> to_append_;
-    std::optional<log_point> end_of_log_; // the applied point once the whole log is applied
+    detail::append_queue to_append_;
     member_id transfer_target_ = 0;
     log_index transfer_index_ = 0; // the last index when the transfer began
     log_index due_for_all_ = 0;    // the last index when no entries were held back

@@ -396,6 +396,13 @@ private:
             push_lost();
     }
 
+    // The next records begin the log anew from the same snapshot, if memory has the later entries.
+    void rewrite()
+    {
+        if (base_ <= snapshot_ && !rewrites())
+            begins_anew_ = changed_ = true;
+    }
+
     // As release(), but also drops entries after the snapshot, unless records must still get them.
     // Precondition: go_on_from() will get no index before `last`.
     void release_stored(std::size_t bytes, log_index last)

@@ -59,7 +59,8 @@ struct message {
     std::uint64_t round = 0; ///< ask, answer: the heartbeat's round, which is never reused.
     /// ask, answer: when the heartbeat was sent, in nanoseconds of its sender's clock.
     std::int64_t asked = 0;
-    /// ask: for this many nanoseconds, the receiver must promise only to the sender.
+    /// ask: for this many nanoseconds, the receiver must promise only to the sender. answer: the
+    /// nanoseconds that the sender's disk needs for a write, with all bits inverted if it is stalled.
     std::int64_t lease = 0;
     /// answer: the last leader that the sender knows of. prepare: the leader that transferred
     /// leadership to the sender, and so gave up its lease. Other kinds: the ballot of the sender's

@@ -67,10 +67,19 @@ public:
             m.entries = std::exchange(m.batch, {}).decoded();
         next_.messages.push_back({to, std::move(m)});
     }
-    /// Sends a message once the log's present contents are on disk.
+    /// Sends a message once the log's present contents are on disk. While the log does not change,
+    /// only one repetition waits with it. A leader takes a repeated acceptance for a rejection.
     void send_stored(member_id to, message m, replicated_log const& log)
     {
-        held_.emplace_back(outgoing_message{to, std::move(m)}, change_ + (log.changed() ? 1 : 0));
+        auto const change = change_ + (log.changed() ? 1 : 0);
+        int copies = 0;
+        for (auto h = held_.rbegin(); h != held_.rend() && h->change() == change; ++h) {
+            auto const& held = *h->message(on_disk(change));
+            copies += held.to == to && detail::has_same_purpose(held.message, m);
+        }
+        if (copies == 2)
+            return;
+        held_.emplace_back(outgoing_message{to, std::move(m)}, change);
         BOOST_ASSERT(held_.front().change() <= held_.back().change());
     }
 
@@ -89,6 +98,10 @@ public:
             stored_ = *at;
         in_flight_.erase(in_flight_.begin(), at);
     }
+    /// The last change that a step has returned.
+    std::uint64_t last_change() const { return change_; }
+    /// Whether this change is on disk.
+    bool is_stored(std::uint64_t change) const { return written_.covers(change); }
     /// The highest promised ballot that is on disk.
     ballot stored_promise() const { return stored_.promised; }
     /// The commit index that is on disk.

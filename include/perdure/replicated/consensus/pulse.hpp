@@ -13,6 +13,7 @@
 #include <perdure/time.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -59,6 +60,10 @@ struct member_report {
     std::uint64_t called_by = 0;
     /// An index at which it has committed another entry than this member; 0: none is known.
     log_index diverged = 0;
+    /// Its replica::disk_delay(); 0 if its release does not report that.
+    std::chrono::nanoseconds disk_delay{0};
+    /// Its replica::is_stalled(). It then counts for no quorum, as if it had crashed.
+    bool is_stalled = false;
 };
 
 /** The heartbeat tracker: numbers the rounds of heartbeats, and keeps the latest responses.
@@ -114,6 +119,8 @@ public:
         r->misses = response.unreachable_leader;
         r->stored = response.stored_commit;
         r->called_by = response.contacted_by_group;
+        r->disk_delay = response.disk_delay;
+        r->is_stalled = response.is_stalled;
         if (members.find(m.from, m.disk))
             r->known = r->asked;
         return r;
@@ -150,7 +157,7 @@ public:
     }
 
     /** The last contact with a quorum: the latest time after which `enough` voters responded, none
-     *  of which had promised more than `most`.
+     *  of which was stalled or had promised more than `most`.
      *
      *  @param own  this member's time: now if it counts, else time_point::min().
      */
@@ -159,7 +166,7 @@ public:
     {
         static constexpr auto never = (time_point::min)();
         return detail::reached_by(enough, never, own, reports_, [&](member_report const& r) {
-            return (counts(r, members) && r.promised <= most) ? r.asked : never;
+            return (!r.is_stalled && counts(r, members) && r.promised <= most) ? r.asked : never;
         });
     }
 

@@ -15,6 +15,7 @@
 #include <perdure/replicated/consensus/detail/command_forwarder.hpp>
 #include <perdure/replicated/consensus/detail/commit_delay.hpp>
 #include <perdure/replicated/consensus/detail/discovery.hpp>
+#include <perdure/replicated/consensus/detail/disk_watch.hpp>
 #include <perdure/replicated/consensus/detail/log_retention.hpp>
 #include <perdure/replicated/consensus/detail/member_view.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
@@ -193,29 +194,10 @@ public:
             return heartbeats_.diverged(m.from, detail::divergence_notice::of(m).index);
         if (contradicts_committed_entry(m))
             return report_divergence(m);
-        switch (m.kind) {
-        case message_kind::ask:
-            return on_heartbeat(m, now);
-        case message_kind::answer:
-            return on_heartbeat_response(m, now);
-        case message_kind::prepare:
-            return on_prepare(m, now);
-        case message_kind::promise:
-            return on_promise(std::move(m));
-        case message_kind::sync:
-        case message_kind::accept:
-            return on_append(m, now);
-        case message_kind::accepted:
-            return on_append_response(m);
-        case message_kind::learn:
-            return on_catch_up_request(m);
-        case message_kind::learned:
-            return on_catch_up_response(m);
-        case message_kind::submit:
-            return on_forwarded_commands(std::move(m));
-        case message_kind::hand_over:
-            return on_leadership_transfer(m);
-        }
+        // The ballot of a non-member binds no quorum.
+        auto const promised = is_from_member(m) ? m.attempt : ballot();
+        dispatch(std::move(m), now);
+        step_down_if_superseded(promised);
     }
 
     /** Reports whether connections to another member succeed. If none does, its process has
@@ -249,12 +231,15 @@ public:
         retention_.compact(me(), log_, last_heartbeat_);
     }
     /// Installs the fetched snapshot, which must be safe on this member. It replaces the state.
+    /// A leader steps down, because the snapshot may come from a later one.
     /// @returns false, without effect, if the state is newer by now.
     bool install(log_point p)
     {
         follower_.fetched();
         if (p.index <= applied_.index)
             return false;
+        if (role_.leading()) // Its followers would take the snapshot's index for its commit index.
+            step_down();
         log_.go_on_from(p.index, p.proposed);
         for (auto const& a : p.applied)
             if (a.disk == log_.disk() && a.boot == log_.boot())
@@ -265,6 +250,9 @@ public:
         follower_.installed(log_);
         return true;
     }
+    /// Writes the log again from memory, so that all earlier records can be trimmed. Call it if
+    /// some of them have become unreadable. The effects are those that follow a snapshot.
+    void rewrite_log() { log_.rewrite(); }
     /// Reports that the snapshot could not be fetched. The replica then asks another member.
     void fetch_failed() { follower_.fetched(); }
 
@@ -351,6 +339,12 @@ public:
     bool has_caught_up() const { return forwarder_.has_caught_up(); }
     /// The leader, as far as any member knows; 0: none.
     member_id leader(time_point now) const { return me().leader(now); }
+    /// Whether this member cannot store: a write has taken four election timeouts, and four times as
+    /// long as those of a quorum of other voters. Until that write ends, the member does not lead,
+    /// campaign, take entries or send commands.
+    bool is_stalled() const { return disk_.is_stalled(); }
+    /// The time that a recent write took, or that an unfinished one has taken if that is more.
+    std::chrono::nanoseconds disk_delay() const { return disk_.delay(); }
     /// The bound on staleness: the state holds everything that was acknowledged before this time.
     time_point as_of() const { return reads_.as_of(); }
 
@@ -361,7 +355,8 @@ private:
 
     detail::member_view me() const
     {
-        return {options_, log_, applied_, quorum_, heartbeats_, election_, role_, started_at_};
+        return {options_,  log_,  applied_,    quorum_,     heartbeats_,
+                election_, role_, started_at_, is_stalled()};
     }
 
     // The number of the first invariant that does not hold; 0 if all do.
@@ -380,9 +375,39 @@ private:
         return 0;
     }
 
+    void dispatch(message&& m, time_point now)
+    {
+        switch (m.kind) {
+        case message_kind::ask:
+            return on_heartbeat(m, now);
+        case message_kind::answer:
+            return on_heartbeat_response(m, now);
+        case message_kind::prepare:
+            return on_prepare(m, now);
+        case message_kind::promise:
+            return on_promise(std::move(m));
+        case message_kind::sync:
+        case message_kind::accept:
+            return on_append(m, now);
+        case message_kind::accepted:
+            return on_append_response(m);
+        case message_kind::learn:
+            return on_catch_up_request(m);
+        case message_kind::learned:
+            return on_catch_up_response(m);
+        case message_kind::submit:
+            return on_forwarded_commands(std::move(m));
+        case message_kind::hand_over:
+            return on_leadership_transfer(m);
+        }
+    }
+
     // See outbox::finish for `planned`.
     replica_effects const& take_step(time_point now, detail::planned_records* planned)
     {
+        disk_.update(me(), outbox_, now);
+        if (is_stalled() && !me().is_follower())
+            resign(now);
         if (retention_.is_unfinished())
             retention_.compact(me(), log_, last_heartbeat_);
         retention_.drop_stored(me(), log_, outbox_.stored_chosen(), last_heartbeat_);
@@ -403,7 +428,7 @@ private:
             if (role_.leading())
                 append_and_replicate(now);
             if (std::exchange(was_just_removed_, false))
-                leave_group();
+                leave_group(now);
             if (reads_.wants_round())
                 broadcast_heartbeat(now);
         }
@@ -412,6 +437,7 @@ private:
         outbox_.next().deadline = next_deadline(now);
         effects_ = outbox_.finish(log_, options_.message_bytes, options_.rewrite_bytes,
                                   std::move(effects_), planned);
+        disk_.time_next_write(outbox_, now);
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         return effects_;
     }
@@ -420,7 +446,7 @@ private:
 
     void forward_commands(time_point now)
     {
-        if (!forwarder_.prepare_to_send(me(), commands_, log_, outbox_, now))
+        if (is_stalled() || !forwarder_.prepare_to_send(me(), commands_, log_, outbox_, now))
             return;
         if (auto const to = forwarder_.route(me(), commands_, now); to != 0 && is_member_)
             detail::command_forwarder::send(me(), to, commands_, role_, outbox_);
@@ -444,6 +470,7 @@ private:
 
     void append_and_replicate(time_point now)
     {
+        role_.queue().release((std::min)(log_.chosen(), outbox_.stored_length(log_.accepted())));
         role_.drop_duplicates(applied_, log_);
         auto const size = options_.message_bytes;
         auto const appended = role_.append_queued(log_);
@@ -469,7 +496,9 @@ private:
         // After a slow election the timer has expired, and heartbeats have not renewed it yet.
         if (log_.accepted() != m.attempt && !election_.led(now))
             no_campaign_before_ = (std::max)(no_campaign_before_, now + options_.election_timeout);
-        follower_.accept(m, log_);
+        // A stalled member gets at most one sync, because the next needs its stored promise.
+        if (!is_stalled() || m.kind == message_kind::sync)
+            follower_.accept(m, log_);
     }
 
     // Paxos phase 2b: advances the follower's match index.
@@ -603,17 +632,11 @@ private:
     // Handles this member's removal. Commands that were never sent have no effect. The outcome of
     // the others is unknown, because the member may have been added again, and they may follow that
     // entry in the log.
-    void leave_group()
+    void leave_group(time_point now)
     {
         while (commands_.under_way() == 0 && !commands_.empty())
             outbox_.next().ended.push_back({commands_.drop(), false});
-        auto const& followers = role_.followers();
-        auto const target = std::ranges::max_element(followers, {}, [](follower_progress const& f) {
-            return std::pair(f.votes, f.through);
-        });
-        if (role_.leading() && target != followers.end())
-            outbox_.send(target->id, outbox_.make(message_kind::hand_over, log_));
-        step_down();
+        resign(now);
     }
 
     // -- elections
@@ -623,7 +646,8 @@ private:
     // the deadline on count.
     void campaign_if_due(time_point now)
     {
-        if (role_.leading())
+        // Another ballot would only wait behind the last promise.
+        if (role_.leading() || outbox_.stored_promise() < log_.promised())
             return;
         auto const deadline = election_deadline();
         if (now < deadline || !me().may_campaign())
@@ -658,6 +682,7 @@ private:
             highest = (std::max)(highest, r.promised);
         promise(highest.next(options_.self), now);
         role_.prepare(log_, applied_.members, options_.self, transferred_by);
+        role_.queue().set_limits(options_);
         role_.ask_for_promises(log_, outbox_);
         if (log_.length() == 1) // The others may not know yet that there is a group.
             for (auto const& r : heartbeats_.reports())
@@ -711,6 +736,28 @@ private:
         step_down();
         log_.promise(b);
         election_.seen(b, now);
+    }
+
+    // Any evidence of a higher ballot ends leadership: a member's promise, or a leader that any
+    // member knows of. That member accepts nothing until an even higher ballot leads.
+    void step_down_if_superseded(ballot promised)
+    {
+        if (role_.leading() && (std::max)(promised, election_.leader()) > role_.attempt())
+            step_down();
+    }
+
+    // Steps down. A leader asks its best follower to campaign, which spares the group a timeout.
+    void resign(time_point now)
+    {
+        auto const& followers = role_.followers();
+        auto const target =
+            std::ranges::max_element(followers, {}, [&](follower_progress const& f) {
+                auto const* const r = heartbeats_.find(f.id);
+                return std::pair(f.votes && r && me().is_active(*r, now), f.through);
+            });
+        if (role_.leading() && target != followers.end())
+            outbox_.send(target->id, outbox_.make(message_kind::hand_over, log_));
+        step_down();
     }
 
     void step_down()
@@ -801,7 +848,9 @@ private:
                                             .is_settled_leader = own.leads,
                                             .holds_lease = own.leased,
                                             .stored_commit = outbox_.stored_chosen(),
-                                            .contacted_by_group = contacted_by_group(now)};
+                                            .contacted_by_group = contacted_by_group(now),
+                                            .disk_delay = disk_delay(),
+                                            .is_stalled = is_stalled()};
         if (response.known_leader)
             response.since_quorum_contact = now - election_.last_seen();
         auto answer = response.into(outbox_.make(message_kind::answer, log_));
@@ -819,11 +868,6 @@ private:
         if (response.known_leader)
             election_.seen(response.known_leader,
                            response.heartbeat_sent_at - response.since_quorum_contact);
-        // After a restart a member keeps its promise, but knows no leader for it. It accepts nothing
-        // until a higher ballot leads.
-        if (role_.leading() && m.attempt > (std::max)(response.known_leader, role_.attempt()) &&
-            is_from_member(m))
-            step_down();
         if (role_.leading())
             note_quorum_contact(now);
         detail::check_leader_reachable(me(), election_, now);
@@ -840,8 +884,9 @@ private:
 
     void on_catch_up_response(message const& m)
     {
-        if (!follower_.learned(m, applied_.index, log_, outbox_) && role_.leading())
-            step_down(); // A later leader has committed other entries.
+        // A leader commits only by itself, because its followers trust its commit index.
+        if (!role_.leading() && !is_stalled())
+            follower_.learned(m, applied_.index, log_, outbox_);
     }
 
     // A follower that has caught up from the disk counts again only after a sync, which it does not
@@ -930,6 +975,7 @@ private:
     replicated_log log_;
     detail::log_retention retention_;
     outbox outbox_;
+    detail::disk_watch disk_;
     replica_effects effects_; // of the last step
 
     log_point applied_{}; // the last entry that step() has returned, and its configuration

@@ -46,7 +46,8 @@ struct replica_options {
 
     /// The most commands that this member has in flight: sent and not applied yet. At least 1.
     std::size_t commands_under_way = 4096;
-    /// The most bytes of commands in flight; a single command may be larger.
+    /// The most bytes of commands in flight; a single command may be larger. A leader appends no
+    /// commands while five times this or `command_bytes_max`, whichever is more, are uncommitted.
     std::size_t bytes_under_way = std::size_t{1} << 20;
     /// The most bytes of commands that are not applied yet. More commands are refused with
     /// errc::overloaded. Only their encoded size counts; a memory_budget also counts their callers.

@@ -34,7 +34,8 @@ public:
               time_point now)
     {
         auto const applied = me.applied.index;
-        if (std::exchange(applied_at_tick_, applied) != applied || me.role.leading() || group == 0)
+        if (std::exchange(applied_at_tick_, applied) != applied || me.role.leading() ||
+            group == 0 || me.is_stalled)
             return;
         follower.stuck(applied, me.heartbeats, me.log, out, group);
         // All members that this one knows may have been replaced.

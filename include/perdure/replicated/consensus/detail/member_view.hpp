@@ -34,6 +34,7 @@ struct member_view {
     election const& election_timer;
     leadership const& role;
     time_point started_at;
+    bool is_stalled; ///< Its disk stores nothing, while those of a quorum do.
 
     bool has_group() const { return applied.members.index != 0; }
     bool is_voter_in(configuration const& members) const
@@ -44,7 +45,10 @@ struct member_view {
     bool is_voter() const { return is_voter_in(applied.members); }
     bool is_follower() const { return role.now_in() == leadership::phase::none; }
     /// A candidate has applied every change of members that it knows to be committed.
-    bool may_campaign() const { return is_voter() && log.whole() && applied.index == log.chosen(); }
+    bool may_campaign() const
+    {
+        return !is_stalled && is_voter() && log.whole() && applied.index == log.chosen();
+    }
 
     /// The leader, as far as any member knows; 0: none.
     member_id leader(time_point now) const
@@ -59,10 +63,10 @@ struct member_view {
         return r && !r->reachable ? known : ballot();
     }
 
-    /// Whether that member has responded within the last election timeout.
+    /// Whether that member has responded within the last election timeout, and is not stalled.
     bool is_active(member_report const& r, time_point now) const
     {
-        return r.asked >= now - options.election_timeout;
+        return r.asked >= now - options.election_timeout && !r.is_stalled;
     }
     /// Whether a member that is active has committed entries that this one has not applied.
     bool is_behind_active_member(time_point now) const

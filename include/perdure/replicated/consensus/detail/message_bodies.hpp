@@ -66,6 +66,9 @@ struct heartbeat_response {
     log_index stored_commit = 0;
     /// While the sender has no group: a group that sends it heartbeats, or 0.
     std::uint64_t contacted_by_group = 0;
+    /// The time that the sender's disk needs for a write. Earlier releases send 0.
+    std::chrono::nanoseconds disk_delay{0};
+    bool is_stalled = false; ///< The sender cannot store, while a quorum without it can.
 
     static heartbeat_response of(message const& m)
     {
@@ -77,7 +80,9 @@ struct heartbeat_response {
                 .is_settled_leader = m.flag,
                 .holds_lease = m.leased,
                 .stored_commit = m.first != 0 ? m.first - 1 : m.chosen,
-                .contacted_by_group = m.snapshot};
+                .contacted_by_group = m.snapshot,
+                .disk_delay = std::chrono::nanoseconds(m.lease < 0 ? ~m.lease : m.lease),
+                .is_stalled = m.lease < 0};
     }
     message into(message m) const
     {
@@ -90,6 +95,7 @@ struct heartbeat_response {
         m.leased = holds_lease;
         m.first = stored_commit + 1;
         m.snapshot = contacted_by_group;
+        m.lease = is_stalled ? ~disk_delay.count() : disk_delay.count();
         return m;
     }
 };
@@ -145,6 +151,12 @@ struct divergence_notice {
         return m;
     }
 };
+
+/// Whether one message repeats another, if both report the same log.
+inline bool has_same_purpose(message const& a, message const& b)
+{
+    return a.kind == b.kind && a.attempt == b.attempt && a.flag == b.flag;
+}
 
 /// The ballot of the sender's last committed entry. The default if the message does not carry it.
 inline ballot commit_ballot(message const& m)

@@ -18,6 +18,7 @@
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/detail/group_status.hpp>
+#include <perdure/replicated/group/detail/log_reclaim.hpp>
 #include <perdure/replicated/group/detail/older_entries.hpp>
 #include <perdure/replicated/group/detail/peer_identities.hpp>
 #include <perdure/replicated/group/detail/pending_changes.hpp>
@@ -276,17 +277,21 @@ public:
     // -- the disk and the state
 
     /// See log_listener::written.
-    void on_written(error_code ec, position first, std::size_t count, time_point now)
+    void on_written(error_code ec, position first, std::size_t count)
     {
         if (takes_part() && !ec)
-            ec = writer_.on_written(first, count, now);
+            ec = writer_.on_written(first, count);
         if (ec)
             fail({ec, "the log of this member"});
-        else if (std::exchange(is_congested_, false))
-            next_.reading = true;
     }
     /// The disk of a shared log may fill up while this member takes no steps.
     void on_disk_space(bool is_full) noexcept { voters_.set_full(is_full); }
+    /// A shared log cannot read this member's older records, and so cannot move them.
+    void on_unreadable()
+    {
+        if (takes_part() && beginning_.begun())
+            replica_.rewrite_log();
+    }
     /// The runner reports its reads of the log here.
     older_entries& older() noexcept { return older_; }
     /// The state reports the results of its commands here.
@@ -297,17 +302,13 @@ public:
     /// See snapshot_points::begin_saving.
     std::vector<std::byte> begin_saving()
     {
-        wants_snapshot_ = false;
+        reclaim_.on_saving();
         return snapshots_.begin_saving();
     }
     /// The memory_budget asks for the log's memory.
-    void reclaim_log()
-    {
-        replica_access::reclaim_log(replica_);
-        wants_snapshot_ = replica_.point().index > replica_.log().snapshot();
-    }
+    void reclaim_log(time_point now) { reclaim_.request(now); }
     /// Whether only a snapshot can free that memory, and none has begun since.
-    bool wants_snapshot() const noexcept { return wants_snapshot_ && takes_part(); }
+    bool wants_snapshot() const noexcept { return reclaim_.wants_snapshot() && takes_part(); }
     /// See pending_requests::command_memory.
     std::size_t waiting_bytes() const { return requests_.command_memory(); }
     /// See snapshot_points::on_saved.
@@ -480,14 +481,9 @@ private:
         voters_.update(now, disk_is_full);
         older_.step(now, next_);
         next_.consensus = todo.messages;
-        if (writer_.has_records()) {
-            writer_.write(todo, now, next_);
-            // Otherwise all that the other members send would stay in memory.
-            if (writer_.piles_up(options_.consensus, now, disk_is_full)) {
-                is_congested_ = true;
-                next_.reading = false;
-            }
-        }
+        if (writer_.has_records())
+            writer_.write(todo, next_);
+        reclaim_.step(now);
         next_.members_changed = todo.members_changed;
         next_.fetch = todo.fetch;
         next_.fetch_from = todo.fetch_from;
@@ -511,8 +507,9 @@ private:
 
     bool has_own_work() const
     {
-        return !life_.is(phase::open) || !changes_.empty() || wants_snapshot_ || older_.is_busy() ||
-               !settings_.is_ready() || (settings_.proposal() && replica_.lead().leading());
+        return !life_.is(phase::open) || !changes_.empty() || reclaim_.is_pending() ||
+               older_.is_busy() || !settings_.is_ready() ||
+               (settings_.proposal() && replica_.lead().leading());
     }
 
     void stop_if_log_diverges()
@@ -560,6 +557,10 @@ private:
             results_.forget(from);
         if (group_message::channel_of(m.kind) == 0)
             settings_.on_message(from);
+        // Only catching up does not wait for the disk. The replica asks again.
+        if (m.kind == message_kind::learned && !m.entries.empty() &&
+            writer_.bytes_in_flight() > options_.consensus.bytes_waiting_max)
+            return;
         if (beginning_.begun())
             replica_.receive(std::move(m), now);
         else
@@ -590,6 +591,7 @@ private:
     replica_writer writer_{replica_};
     older_entries older_{replica_, writer_.positions(), writer_.beginnings()};
     snapshot_points snapshots_{replica_};
+    log_reclaim reclaim_{replica_};
     pending_requests requests_{replica_};
     pending_changes changes_{replica_, options_.self};
     result_exchange results_{options_, replica_};
@@ -605,8 +607,6 @@ private:
     bool has_keys_ = false; ///< A state takes commands with idempotency keys.
     bool has_stepped_ = false;
     bool is_quiescent_ = false;
-    bool wants_snapshot_ = false;
-    bool is_congested_ = false; ///< It reads no messages until the disk answers.
     bool closes_soon_ = false;
     bool has_left_ = false; ///< The effect `closes` was given out.
     time_point closing_since_{};

@@ -66,8 +66,6 @@ struct group_effects {
     std::vector<std::byte> forms_file; ///< Replace that file, unless this is empty.
     /// Read the next records into each of these, and call older_entries::on_read().
     std::vector<std::shared_ptr<entry_scan>> reads;
-    /// Stop or resume reading from the network.
-    std::optional<bool> reading;
 
     // -- other members
 
@@ -103,7 +101,6 @@ struct group_effects {
         records.clear();
         forms_file.clear();
         reads.clear();
-        reading.reset();
         changes.clear();
         differences.clear();
         decided.clear();

@@ -87,8 +87,11 @@ public:
     /// the snapshots need no lock, which would cost each group a file descriptor.
     void share_log(log_place place)
     {
-        parts_.log =
-            std::make_unique<log_share<World>>(parts_.world, parts_.options, std::move(place));
+        parts_.log = std::make_unique<log_share<World>>(parts_.world, parts_.options,
+                                                        std::move(place), this->on_loop([this] {
+                                                            core_.on_unreadable();
+                                                            run_later();
+                                                        }));
         store_->do_without_lock();
     }
 
@@ -238,14 +241,12 @@ private:
             error_code ec;
             parts_.log->append_from(todo.records, ec);
             if (ec)
-                core_.on_written(ec, 0, 0, parts_.now());
+                core_.on_written(ec, 0, 0);
         }
         if (!todo.forms_file.empty())
             parts_.forms->write(todo.forms_file);
         for (auto const& scan : todo.reads)
             read(scan);
-        if (todo.reading)
-            peers_.set_reading(*todo.reading);
     }
 
     void read(std::shared_ptr<entry_scan> const& scan)
@@ -380,7 +381,7 @@ private:
     {
         auto const self = this->shared_from_this();
         auto const inside = enter();
-        core_.on_written(ec, first, count, parts_.now());
+        core_.on_written(ec, first, count);
         run();
     }
 
@@ -466,7 +467,7 @@ private:
     peer_engine& peers_ = *parts_.peers;
     member_sender<> sender_{peers_};
     memory_share memory_{parts_.options.memory, this->executor_, [this] {
-                             core_.reclaim_log();
+                             core_.reclaim_log(parts_.now());
                              run_later();
                          }};
     group_operations<World> operations_{parts_, [this] { run_later(); }};

@@ -64,11 +64,13 @@ public:
                 "encryption too");
     }
 
-    log_share(World world, replicated_options const& o, log_place place)
+    /// @param on_unreadable  asks the member to write its records again, and to trim the old ones.
+    log_share(World world, replicated_options const& o, log_place place,
+              shared_function<void()> on_unreadable = {})
         : world_(std::move(world)),
           shared_(o.log),
-          user_(std::make_shared<log_user>(
-              log_user{std::move(place), o.group, o.storage.log.on_event}))
+          user_(std::make_shared<log_user>(log_user{
+              std::move(place), o.group, o.storage.log.on_event, std::move(on_unreadable)}))
     {
     }
     log_share(log_share const&) = delete;

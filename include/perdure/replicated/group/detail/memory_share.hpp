@@ -26,8 +26,8 @@ namespace perdure::detail {
 
 /* One group's account in a memory_budget.
  *
- * The budget asks a group only once for each byte. So a log that cannot shrink, for example on a
- * full disk, causes no series of snapshots.
+ * The budget asks a group only once for each byte. The group's log_reclaim keeps the request until
+ * it is met.
  *
  * Invariant: the budget's sums are those of its accounts.
  */

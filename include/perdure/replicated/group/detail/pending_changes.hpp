@@ -160,9 +160,19 @@ private:
         case change_request::kind::remove:
             return !m;
         case change_request::kind::hand_over:
-            return replica_.leader(now) == c.who;
+            return replica_.leader(now) == c.who && has_won(c.who);
         }
         return true;
+    }
+
+    /// replica::leader() also names a candidate. Only a leader gets its log accepted.
+    bool has_won(member_id who) const
+    {
+        auto const& log = replica_.log();
+        auto const* const r = replica_.others().find(who);
+        if (r && r->promised > log.accepted())
+            return r->leads;
+        return log.accepted() == log.promised() && log.accepted().member == who;
     }
 
     /// @returns the outcome, if the request has one by now.
@@ -265,7 +275,7 @@ private:
     {
         return std::ranges::all_of(replica_.others().reports(), [&](member_report const& r) {
             return r.asked < now - retry_interval() || r.stored >= replica_.members().index ||
-                   !pulse::counts(r, replica_.members());
+                   r.is_stalled || !pulse::counts(r, replica_.members());
         });
     }
 

@@ -119,7 +119,8 @@ private:
     bool is_idle(time_point now) const
     {
         auto const& log = replica_.log();
-        if (now < moved_at_ + configured_ / 2 || options().read_lease.count() != 0)
+        if (now < moved_at_ + configured_ / 2 || options().read_lease.count() != 0 ||
+            replica_.is_stalled())
             return false;
         auto const leader = replica_.leader(now);
         return replica_.point().index == log.length() && log.whole() && replica_.has_caught_up() &&
@@ -134,7 +135,7 @@ private:
         auto const at = connected_.find(r.id);
         return at != connected_.end() && at->second == published_ &&
                r.promised == published_.promised && r.chosen == published_.index &&
-               r.diverged == 0 && replica_.members().find(r.id, r.disk);
+               r.diverged == 0 && !r.is_stalled && replica_.members().find(r.id, r.disk);
     }
 
     /// A member that is not connected does not count, because its connection will cause a step.

@@ -18,7 +18,6 @@
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -82,7 +81,7 @@ public:
     }
 
     /// Moves the records of the replica's last step to `out`.
-    void write(replica_effects const& todo, time_point now, group_effects& out)
+    void write(replica_effects const& todo, group_effects& out)
     {
         BOOST_ASSERT(in_flight_.empty() || in_flight_.back().number < todo.change);
         BOOST_ASSERT(out.records.empty() && has_records());
@@ -92,14 +91,12 @@ public:
         for (std::size_t i = 0; i != w.records; ++i)
             w.bytes += out.records.bytes_of(i);
         note_state();
-        if (in_flight_.empty())
-            silent_since_ = now;
         in_flight_.push_back(w);
         bytes_in_flight_ += w.bytes;
     }
 
     /// These records are on disk.
-    error_code on_written(position first, std::size_t count, time_point now)
+    error_code on_written(position first, std::size_t count)
     {
         std::uint64_t number = 0;
         for (; count != 0; in_flight_.pop_front()) {
@@ -118,7 +115,6 @@ public:
             bytes_in_flight_ -= w.bytes;
         }
         BOOST_ASSERT(!in_flight_.empty() || bytes_in_flight_ == 0);
-        silent_since_ = now;
         replica_.stored(on_disk(number));
         has_written_ = true;
         return {};
@@ -134,12 +130,8 @@ public:
         }
     }
 
-    /// Whether records pile up in memory, because the disk is full or has stalled.
-    bool piles_up(replica_options const& o, time_point now, bool is_full) const
-    {
-        return bytes_in_flight_ >= o.bytes_waiting_max &&
-               (is_full || now - silent_since_ > 4 * o.election_timeout);
-    }
+    /// The size of the records that wait for the disk.
+    std::size_t bytes_in_flight() const noexcept { return bytes_in_flight_; }
 
 private:
     /// See replica_effects.
@@ -165,7 +157,6 @@ private:
     bool has_written_ = false;
     fifo<pending_write> in_flight_;
     std::size_t bytes_in_flight_ = 0;
-    time_point silent_since_{}; ///< The disk has owed an answer since then.
 };
 
 } // namespace perdure::detail

@@ -45,7 +45,8 @@ struct log_user {
     log_place place;
     std::string group;
     std::function<void(wal_event const&)> on_event;
-    std::weak_ptr<log_listener> listener{}; ///< Once the member may append.
+    shared_function<void()> on_unreadable{}; ///< Damage keeps its records from being moved.
+    std::weak_ptr<log_listener> listener{};  ///< Once the member may append.
     shared_function<void(error_code)> on_trim_failure{};
 
     request wants = request::open;
@@ -612,12 +613,22 @@ private:
             [this, range, reached] {
                 return *reached < range.last && !is_scan_in_the_way_ && !index_.is_congested();
             },
-            [this](error_code ec) {
+            [this, range](error_code ec) {
                 if (ec)
                     pause_moves();
+                if (ec && phase_ == phase::open)
+                    ask_for_rewrites(range.last);
                 not_trimmed(ec);
                 step();
             });
+    }
+    /// A scan cannot pass damage, even in a dead record. Open members have their entries in memory.
+    void ask_for_rewrites(position last)
+    {
+        for (auto const& [id, user] : owners_)
+            if (auto const* const s = index_.find(id);
+                s && !s->extents.empty() && s->extents.front().at <= last && user->on_unreadable)
+                run_on(executor_, [ask = user->on_unreadable] { ask(); });
     }
     void pause_moves() { moves_from_ = index_.bytes() + index_.slack(); }
 
