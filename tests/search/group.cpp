@@ -394,6 +394,7 @@ private:
         }
         if (stored_)
             procedure("lose_all", &group_service::lose_all, 8);
+        procedure("lasting_faults", &group_service::outlast_faults, 0.5);
         procedure("fail_over", &group_service::fail_over, 0.7);
         procedure("replace_under_load", &group_service::replace_under_load);
         procedure("renew_disks", &group_service::renew_disks, grows_ ? 3 : 0.25);
@@ -497,6 +498,62 @@ private:
         for (auto* const m : all)
             m->host.start();
         restart_client();
+    }
+
+    /// Members fail one after the other. Each fault begins before the last one ends, and then lasts
+    /// until the others have shown that they can do without that member.
+    void outlast_faults()
+    {
+        if (spare_disks() == 0)
+            return;
+        member const* faulty = nullptr;
+        std::function<void()> mend = [] {};
+        for (int round = 0; round != 3; ++round) {
+            auto& next = leader_or_any(random_);
+            if (&next == faulty)
+                continue;
+            faulty = &next;
+            auto const mend_last = std::exchange(mend, disable(next));
+            work(random_);
+            pass(cluster::span(random_, 2s));
+            mend_last();
+            check_progress_without(next);
+        }
+        mend();
+    }
+    /// Begins a fault. The result ends it.
+    std::function<void()> disable(member& m)
+    {
+        auto& host = m.host;
+        switch (random_.below(4)) {
+        case 0:
+            note(now(), ' ', host.name, " is down");
+            host.cut_power();
+            return [&host] { host.start(); };
+        case 1:
+            note(now(), ' ', host.name, " has a full disk");
+            host.faults.lacks_space = [] { return true; };
+            return [&host] { host.faults.lacks_space = nullptr; };
+        case 2:
+            note(now(), ' ', host.name, " has a stalled disk");
+            host.stall_disk(40s);
+            return [&host] {
+                host.cut_power();
+                host.start();
+            };
+        default:
+            note(now(), ' ', host.name, " is cut off");
+            set_links(host, &simulation::cluster::block);
+            return [this, &host] { set_links(host, &simulation::cluster::unblock); };
+        }
+    }
+    /// Only its outgoing links, so that the end of one such fault does not end the next.
+    void set_links(machine const& from,
+                   void (simulation::cluster::*set)(std::string_view, std::string_view))
+    {
+        for (auto const* const to : group())
+            if (&to->host != &from)
+                (cluster_.simulator().*set)(from.name, to->host.name);
     }
 
     /// The leader is cut off while its callers continue, and the others take over. The operator
@@ -684,6 +741,56 @@ private:
             exercise(*client_host_, "a client's", [this] {
                 return target{*client_host_, *client_, true};
             });
+    }
+
+    /// The others commit, the faulty member collects no entries, and the statuses say so.
+    void check_progress_without(member const& faulty)
+    {
+        auto healthy = group();
+        std::erase(healthy, &faulty);
+        auto const commits = [this](member* m) {
+            return m->is_open && !call(m->host, "a command", [this, m](auto const& done) {
+                       if (m->is_open)
+                           workload_.execute_small({m->host, ledger_of(*m)}, random_, done);
+                       else
+                           done(errc::closed);
+                   });
+        };
+        if (!poll([&] { return std::ranges::all_of(healthy, commits); }, 15s))
+            fail("a healthy majority does not commit;", statuses());
+
+        auto const is_level = [&] {
+            auto const before = seen_by(faulty, faulty).length;
+            auto const has_grown = commits(healthy.front());
+            pass(3 * options_.consensus.election_timeout);
+            return has_grown && seen_by(faulty, faulty).length == before;
+        };
+        if (!poll(is_level, 15s))
+            fail("a member that cannot store collects entries;", statuses());
+
+#if __has_include(<perdure/replicated/shared_log.hpp>) // against.sh builds with older headers.
+        pass(3 * options_.consensus.election_timeout); // A status judges by a moment ago.
+        auto const is_voter = [](member const* m) { return m->role == member_role::voter; };
+        auto const needs_all = std::ranges::count_if(healthy, is_voter) ==
+                               std::ranges::count_if(group(), is_voter) / 2 + 1;
+        for (auto const* const m : group()) {
+            if (m->is_open)
+                workload_.check_age(m->status(), ledger_of(*m).state(), m->host.name);
+            if (seen_by(*m, faulty).caught_up)
+                fail("a faulty member counts as caught up; on ", m->host.name, statuses());
+            for (auto const* const other : healthy)
+                if (needs_all && is_voter(other) && seen_by(*m, *other).can_stop)
+                    fail("a member that the group needs can stop; on ", m->host.name, statuses());
+        }
+#endif
+        reached("lasting faults");
+    }
+    /// The default if `by` is not open.
+    static perdure::member_status seen_by(member const& by, member const& of)
+    {
+        auto const all = by.is_open ? by.status().members : std::vector<perdure::member_status>();
+        auto const at = std::ranges::find(all, of.id, &perdure::member_status::id);
+        return at == all.end() ? perdure::member_status() : *at;
     }
 
     /// Commands may be lost with a disk that was set back. But members must not answer as if different histories agreed.

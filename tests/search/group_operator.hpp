@@ -534,7 +534,8 @@ private:
             return m.host.disk().put(path, bytes);
         }
     }
-    /// Cuts off one member and then another, so that the two quorums share few members. One of these restarts.
+    /// Cuts off one member and then another, so that the two quorums share few members. One of these restarts,
+    /// before or after the second cut.
     void shift_quorum(random_stream& random)
     {
         auto const has_mishap = !mishaps_.empty() && spare_disks() != 0;
@@ -551,7 +552,10 @@ private:
         shared.image = shared.host.files("disk");
         cut_off(take().host);
         work_for_a_while(random);
-        cut_off(take().host);
+        auto const& second = take().host;
+        auto const is_late = shifts_slowly_ && random.chance(0.7);
+        if (!is_late)
+            cut_off(second);
         note("  ", shared.host.name, " loses power");
         shared.host.cut_power();
         if (has_mishap) {
@@ -561,12 +565,18 @@ private:
             befall(shared, random);
         }
         shared.host.start();
+        if (is_late) {
+            pass(cluster::span(random, 2s) + 1s);
+            cut_off(second);
+            pass(random.between(0s, 40s));
+        }
         work_for_a_while(random);
         cluster_.mend_later(random, 20s, "the network heals",
                             [this] { cluster_.simulator().heal(); });
     }
 
     bool const gives_identity_ = run_.has("joins", 3);
+    bool const shifts_slowly_ = run_.has("slow_shifts");
     std::optional<change> change_;
     bool has_faults_in_changes_ = false, calls_must_succeed_ = false;
     std::vector<std::pair<std::string, mishap>> mishaps_;

@@ -204,6 +204,17 @@ public:
         if (taken < capacity)
             disk().put("others", std::vector<std::byte>(capacity - taken));
     }
+    /// The disk does nothing else for about this long, or until the power is cut.
+    void stall_disk(duration time) const
+    {
+        auto const& o = all_.options().disk;
+        all_.world_of(name).async_file_job(
+            [syncs = time / (o.sync_min + o.sync_tail)](auto& lent, error_code& ec) {
+                for (auto left = syncs; left != 0; --left)
+                    lent.sync_directory("none", ec);
+            },
+            [](error_code) {});
+    }
     void make_room() const { remove("others"); }
 
 private:
