@@ -22,7 +22,9 @@ enum class durable_event_kind : std::uint8_t {
     /// `apply` threw and may have left the state half changed. The state accepts nothing until it
     /// is reopened.
     stopped,
-    /// No snapshot was taken. The log is kept, and grows until a snapshot succeeds.
+    /// No snapshot was taken. The log is kept, and grows until a snapshot succeeds. perdure tries
+    /// again after 5 to 30 s, or ten times as long as the attempt took. A state that is no member of
+    /// a group waits for its next command too.
     snapshot_failed,
     /// A snapshot was written but cannot be loaded. It is not relied on, so the log is kept and
     /// grows.
@@ -37,6 +39,8 @@ enum class durable_event_kind : std::uint8_t {
     /// A member or a primary could not read older commands from its log. The copy that needs
     /// them gets a snapshot instead. After a shortage of descriptors or memory, the read is repeated.
     read_failed,
+    /// A snapshot counts without a trial load, because a second state may not fit into memory.
+    trial_skipped,
 };
 
 /// In a few words, for people.
@@ -59,6 +63,8 @@ constexpr std::string_view to_string(durable_event_kind k) noexcept
         return "the log could not be trimmed";
     case durable_event_kind::read_failed:
         return "the log could not be read";
+    case durable_event_kind::trial_skipped:
+        return "a snapshot was not loaded on trial";
     }
     return "unknown event";
 }

@@ -82,7 +82,8 @@ using range_source = std::function<void(
  *  able to load.
  *
  *  Those that are twice as large as any that this object has loaded, so the first one too, and each n-th. A trial takes the
- *  time of a load, off the loop, and the memory of one more state.
+ *  time of a load, off the loop, and the memory of one more state. On Linux, a trial is left out if that memory may exceed
+ *  a limit of the process, its container or the machine: see durable_event_kind::trial_skipped.
  */
 struct trial_options {
     std::uint32_t every = 16; ///< Each n-th; 1: all; 0: none at all.
@@ -96,10 +97,11 @@ struct durable_options {
     std::string directory{};
 
     /** A snapshot is taken in the background when this many bytes of commands were logged since the last one; 0: never.
+     *  At its default, it is only the shortest interval: see `snapshot_interval_grows`.
      *
      *  More bytes mean a longer replay on recovery, fewer mean more writing: each snapshot costs about the
      *  size of the encoded state. One is also taken after an opening that found the log longer on the disk than twice
-     *  this and four segments, as many short lives of the process make it.
+     *  the interval and four segments, as many short lives of the process make it.
      *
      *  A group's member on a shared log holds these commands in memory. In every group, each command after the first 1024 counts 128 bytes more.
      */
@@ -168,6 +170,14 @@ struct durable_options {
      *  Plain snapshots and backups stay readable. perdure 0.3 cannot read encrypted ones.
      */
     bool encrypts_copies = false;
+
+    /** The next snapshot waits until the commands since the last one are as large as that snapshot. So the cost of a
+     *  command does not grow with the state, but a restart replays more. Redis rewrites its log by the same rule.
+     *
+     *  It has no effect if `snapshot_every_bytes` differs from its default, on a shared log, or while the disk lacks room
+     *  for two more snapshots.
+     */
+    bool snapshot_interval_grows = true;
 };
 
 namespace detail {

@@ -99,6 +99,13 @@ public:
                 c.machine->record(event::directory_synced);
         }
     }
+    /// The unused part of disk_options::capacity. It takes no time.
+    std::uint64_t free_space(std::string const&) const
+    {
+        if (!incarnation_ || !incarnation_->is_alive())
+            return 0;
+        return o().capacity - (std::min)(o().capacity, incarnation_->machine().disk.taken());
+    }
 
 private:
     // One call: the machine and its disk if the call is to be done at all, and when.

@@ -56,6 +56,7 @@ struct files_inside {
     virtual void create_directories(std::string const&, error_code&) = 0;
     virtual void sync_directory(std::string const&, error_code&) = 0;
     virtual std::string absolute(std::string const&) = 0;
+    virtual std::uint64_t free_space(std::string const&) = 0;
 };
 
 template <world_file File>
@@ -149,6 +150,13 @@ struct files_adapter final : files_inside {
             return files.absolute(path);
         else
             return path;
+    }
+    std::uint64_t free_space(std::string const& path) override
+    {
+        if constexpr (requires { files.free_space(path); })
+            return files.free_space(path);
+        else
+            return (std::numeric_limits<std::uint64_t>::max)();
     }
 
     Files files;
@@ -290,6 +298,8 @@ public:
         inside_->sync_directory(path, ec);
     }
     std::string absolute(std::string const& path) { return inside_->absolute(path); }
+    /// See world_file_operations.
+    std::uint64_t free_space(std::string const& path) { return inside_->free_space(path); }
 
 private:
     std::unique_ptr<detail::files_inside> inside_;

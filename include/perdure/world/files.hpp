@@ -117,6 +117,8 @@ concept world_file = std::movable<F> && std::default_initializable<F> &&
  *      fs.sync_directory(path, ec)      makes creations, renames and removals in it durable
  *      fs.absolute(path)         optional: a path that stays the same place when the working
  *                                directory changes; see absolute_path
+ *      fs.free_space(path)       optional: the bytes that can still be written in a directory; the
+ *                                highest number if that is unknown
  */
 template <class S>
 concept world_file_operations =

@@ -449,6 +449,8 @@ public:
     }
 
     std::string absolute(std::string const& path) { return detail::caller_directory::absolute(path); }
+    /// See world_file_operations.
+    std::uint64_t free_space(std::string const& path) { return detail::free_disk_space(path); }
 
 private:
     // File systems without hard links: shared folders of virtual machines, many in user space. Between the look and the

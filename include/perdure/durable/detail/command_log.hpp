@@ -116,6 +116,8 @@ public:
     virtual command_forms const* readers() const { return nullptr; }
     /// Whether commands may stay in memory until a snapshot covers them.
     virtual bool holds_commands_in_memory() const { return false; }
+    /// Whether older commands normally leave memory without a snapshot, so that the log may be long.
+    virtual bool reads_from_disk() const { return true; }
     /// The limits that new records state, given this process's options.
     virtual session_options sessions(session_options const& own) const { return own; }
     /// Corrects the times of a new record, if the log knows other clocks than this machine's.

@@ -14,6 +14,7 @@
 #include <perdure/durable/detail/durable_snapshots.hpp>
 #include <perdure/durable/detail/snapshot_schedule.hpp>
 #include <perdure/durable/detail/state_core.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_opening.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
@@ -26,6 +27,7 @@
 #include <boost/asio/error.hpp>
 #include <boost/core/demangle.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
@@ -62,7 +64,9 @@ public:
     {
         auto const& report = opening.report();
         auto const outcome = report.log.outcome;
-        last_bytes_ = report.loaded.raw_size;
+        if (!parts_.log->reads_from_disk())
+            schedule_.keep_interval();
+        schedule_.measured(report.loaded.raw_size);
         proven_ = {report.loaded.id, report.loaded.position, parts_.state.loaded_complete()};
         schedule_.opened(world_.now(), opening.history(),
                          outcome != recovery_outcome::created && outcome != recovery_outcome::clean,
@@ -81,6 +85,8 @@ public:
     {
         if (schedule_.due(world_.now()) || (moved && schedule_.log_is_long()))
             take(true);
+        else if (schedule_.asks_for_space())
+            find_space();
     }
     void take(arriving<snapshot_info>& caller, bool may_be_ahead = true)
     {
@@ -96,6 +102,7 @@ public:
         if (!resume)
             return callers_.complete_all(errc::overloaded, snapshot_info());
         core_.on_save_begun();
+        schedule_.begun(world_.now());
         auto types = parts_.codec.types;
         if (!may_be_ahead && !types.slices_own_a_view)
             types.new_slices = nullptr;
@@ -110,7 +117,6 @@ public:
                         then(ec);
                     runner->run();
                 });
-        schedule_.begun(world_.now());
     }
 
     void save_to(durable_snapshots& to, std::vector<std::byte> resume, durable_types const& types,
@@ -125,7 +131,7 @@ public:
             image.complete = parts_.state.reached() + 1;
             if (types.new_slices)
                 save_in_slices(to, std::move(image), types, done);
-            else if (to.saves_apart() && last_bytes_ + schedule_.logged() >= large_bytes)
+            else if (to.saves_apart() && is_large())
                 save_apart(to, std::move(image), types, done);
             else
                 to.save(image, done);
@@ -138,7 +144,7 @@ public:
     void state_replaced()
     {
         cancel();
-        last_bytes_ = large_bytes; // As far as is known.
+        schedule_.measured(large_bytes); // As far as is known.
     }
     /// The snapshot in flight ends with operation_aborted, and is not published.
     void cancel()
@@ -160,6 +166,21 @@ public:
 
 private:
     static constexpr std::uint64_t large_bytes = 4 << 20;
+
+    bool is_large() const noexcept { return schedule_.next_bytes() >= large_bytes; }
+
+    void find_space()
+    {
+        world_.file_job(
+            [directory = state_directory(parts_.options.directory)](auto& files, error_code&) {
+                return (std::min)(files.free_space(directory.log()),
+                                  files.free_space(directory.snapshots()));
+            },
+            [this, runner = runner_](error_code ec, std::uint64_t bytes) {
+                if (!ec && !runner.expired())
+                    schedule_.has_space(bytes);
+            });
+    }
 
     void save_in_slices(durable_snapshots& to, durable_image image, durable_types const& types,
                         durable_snapshots::saved_function const& done)
@@ -207,9 +228,10 @@ private:
         if (auto const& failure = core_.life().failure(); ec && failure)
             ec = failure;
         error_ = ec;
-        schedule_.ended(world_.now(), !ec);
+        if (ec != asio::error::operation_aborted)
+            schedule_.ended(world_.now(), !ec);
         if (!ec)
-            last_bytes_ = info.raw_size;
+            schedule_.measured(info.raw_size);
         if (!ec)
             proven_ = {info.id, info.position, whole ? 0 : parts_.state.reached() + 1,
                        callers_.empty()};
@@ -233,7 +255,6 @@ private:
     std::weak_ptr<Runner> runner_;
     snapshot_schedule schedule_;
     bool holds_commands_ = false;  ///< See command_log::holds_commands_in_memory.
-    std::uint64_t last_bytes_ = 0; ///< The encoded size of the last snapshot.
     error_code error_;
     proven_snapshot proven_;
     waiter_queue<void(error_code, snapshot_info)> callers_;

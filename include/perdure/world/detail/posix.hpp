@@ -23,6 +23,7 @@
 #include <sys/file.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/types.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -66,6 +67,14 @@ inline std::string absolute_file(std::string const& path)
         return path;
     std::string const directory = here.data();
     return (directory == "/" ? "" : directory) + '/' + path;
+}
+inline std::uint64_t free_disk_space(std::string const& path) noexcept
+{
+    struct statvfs disk {};
+    // Some network file systems report no blocks at all.
+    if (::statvfs(path.c_str(), &disk) != 0 || disk.f_blocks == 0)
+        return UINT64_MAX;
+    return std::uint64_t{disk.f_bavail} * disk.f_frsize;
 }
 inline std::string const& slashes(std::string const& path) noexcept
 {

@@ -17,6 +17,7 @@
  *  | errno_category()                    | the category of those errnos                                     |
  *  | process_id(), host_name()           | of this process; "?" if it is not to be known                    |
  *  | absolute_file(path)                 | the path from the root, with '/'                                 |
+ *  | free_disk_space(path)               | in bytes, for this user; the highest number if unknown           |
  *  | slashes(path)                       | the path with '/' alone between its names                        |
  *  | time_with_suspend()                 | since some moment, and on while the machine sleeps               |
  *  | fill_random(bytes, size)            | 0, or the errno                                                  |

@@ -144,6 +144,14 @@ inline std::string absolute_file(std::string const& path)
     return full.empty() ? path : slashes(utf8(full));
 }
 
+inline std::uint64_t free_disk_space(std::string const& path)
+{
+    ULARGE_INTEGER bytes;
+    return ::GetDiskFreeSpaceExW(system_path(path).c_str(), &bytes, nullptr, nullptr)
+               ? bytes.QuadPart
+               : UINT64_MAX;
+}
+
 // Windows' steady clock continues while the machine sleeps.
 inline std::chrono::nanoseconds time_with_suspend() noexcept
 {

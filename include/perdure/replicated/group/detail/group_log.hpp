@@ -143,6 +143,7 @@ public:
     // -- commands and reads
 
     bool holds_commands_in_memory() const override { return true; }
+    bool reads_from_disk() const override { return parts_.reads_entries(); }
     command_forms const* readers() const override { return core_.settings().versions(); }
     session_options sessions(session_options const& own) const override
     {
