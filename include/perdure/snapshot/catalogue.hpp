@@ -247,7 +247,7 @@ public:
     {
         report = {};
         detail::snapshot_choice<Backend> choice(store_, std::nullopt);
-        auto info = choice.load(refusal, decode, ec);
+        auto info = choice.load(&detail::snapshot_inventory<Backend>::read, refusal, decode, ec);
         report = !ec || ec == errc::no_good_snapshot ? choice.settle() : choice.report();
         return info;
     }

@@ -47,6 +47,7 @@ struct snapshot_frame {
     // If it is encrypted: header and index, which are not authenticated yet, and their tag.
     std::vector<std::byte> outline{};
     chunk_cipher::tag tag{};
+    std::uint64_t size = 0; // of the file
 };
 
 /// Reads header, index and footer, and no chunk.
@@ -55,6 +56,7 @@ snapshot_frame read_frame(Object& object, std::uint64_t size, error_code& ec)
 {
     namespace format = snapshot_format;
     snapshot_frame result;
+    result.size = size;
     std::vector<std::byte> header(
         static_cast<std::size_t>(std::min<std::uint64_t>(size, format::header_size_max)));
     read_exactly(object, 0, header, ec);
@@ -233,7 +235,8 @@ public:
         if (at_ == all.size())
             return {};
         buffer_.resize(all[at_].raw_size);
-        chunks_->read(at_++, buffer_, error_);
+        if (!error_) // A type that catches the exception must not get the chunks after a gap.
+            chunks_->read(at_++, buffer_, error_);
         if (error_)
             throw boost::system::system_error(error_);
         BOOST_ASSERT(buffer_.size() <= rest_);

@@ -8,6 +8,7 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/failure_history.hpp>
+#include <perdure/durable/detail/nested_archive.hpp>
 #include <perdure/durable/sessions.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/codec.hpp>
@@ -56,32 +57,41 @@ struct durable_image {
     static constexpr bool never_sliced = false;
 };
 
-/// Those that stand beside a state, as a snapshot has them.
-inline std::vector<std::byte> encode_beside(any_state const& state, durable_types const& types,
-                                            archive_limits const& limits)
+/// Writes the named states. `save(any_state const&)` writes the size and the bytes of one.
+template <class Archive, class Save>
+void save_beside(Archive& ar, any_state const& state, durable_types const& types, Save save)
 {
-    std::vector<std::byte> all;
     std::uint32_t count = 0;
     for (auto const& [name, other] : state.beside)
         count += other->used;
-    if (count == 0)
-        return all;
-    byte_writer out(all);
-    out.u32(count);
+    if (count != 0)
+        ar << count;
     for (auto const& [name, other] : state.beside) {
         if (!other->used)
             continue;
-        memory_sink sink;
-        portable_oarchive ar(sink, limits);
-        other->save(ar);
-        ar.flush();
-        auto const bytes = sink.release();
-        out.sized_text(name);
-        out.u16(types.beside->at(name).state_version);
-        out.u64(bytes.size());
-        out.bytes(bytes);
+        ar << static_cast<std::uint32_t>(name.size());
+        ar.save_binary(name.data(), name.size());
+        ar << types.beside->at(name).state_version;
+        save(*other);
     }
-    return all;
+}
+
+/// The same in memory, for a snapshot during which they change.
+inline std::vector<std::byte> encode_beside(any_state const& state, durable_types const& types,
+                                            archive_limits const& limits)
+{
+    memory_sink all;
+    portable_oarchive outer(all, limits);
+    save_beside(outer, state, types, [&](any_state const& named) {
+        memory_sink one;
+        portable_oarchive ar(one, limits);
+        named.save(ar);
+        ar.flush();
+        outer << static_cast<std::uint64_t>(one.bytes().size());
+        outer.save_binary(one.bytes().data(), one.bytes().size());
+    });
+    outer.flush();
+    return all.release();
 }
 
 template <class Archive>
@@ -91,16 +101,15 @@ void save_bytes(Archive& ar, std::vector<std::byte> const& bytes)
         ar.save_binary(bytes.data(), bytes.size());
 }
 
+/// All before the sessions.
 template <class Archive>
-void save_front(Archive& ar, std::uint16_t version, durable_image const& image, bool sliced)
+void save_front(Archive& ar, std::uint16_t version, durable_image const& image)
 {
     if (!image.resume.empty()) {
         ar << static_cast<std::uint32_t>(image.resume.size());
         ar.save_binary(image.resume.data(), image.resume.size());
     }
     ar << version << image.history.up_ns << image.history.failures;
-    image.sessions.save(ar);
-    ar << static_cast<std::uint8_t>(sliced ? 1 : 0);
 }
 
 /// The two layouts that snapshots have on disk: docs/formats/durable.md.
@@ -141,10 +150,13 @@ struct durable_codec {
     void encode(Image const& image, byte_sink& sink) const
     {
         portable_oarchive ar(sink, limits);
-        save_front(ar, types.state_version, image, false);
+        save_front(ar, types.state_version, image);
+        image.sessions.save(ar);
+        ar << std::uint8_t{0};
         image.save_state(ar);
         ar << image.complete;
-        save_bytes(ar, encode_beside(*image.saved, types, limits));
+        save_beside(ar, *image.saved, types,
+                    [&](any_state const& named) { save_nested(ar, named, limits); });
         ar.flush();
     }
 
@@ -183,20 +195,30 @@ struct durable_codec {
 private:
     void load_beside(portable_iarchive& ar, any_state& state) const
     {
-        std::vector<std::byte> bytes(ar.remaining());
-        ar.load_binary(bytes.data(), bytes.size());
-        byte_reader in(bytes);
-        auto const all = in.u32();
-        for (auto count = all; count != 0 && in.ok(); --count) {
-            std::string const name(in.sized_text(255));
-            auto const version = in.u16();
-            memory_source source(in.bytes(in.u64()));
-            if (!in.ok())
-                break;
+        auto const require = [](bool is_valid) {
+            if (!is_valid)
+                throw_archive_error(errc::malformed, "bytes are left over behind the state");
+        };
+        auto const read = [&](auto number) {
+            require(ar.remaining() >= sizeof number);
+            ar >> number;
+            return number;
+        };
+        auto count = read(std::uint32_t());
+        for (require(count != 0); count != 0; --count) {
+            auto const name_bytes = read(std::uint32_t());
+            require(name_bytes <= 255 && name_bytes <= ar.remaining());
+            std::string name(name_bytes, '\0');
+            ar.load_binary(name.data(), name.size());
+            auto const version = read(std::uint16_t());
+            nested_source source(ar, read(std::uint64_t()));
             auto const known = state.beside.find(name);
             if (known == state.beside.end()) {
-                if (!types.beside) // Who looks at one state only.
+                if (!types.beside) { // The caller looks at one state only.
+                    while (source.rest() != 0)
+                        source.next();
                     continue;
+                }
                 throw boost::system::system_error(
                     make_error_code(errc::unsupported_version),
                     "there is a state '" + name + "', which this program does not have");
@@ -207,8 +229,6 @@ private:
             if (its.remaining() != 0)
                 throw_archive_error(errc::malformed, "bytes are left over behind a state");
         }
-        if (!in.ok() || all == 0 || in.remaining() != 0)
-            throw_archive_error(errc::malformed, "bytes are left over behind the state");
     }
 };
 
@@ -230,63 +250,65 @@ public:
         if (!at_end_) // Those beside it do change.
             beside_ = encode_beside(*front_.saved, types_, limits_);
     }
-    /// Of a state that is saved whole, in one slice, and that `owner` keeps. `encoded` is called where that was done.
-    durable_slices(durable_image whole, durable_types types, archive_limits limits,
-                   std::shared_ptr<void const> owner, shared_function<void()> encoded)
-        : front_(std::move(whole)),
-          types_(std::move(types)),
-          limits_(limits),
-          owner_(std::move(owner)),
-          encoded_(std::move(encoded))
-    {
-    }
-
     template <class Archive>
     bool operator()(Archive& ar)
     {
-        if (encoded_) {
-            save_front(ar, types_.state_version, front_, false);
-            front_.save_state(ar);
-            ar << front_.complete;
-            save_bytes(ar, encode_beside(*front_.saved, types_, limits_));
-            std::exchange(encoded_, nullptr)();
-            return false;
-        }
         switch (stage_) {
-        case 0:
-            save_front(ar, types_.state_version, front_, true);
-            stage_ = 1;
+        case stage::front:
+            save_front(ar, types_.state_version, front_);
+            keys_ = save_until_keys(ar, front_.sessions);
+            stage_ = stage::first_keys;
+            [[fallthrough]];
+        case stage::first_keys:
+            if (!keys_.save_oldest_block(ar)) {
+                ar << std::uint8_t{1};
+                stage_ = stage::state;
+            }
             return true;
-        case 1:
+        case stage::state:
             if (at_end_) {
                 auto const reached = at_end_().first;
                 if (std::exchange(reached_, reached) != reached)
                     ar.state_changed();
             }
             if (!state_->save_some(ar))
-                stage_ = 2;
+                stage_ = stage::end;
             return true;
+        case stage::end:
+            save_end(ar);
+            stage_ = stage::last_keys;
+            [[fallthrough]];
         default:
-            auto const [complete, sessions] =
-                at_end_ ? at_end_()
-                        : std::pair(position(front_.complete), &std::as_const(front_.sessions));
-            ar << static_cast<std::uint64_t>(complete);
-            sessions->save(ar);
-            save_bytes(ar, at_end_ ? encode_beside(*front_.saved, types_, limits_) : beside_);
+            if (keys_.save_oldest_block(ar))
+                return true;
+            save_bytes(ar, beside_);
             return false;
         }
     }
 
 private:
+    enum class stage : std::uint8_t { front, first_keys, state, end, last_keys };
+
+    template <class Archive>
+    void save_end(Archive& ar)
+    {
+        auto const [complete, sessions] =
+            at_end_ ? at_end_()
+                    : std::pair(position(front_.complete), &std::as_const(front_.sessions));
+        ar << static_cast<std::uint64_t>(complete);
+        keys_ = save_until_keys(ar, *sessions);
+        if (at_end_)
+            beside_ = encode_beside(*front_.saved, types_, limits_);
+    }
+
     durable_image front_;
     durable_types types_;
     archive_limits limits_;
     std::vector<std::byte> beside_;
     std::unique_ptr<state_slices> state_;
     end_function at_end_;
-    std::shared_ptr<void const> owner_;
-    shared_function<void()> encoded_;
-    int stage_ = 0;
+    remembered_keys::unsaved keys_; ///< There may be millions, so they take many slices too.
+    stage stage_ = stage::front;
     position reached_ = 0; ///< The state's next position at the last slice.
 };
 

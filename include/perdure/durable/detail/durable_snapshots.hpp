@@ -58,8 +58,9 @@ public:
     virtual void share_nothing() {}
     /// Whether it has save_apart().
     virtual bool saves_apart() const { return false; }
-    /// Saves a state that does not change meanwhile. It is encoded off the loop.
-    virtual void save_apart(durable_slices, std::uint64_t /*position*/, slice_options const&,
+    /// Encodes a state into the file, off the loop. It must not change until `encoded` is called, or
+    /// the save ends. `encoded` keeps it alive.
+    virtual void save_apart(durable_image const&, shared_function<void()> const& /*encoded*/,
                             saved_function const&)
     {
     }

@@ -21,7 +21,6 @@
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/durable/event.hpp>
 #include <perdure/snapshot/report.hpp>
-#include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/error.hpp>
@@ -132,7 +131,7 @@ public:
             if (types.new_slices)
                 save_in_slices(to, std::move(image), types, done);
             else if (to.saves_apart() && is_large())
-                save_apart(to, std::move(image), types, done);
+                save_apart(to, image, done);
             else
                 to.save(image, done);
         } catch (...) { // From view() or slices(), so no save has begun.
@@ -201,24 +200,19 @@ private:
     }
 
     /// A large state is encoded beside the loop. Commands pause meanwhile, but the loop does not.
-    void save_apart(durable_snapshots& to, durable_image image, durable_types const& types,
+    void save_apart(durable_snapshots& to, durable_image const& image,
                     durable_snapshots::saved_function const& done)
     {
-        auto const next = image.complete;
-        auto const resume = [this, weak = runner_, resumed = new_shared<bool>(false)] {
-            if (auto const runner = weak.lock(); runner && !std::exchange(*resumed, true)) {
+        auto const resume = [this, runner = runner_.lock(), resumed = new_shared<bool>(false)] {
+            if (!std::exchange(*resumed, true)) {
                 core_.resume();
                 runner->run();
             }
         };
-        auto const encoded = [resume, home = world_.get_executor()] { run_on(home, resume); };
-        to.save_apart(durable_slices(std::move(image), types, parts_.options.archive,
-                                     runner_.lock(), encoded),
-                      next, parts_.options.slices,
-                      [resume, done](error_code ec, snapshot_info const& info) {
-                          resume(); // The encoding never ends if the type throws.
-                          done(ec, info);
-                      });
+        to.save_apart(image, resume, [resume, done](error_code ec, snapshot_info const& info) {
+            resume(); // The encoding never begins if the file cannot be made.
+            done(ec, info);
+        });
         core_.pause();
     }
 

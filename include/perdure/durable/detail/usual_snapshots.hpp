@@ -68,28 +68,23 @@ public:
     void save(durable_slices slices, std::uint64_t position, slice_options const& options,
               asio::any_io_executor const& elsewhere, saved_function f) override
     {
-        save(std::move(slices), position, options,
-             elsewhere ? std::optional(elsewhere) : std::nullopt, std::move(f));
-    }
-    void share_nothing() override { store_->share_nothing(); }
-    bool saves_apart() const override { return true; }
-    void save_apart(durable_slices slices, std::uint64_t position, slice_options const& options,
-                    saved_function const& f) override
-    {
-        save(std::move(slices), position, options, std::optional(asio::any_io_executor()), f);
-    }
-
-private:
-    void save(durable_slices slices, std::uint64_t position, slice_options const& options,
-              std::optional<asio::any_io_executor> elsewhere, saved_function f)
-    {
         check(options);
         std::vector<std::unique_ptr<slice_source>> one;
         one.push_back(
             std::unique_ptr<slice_source>(new generated_slices<durable_slices>(std::move(slices))));
-        start(*store_->save(std::move(one), options, std::move(elsewhere)), position, std::move(f));
+        auto const where = elsewhere ? std::optional(elsewhere) : std::nullopt;
+        start(*store_->save(std::move(one), options, where), position, std::move(f));
+    }
+    void share_nothing() override { store_->share_nothing(); }
+    bool saves_apart() const override { return true; }
+    void save_apart(durable_image const& image, shared_function<void()> const& encoded,
+                    saved_function const& f) override
+    {
+        auto encode = [image, codec = codec_](byte_sink& sink) { codec.encode(image, sink); };
+        start(*store_->stream(std::move(encode), encoded), image.complete, f);
     }
 
+private:
     void start(snapshot_save& op, std::uint64_t position, saved_function f)
     {
         op.waiting.push(std::move(f));

@@ -12,10 +12,12 @@
 
 #include <boost/assert.hpp>
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 
@@ -86,6 +88,7 @@ protected:
                  std::optional<std::uint32_t> partitions)
         : snapshot_save(state->world.get_executor()),
           state_(state),
+          jobs_(state->world),
           trial_(std::move(trial)),
           partitions_(partitions),
           writer_(new_shared<typename State::upload_type>()),
@@ -115,52 +118,40 @@ protected:
             return;
         if (given_up()) {
             if (!is_producing())
-                run(state_->world, &chunked_save::drop, &chunked_save::dropped);
+                run(&chunked_save::drop, &chunked_save::dropped);
         } else if (!chunks_.empty()) {
             chunk_ = std::move(chunks_.front());
             chunks_.pop_front();
             auto const partition = chunk_.partition;
-            run(state_->world, &chunked_save::write, &chunked_save::written);
+            if (++chunks_begun_ == chunks_of_large)
+                move_apart();
+            run(&chunked_save::write, &chunked_save::written);
             taken(partition);
             produce();
         } else if (is_whole()) {
             BOOST_ASSERT(!is_producing() && publishing_.empty());
             publishing_.take_all(waiting);
-            run(state_->world, &chunked_save::commit, &chunked_save::committed);
+            run(&chunked_save::commit, &chunked_save::committed);
         } else {
             produce();
         }
     }
 
-    std::shared_ptr<State> state_;
-    fifo<chunk> chunks_;  ///< Not written yet.
-    bool writing_ = true; ///< A job is under way, or it has not started, or has ended.
-    error_code failed_;
-    std::string detail_; ///< Describes the error.
-
-private:
-    struct then {
-        std::shared_ptr<chunked_save> self;
-        void (chunked_save::*step)(error_code);
-        void operator()(error_code ec) const { ((*self).*step)(ec); }
-    };
-    void run(any_world const& where, void (chunked_save::*job)(error_code&),
-             void (chunked_save::*step)(error_code))
+    /// From now on, the syncs of the store's log do not wait for this save's writes, syncs and removals.
+    void move_apart()
     {
-        writing_ = true;
-        state_->run(
-            where, [this, job](error_code& ec) { (this->*job)(ec); },
-            then{this->shared_from_this(), step});
+        if (has_log_)
+            jobs_ = state_->world.apart();
     }
 
-    // -- each job, and its continuation on the loop
-
-    void write(error_code& ec)
+    /// For a job that has the store's mutex.
+    void append(std::span<std::byte const> bytes, std::uint16_t partition, error_code& ec)
     {
-        BOOST_ASSERT(*writer_ && chunk_.bytes.size != 0);
-        BOOST_ASSERT(chunk_.partition < partitions_.value_or(1));
-        (*writer_)->append(chunk_.bytes.bytes(), ec, chunk_.partition);
+        BOOST_ASSERT(*writer_ && !bytes.empty());
+        BOOST_ASSERT(partition < partitions_.value_or(1));
+        (*writer_)->append(bytes, ec, partition);
     }
+    /// Continues on the loop after a job that has written.
     void written(error_code ec)
     {
         BOOST_ASSERT(writing_);
@@ -170,6 +161,34 @@ private:
             failed_ = ec;
         write_next();
     }
+
+    std::shared_ptr<State> state_;
+    any_world jobs_; ///< Runs the jobs after the first.
+    fifo<chunk> chunks_;  ///< Not written yet.
+    bool writing_ = true; ///< A job is under way, or it has not started, or has ended.
+    error_code failed_;
+    std::string detail_; ///< Describes the error.
+
+private:
+    static constexpr std::size_t chunks_of_large = 4;
+
+    struct then {
+        std::shared_ptr<chunked_save> self;
+        void (chunked_save::*step)(error_code);
+        void operator()(error_code ec) const { ((*self).*step)(ec); }
+    };
+    void run(void (chunked_save::*job)(error_code&),
+             void (chunked_save::*step)(error_code))
+    {
+        writing_ = true;
+        state_->run(
+            jobs_, [this, job](error_code& ec) { (this->*job)(ec); },
+            then{this->shared_from_this(), step});
+    }
+
+    // -- each job, and its continuation on the loop
+
+    void write(error_code& ec) { append(chunk_.bytes.bytes(), chunk_.partition, ec); }
 
     // Destroying the upload removes the bytes that it wrote.
     void drop(error_code&) { writer_->reset(); }
@@ -193,15 +212,17 @@ private:
         if (ec || !trial_)
             return complete(ec);
         // A trial load takes as long as a load, and other jobs, such as the flushes of a log, must not wait for it.
-        run(State::reads_beside ? state_->world.apart() : state_->world, &chunked_save::try_loading,
-            &chunked_save::tried);
+        state_->run(
+            State::reads_beside ? state_->world.apart() : state_->world,
+            [this](error_code& refused) { try_loading(refused); },
+            then{this->shared_from_this(), &chunked_save::tried}, false);
     }
 
     void try_loading(error_code& ec) { why_ = state_->catalogue.trial(info_.id, trial_, ec); }
     void tried(error_code ec)
     {
         refused_ = ec;
-        run(state_->world, &chunked_save::settle, &chunked_save::complete);
+        run(&chunked_save::settle, &chunked_save::complete);
     }
 
     void settle(error_code& ec)
@@ -238,6 +259,7 @@ private:
     typename State::positions kept_;
     bool has_kept_ = false;
     chunk chunk_;
+    std::size_t chunks_begun_ = 0;
     snapshot_info info_;
     error_code refused_; ///< The trial's error.
     std::string why_;    ///< The trial's explanation.

@@ -58,8 +58,10 @@ public:
                         error_code& ec) const
     {
         auto const n = from.read_at(offset, out, ec);
-        if (ec == condition::corruption)
+        if (ec == condition::corruption) {
+            auto const lock = this->shared()->lock(ec);
             this->shared()->catalogue.share_nothing();
+        }
         return n;
     }
 
@@ -74,6 +76,9 @@ public:
         };
         this->shared()->world.async_file_job(
             [owner = this->shared()](auto&, error_code& ec) {
+                auto const lock = owner->lock(ec);
+                if (ec)
+                    return std::shared_ptr<opened>();
                 auto const k = std::make_shared<kept>(kept{owner, newest(owner->catalogue, ec)});
                 return std::shared_ptr<opened>(k, k->snapshot.get());
             },

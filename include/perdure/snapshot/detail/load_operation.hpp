@@ -82,6 +82,28 @@ inline auto decoder(snapshot_loader& loader, std::optional<asio::any_io_executor
     };
 }
 
+/// The same from the file, with memory for one chunk. Each chunk is verified again before it is decoded.
+template <class Backend>
+auto streaming_decoder(snapshot_inventory<Backend>& store, snapshot_loader& loader)
+{
+    return [&store, &loader](verified_snapshot const& snapshot, error_code& failed) {
+        snapshot_frame frame;
+        auto object = store.find(snapshot.header().id, frame, failed);
+        if (!failed && !loader.begin(frame.footer.partitions))
+            failed = errc::wrong_type;
+        if (failed)
+            return;
+        auto packs = store.packs();
+        chunk_reader chunks(object, frame, store.known, packs, store.options.keys.get());
+        partition_source source(chunks, frame, 0);
+        translate_decode([&] { loader.decode(0, source); }, failed);
+        if (source.read_error())
+            failed = source.read_error();
+        if (failed)
+            loader.clear();
+    };
+}
+
 /// Refuses the snapshots of other codecs and versions than the loader's.
 inline auto refusal(snapshot_loader const& loader)
 {

@@ -11,6 +11,7 @@
 #include <perdure/snapshot/detail/sliced_save.hpp>
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
 #include <perdure/snapshot/detail/store_state.hpp>
+#include <perdure/snapshot/detail/streamed_save.hpp>
 
 #include <boost/assert.hpp>
 
@@ -82,7 +83,8 @@ public:
         return loading([s = state_.get(), loader = std::move(loader),
                         log_start](snapshot_info& info, snapshot_report& report, error_code& ec) {
             auto& choice = s->choice.emplace(s->inventory(), log_start);
-            info = choice.load(refusal(*loader), decoder(*loader, {}), ec);
+            info = choice.load(&snapshot_inventory<Backend>::verified, refusal(*loader),
+                               streaming_decoder(s->inventory(), *loader), ec);
             report = choice.report();
         });
     }
@@ -92,6 +94,11 @@ public:
             if (s->choice)
                 report = s->choice->settle();
         });
+    }
+    std::shared_ptr<snapshot_save> stream(shared_function<void(byte_sink&)> encode,
+                                          shared_function<void()> encoded) override
+    {
+        return new_shared<streamed_save<state>>(state_, std::move(encode), std::move(encoded));
     }
     std::optional<std::vector<std::uint64_t>> kept() const override { return state_->kept; }
     void close(shared_function<void()> done) override { state_->close(std::move(done)); }

@@ -40,14 +40,15 @@ public:
     }
 
     /// See snapshot_catalogue::load_newest_of.
-    template <class Refusal, class Decode>
-    snapshot_info load(Refusal&& refusal, Decode&& decode, error_code& ec)
+    /// @param read  the inventory's read() or verified(). `decode` gets its result.
+    template <class Read, class Refusal, class Decode>
+    snapshot_info load(Read read, Refusal&& refusal, Decode&& decode, error_code& ec)
     {
         store_->open(ec);
         if (!ec)
             all_ = store_->scan(ec);
         for (int round = 0; !ec; ++round) {
-            if (auto info = try_each(refusal, decode, ec); loaded_ != 0)
+            if (auto info = try_each(read, refusal, decode, ec); loaded_ != 0)
                 return info;
             if (!ec && round == 2)
                 ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
@@ -89,14 +90,14 @@ private:
     };
 
     /// Loads nothing after an error, or if a snapshot that had failed has become readable.
-    template <class Refusal, class Decode>
-    snapshot_info try_each(Refusal& refusal, Decode& decode, error_code& ec)
+    template <class Read, class Refusal, class Decode>
+    snapshot_info try_each(Read read, Refusal& refusal, Decode& decode, error_code& ec)
     {
         for (auto const id : order()) {
             if (auto const at = verdicts_.find(id);
                 at != verdicts_.end() && !at->second.passed.crashed_before)
                 continue;
-            auto const content = store_->read(id, ec);
+            auto const content = (store_->*read)(id, ec);
             if (ec == condition::corruption) {
                 pass(id, std::exchange(ec, {}), false);
                 continue;
@@ -112,8 +113,9 @@ private:
             // again and again, the mark makes the suspected snapshots take their turn.
             if (ec || !log_start_ || !has_newer_suspect(id))
                 store_->remove_marks(id, std::exchange(all_.ids[id].marks, {}));
-            if (ec == errc::cannot_decode) {
-                // The bytes are intact, so the right program must still find them in place.
+            // Intact bytes stay in place for the right program. With a log, `decode` reads the
+            // file again, so it may find damage too.
+            if (ec == errc::cannot_decode || (log_start_ && ec == condition::corruption)) {
                 pass(id, std::exchange(ec, {}), false);
                 continue;
             }
@@ -174,7 +176,8 @@ private:
         for (auto& [id, v] : verdicts_) {
             if (v.damaged || v.passed.reason == errc::cannot_decode)
                 continue;
-            auto const again = store_->verify(id);
+            error_code again;
+            store_->verified(id, again);
             if (again != condition::corruption) {
                 ec = again;
                 auto const acquitted = id;

@@ -25,6 +25,15 @@
 
 namespace perdure::detail {
 
+/// A snapshot_content whose bytes have stayed in the file.
+struct verified_snapshot {
+    snapshot_header stored_header{};
+    snapshot_info description{};
+
+    snapshot_header const& header() const noexcept { return stored_header; }
+    snapshot_info const& info() const noexcept { return description; }
+};
+
 /* The objects of one store: which exist, which are usable, and which may go. Only this class
  * renames or removes them. It keeps the invariants of snapshot_catalogue, and blocks.
  */
@@ -119,10 +128,9 @@ public:
         return content;
     }
 
-    /// The error that read() would give, with memory for one chunk.
-    error_code verify(std::uint64_t id)
+    /// As read(), with memory for one chunk.
+    verified_snapshot verified(std::uint64_t id, error_code& ec)
     {
-        error_code ec;
         snapshot_frame frame;
         auto object = find(id, frame, ec);
         auto open = packs();
@@ -134,7 +142,11 @@ public:
             raw.resize(frame.chunks[i].raw_size);
             chunks.read(i, raw, ec);
         }
-        return !ec && frame.header.id != id ? errc::malformed : ec;
+        if (!ec && frame.header.id != id)
+            ec = errc::malformed;
+        if (ec)
+            return {};
+        return {frame.header, describe(frame.header, frame.footer, frame.size)};
     }
 
     /// Null after an error.

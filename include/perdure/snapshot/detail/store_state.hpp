@@ -23,6 +23,7 @@
 #include <concepts>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -41,7 +42,8 @@ protected:
 };
 
 /* What a store shares with its operations. The catalogue and the choice belong to the blocking side
- * as long as there are any; everything else to the loop's.
+ * as long as there are any; everything else to the loop's. Large saves have their own threads, so
+ * the blocking side takes a mutex.
  *
  * Invariant: no file job changes the back end after the one that releases its lock.
  */
@@ -84,15 +86,27 @@ public:
         }
     }
 
+    /// Gives the catalogue to this thread. Fails with operation_aborted once the back end is released.
+    [[nodiscard]] std::unique_lock<std::mutex> lock(error_code& ec)
+    {
+        std::unique_lock held(mutex_);
+        if (is_released_)
+            ec = asio::error::operation_aborted;
+        return held;
+    }
+
     /// Runs `job` on `where` and then `done` on the loop. Once the store is closed, it skips `job`.
+    /// @param locks  false for a job that only reads a published snapshot
     void run(World const& where, shared_function<void(error_code&)> job,
-             shared_function<void(error_code)> done)
+             shared_function<void(error_code)> done, bool locks = true)
     {
         where.file_job(
-            [job = std::move(job), skip = phase_ != phase::open](any_files&, error_code& ec) {
+            [this, job = std::move(job), locks, skip = phase_ != phase::open](any_files&,
+                                                                              error_code& ec) {
+                auto const held = locks ? lock(ec) : std::unique_lock<std::mutex>();
                 if (skip)
                     ec = asio::error::operation_aborted;
-                else
+                else if (!ec)
                     job(ec);
             },
             std::move(done));
@@ -154,6 +168,8 @@ private:
 
     void release(fifo<std::shared_ptr<void>> const& uploads)
     {
+        std::unique_lock const held(mutex_);
+        is_released_ = true;
         for (auto const& upload : uploads)
             if (upload)
                 static_cast<upload_type*>(upload.get())->reset();
@@ -177,6 +193,8 @@ private:
     fifo<store_operation*> operations_;
     fifo<shared_function<void()>> closing_for_;
     phase phase_ = phase::open;
+    std::mutex mutex_;
+    bool is_released_ = false; ///< Guarded by the mutex.
 };
 
 } // namespace perdure::detail
