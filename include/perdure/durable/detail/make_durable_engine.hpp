@@ -54,7 +54,7 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     auto options = checked(std::move(given));
     durable_codec codec{types, options.archive};
     codec.types.opens_sessions_late = true;
-    auto const trials = try_snapshots(options, codec);
+    auto const trials = try_snapshots(options, codec, world.blocking_files());
     auto records = options.log;
     records.directory = state_directory(options.directory).log();
     if (options.lost_ranges) {

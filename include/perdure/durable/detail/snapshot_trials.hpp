@@ -6,6 +6,7 @@
 
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/process_memory.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 
@@ -13,6 +14,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <string>
 #include <utility>
 
 namespace perdure::detail {
@@ -43,23 +45,58 @@ public:
         since_ = 0;
     }
 
+    /// Smaller snapshots are not worth a look at the process's memory.
+    static constexpr std::uint64_t large_bytes = 4 << 20;
+
+    /// Whether the process has memory for the state in a snapshot of that size. It blocks.
+    template <class Files>
+    bool fits(std::uint64_t bytes, Files files)
+    {
+        // A std::set<int> takes twelve times its encoded size. But the process has the state already.
+        process_memory const memory(files);
+        auto const needed = (std::min)(16 * bytes, memory.used());
+        if (needed + needed / 8 <= memory.available()) // Commands continue meanwhile.
+            return true;
+        std::lock_guard const lock(mutex_);
+        skipped_ = "it may take " + std::to_string(needed >> 20) + " MiB, and the process has " +
+                   std::to_string(memory.available() >> 20) +
+                   " MiB left; give it more memory, or lower trial_options::bytes_max";
+        return false;
+    }
+    /// Why fits() has returned false since the last call; empty if it has not.
+    std::string take_skipped()
+    {
+        std::lock_guard const lock(mutex_);
+        return std::exchange(skipped_, {});
+    }
+
 private:
     trial_options options_;
     std::mutex mutex_;
+    std::string skipped_;
     std::uint64_t largest_ = 0; ///< The largest snapshot that was loaded.
     std::uint32_t since_ = 0;   ///< Snapshots since the last one that was loaded.
 };
 
 /// Has the store load snapshots on trial, in its file jobs, unless the program says how. `Codec` is a durable_codec.
-template <class Codec>
-std::shared_ptr<snapshot_trials> try_snapshots(durable_options& options, Codec codec)
+template <class Codec, class Files>
+std::shared_ptr<snapshot_trials> try_snapshots(durable_options& options, Codec codec, Files files)
 {
     auto trials = new_shared<snapshot_trials>(options.trials);
     if (!options.snapshots.trial_load)
-        options.snapshots.trial_load = [trials, codec = std::move(codec)](byte_source& source) {
+        options.snapshots.trial_load = [trials, codec = std::move(codec), files = std::move(files)](byte_source& source) {
             auto const bytes = source.rest();
-            if (!trials->due(bytes))
+            bool const is_large = bytes >= snapshot_trials::large_bytes;
+            if (!trials->due(bytes) || (is_large && !trials->fits(bytes, files)))
                 return;
+            struct memory_guard {
+                bool returns;
+                ~memory_guard()
+                {
+                    if (returns)
+                        return_free_memory();
+                }
+            } const guard{is_large};
             durable_image forgotten{.use = state_use::trial};
             codec.decode(source, forgotten);
             trials->loaded(bytes);

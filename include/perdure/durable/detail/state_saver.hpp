@@ -240,6 +240,12 @@ private:
                                                         : durable_event_kind::snapshot_failed;
             runner_.lock()->tell({kind, parts_.state.reached() + 1, ec, info.detail, {}});
         }
+        if (auto why = parts_.trials->take_skipped(); !ec && !why.empty())
+            runner_.lock()->tell({durable_event_kind::trial_skipped,
+                                  parts_.codec.next_position(info.position),
+                                  make_error_code(boost::system::errc::not_enough_memory),
+                                  std::move(why),
+                                  {}});
         callers_.complete_all(ec, info);
     }
 

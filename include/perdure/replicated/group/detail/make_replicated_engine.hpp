@@ -32,7 +32,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     wait_for_space(storage, "the log of this member");
     durable_codec codec{types, storage.archive, snapshot_layout::of_member()};
     codec.types.beside = std::make_shared<std::map<std::string, durable_types>>();
-    auto const trials = try_snapshots(storage, codec);
+    auto const trials = try_snapshots(storage, codec, world.blocking_files());
     auto const member = std::make_shared<group_runner<World>>(world, options, codec, trials);
     auto const state = std::make_shared<state_runner<World>>(
         world, storage, codec, std::make_shared<group_log<World>>(member),
