@@ -9,6 +9,7 @@
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/saving_status.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
@@ -60,7 +61,8 @@ public:
     virtual void propose_again(std::size_t count, shared_function<void()> const& before_each) = 0;
     /// Replaces the state with a snapshot that ends at this position.
     virtual void install(durable_image&&, position) = 0;
-    /// Another machine needs a snapshot.
+    virtual saving_status saving() const = 0;
+    /// Another machine needs a snapshot, or it is this member's turn.
     /// @param may_be_ahead  the state may change meanwhile, if its type offers that
     virtual void save(bool may_be_ahead) = 0;
     /// A command had another result elsewhere.

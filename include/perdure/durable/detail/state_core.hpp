@@ -219,6 +219,9 @@ public:
     // -- snapshots, and other work that a close waits for
 
     bool is_saving() const noexcept { return saving_; }
+    bool is_paused() const noexcept { return pauses_ != 0; }
+    /// Whether inputs of the log wait, as they do during and after a pause.
+    bool lags() const noexcept { return !inbox_.empty(); }
     bool may_save() const noexcept
     {
         return life_.is(phase::open) && !saving_ && whole_ && inbox_.empty() && !halted_;

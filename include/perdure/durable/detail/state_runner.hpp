@@ -368,6 +368,7 @@ private:
         if (core_.life().is(phase::opening))
             return opening_.replay(batch);
         core_.on_decided(batch);
+        core_.on_turn(); // A backlog must shrink even if each turn of the loop brings a batch.
         this->run();
         if (!has_ended())
             core_.keep_inbox();
@@ -392,6 +393,7 @@ private:
         core_.on_install();
         this->run();
     }
+    saving_status saving() const override { return saver_.status(); }
     void save(bool may_be_ahead) override
     {
         if (core_.may_save())
@@ -566,7 +568,10 @@ private:
                 save_manifest();
             return saver_.take_if_due(e.moved);
         case kind::yield:
+            if (std::exchange(has_yielded_, true))
+                return;
             return run_on(executor_, [self = this->shared_from_this()] {
+                self->has_yielded_ = false;
                 self->core_.on_turn();
                 self->run();
             });
@@ -617,6 +622,7 @@ private:
     command_times times_;
     bool asked_to_open_ = false; ///< By open(). Named states only join.
     bool following_ = false;
+    bool has_yielded_ = false; ///< A later turn of the loop is posted.
 
     command_callers callers_{executor_, core_};
     fifo<callback> reads_, flushes_, barriers_;

@@ -12,6 +12,7 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_snapshots.hpp>
+#include <perdure/durable/detail/saving_status.hpp>
 #include <perdure/durable/detail/snapshot_schedule.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
@@ -82,10 +83,24 @@ public:
 
     void take_if_due(bool moved)
     {
-        if (schedule_.due(world_.now()) || (moved && schedule_.log_is_long()))
-            take(true);
-        else if (schedule_.asks_for_space())
+        if (schedule_.asks_for_space())
             find_space();
+        if (!schedule_.due(world_.now()) && !(moved && schedule_.log_is_long()))
+            return;
+        if (parts_.has_own_disk || !is_large())
+            return take(true);
+        awaits_turn_ = true;
+    }
+
+    saving_status status() const
+    {
+        auto const retry = schedule_.retry_at();
+        return {.is_due = (awaits_turn_ || (retry && world_.now() >= *retry)) && core_.may_save(),
+                .will_pause = !parts_.codec.types.new_slices,
+                .will_retry = retry.has_value(),
+                .is_saving = core_.is_saving(),
+                .is_paused = core_.is_paused(),
+                .lags = core_.lags()};
     }
     void take(arriving<snapshot_info>& caller, bool may_be_ahead = true)
     {
@@ -101,6 +116,7 @@ public:
         if (!resume)
             return callers_.complete_all(errc::overloaded, snapshot_info());
         core_.on_save_begun();
+        awaits_turn_ = false;
         schedule_.begun(world_.now());
         auto types = parts_.codec.types;
         if (!may_be_ahead && !types.slices_own_a_view)
@@ -255,6 +271,7 @@ private:
     std::weak_ptr<Runner> runner_;
     snapshot_schedule schedule_;
     bool holds_commands_ = false;  ///< See command_log::holds_commands_in_memory.
+    bool awaits_turn_ = false; ///< The members of a group save large states one after the other.
     error_code error_;
     proven_snapshot proven_;
     waiter_queue<void(error_code, snapshot_info)> callers_;

@@ -65,10 +65,20 @@ public:
             return;
         if (what == client_message::kind::hello)
             return welcome(client);
-        if (auto const r = client_message::decode_request(what, bytes))
-            what == client_message::kind::query ? query(client, *r, *state)
-                                                : execute(client, *r, *state);
+        auto const r = client_message::decode_request(what, bytes);
+        if (!r)
+            return;
+        ++calls_;
+        if (redirects_)
+            return answer(client, *r, errc::unavailable);
+        what == client_message::kind::query ? query(client, *r, *state)
+                                            : execute(client, *r, *state);
     }
+
+    /// While this is set, new calls are refused, so their clients ask another member at once.
+    void redirect(bool yes) noexcept { redirects_ = yes; }
+    /// Whether a call has not been answered yet.
+    bool has_calls() const noexcept { return calls_ != 0; }
 
     /// Sends the new configuration to all clients. Otherwise an idle client would lose the group
     /// once all members that it knows have moved or left.
@@ -187,6 +197,7 @@ private:
     void answer(member_id client, client_message::request const& r, error_code ec,
                 std::span<std::byte const> result = {})
     {
+        --calls_;
         bool const is_query = r.what == client_message::kind::query;
         if (ec == asio::error::operation_aborted)
             ec = errc::timed_out;
@@ -216,6 +227,8 @@ private:
     std::weak_ptr<state_engine> state_;
     std::shared_ptr<replica const> replica_;
     std::shared_ptr<peer_engine> peers_;
+    std::size_t calls_ = 0;
+    bool redirects_ = false;
     std::set<member_id> clients_;    ///< The connected clients that have said hello.
     std::set<member_id> unwelcomed_; ///< Clients whose welcome waits for room in their connection.
     /// Refusals that wait for room in their connection, by client.

@@ -184,7 +184,11 @@ public:
         feed_.keep_unread();
         runner_->on_saved(whole, kept ? std::span(*kept) : std::span<log_index const>());
     }
-    void snapshot_failed() override { core_.on_not_saved(); }
+    void snapshot_failed() override
+    {
+        core_.on_not_saved();
+        runner_->run_later(); // Its turn has ended.
+    }
 
     // -- the end
 

@@ -38,9 +38,10 @@
  *   9 to 13          between clients and members: client_message.hpp
  *   14 and 15        between perdure-ctl and members: admin_message.hpp
  *   16 checked_part  8 digest of the sender's file, 4 CRC-32C of the bytes, and the fields of a snapshot_part
+ *   17 snapshot_turn 1 request, wait or grant, 8 index at which my snapshot became due: see snapshot_turns
  *   20 clock         8 my wall time: see group_clock.hpp
  *
- * A reader skips unknown kinds, and bytes that a newer version appends to kinds 2 and 4 to 8.
+ * A reader skips unknown kinds, and bytes that a newer version appends to kinds 2, 4 to 8 and 17.
  */
 namespace perdure::detail::group_message {
 
@@ -61,6 +62,7 @@ enum class kind : std::uint8_t {
     admin_request,
     admin_answer,
     checked_part,
+    snapshot_turn,
     clock = 20
 };
 
@@ -105,6 +107,14 @@ struct checked_part {
     snapshot_part part{};
     static void fields(auto& io, auto& p) { io(p.digest, p.checksum, p.part); }
 };
+struct snapshot_turn {
+    enum class verb : std::uint8_t { request = 1, wait, grant };
+    verb what = verb::request;
+    log_index due_at = 0; ///< 0 unless it is a request.
+
+    static void fields(auto& io, auto& t) { io(t.what, t.due_at); }
+};
+
 struct forwarded_change {
     std::uint64_t number = 0;
     change_request request{};
@@ -204,6 +214,11 @@ inline std::vector<std::byte> encode(forwarded_change const& w)
     return w.request.based_on == 0 ? encode_fields(kind::change, w)
                                    : encode_fields(kind::change, w, w.request.based_on);
 }
+inline std::vector<std::byte> encode(snapshot_turn const& t)
+{
+    return encode_fields(kind::snapshot_turn, t);
+}
+
 inline std::vector<std::byte> encode_refusal(std::uint64_t number)
 {
     return encode_fields(kind::refusal, number);
@@ -247,6 +262,16 @@ inline std::optional<snapshot_ask> decode_ask(std::span<std::byte const> bytes)
     a.wants_check = in.remaining() != 0 && in.u8() != 0;
     return in.ok() ? std::optional(a) : std::nullopt;
 }
+inline std::optional<snapshot_turn> decode_turn(std::span<std::byte const> bytes)
+{
+    byte_reader in(bytes);
+    snapshot_turn t;
+    field_reader{in}(t);
+    using verb = snapshot_turn::verb;
+    return in.ok() && t.what >= verb::request && t.what <= verb::grant ? std::optional(t)
+                                                                       : std::nullopt;
+}
+
 inline bool is_valid(snapshot_part const& p)
 {
     return p.size != 0 && p.offset <= p.size && p.bytes.size() <= p.size - p.offset;

@@ -21,6 +21,7 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/error.hpp>
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -101,6 +102,9 @@ public:
         auto s = parts_.core.status(parts_.now());
         if (parts_.owner)
             s.applied = parts_.owner->shown();
+        if (parts_.owner && parts_.owner->saving().lags)
+            s.age = parts_.state_as_of == (time_point::min)() ? std::chrono::nanoseconds(-1)
+                                                              : parts_.now() - parts_.state_as_of;
         s.no_space = parts_.disk_is_full();
         return s;
     }

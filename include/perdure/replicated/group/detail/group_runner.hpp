@@ -23,6 +23,7 @@
 #include <perdure/replicated/group/detail/member_parts.hpp>
 #include <perdure/replicated/group/detail/memory_share.hpp>
 #include <perdure/replicated/group/detail/snapshot_exchange.hpp>
+#include <perdure/replicated/group/detail/snapshot_turns.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/snapshot/detail/exchanged_snapshots.hpp>
 #include <perdure/world/detail/alarm.hpp>
@@ -202,6 +203,8 @@ private:
         if (core_.wants_snapshot())
             parts_.owner->save(true);
         if (core_.takes_part())
+            take_turn(now);
+        if (core_.takes_part())
             schedule_step(!todo.decided.empty());
         return was_running && !core_.takes_part(); // An effect has failed.
     }
@@ -210,7 +213,7 @@ private:
     /// commands at once, which makes the deadline obsolete. So a step after their handlers sets it.
     void schedule_step(bool has_answered)
     {
-        auto const deadline = core_.deadline(exchange_->is_busy() || admin_->is_busy());
+        auto const deadline = core_.deadline(exchange_->is_busy() || admin_->is_busy() || turns_.is_busy());
         if (this->has_alarm() && alarm_deadline_ <= deadline)
             return;
         if (has_answered || this->is_posted())
@@ -294,6 +297,23 @@ private:
         if (todo.confirmed_reads != 0 && core_.takes_part() &&
             parts_.owner->confirmed(todo.confirmed_reads, {}))
             core_.on_reads_done(todo.confirmed_reads);
+    }
+
+    /// Follows deliver(), because commands make snapshots due.
+    void take_turn(time_point now)
+    {
+        auto const& r = core_.consensus();
+        auto state = parts_.owner->saving();
+        if (!state.lags)
+            parts_.state_as_of = r.as_of();
+        state.is_due = state.is_due && may_save();
+        auto const todo = turns_.step(
+            {state, r.point().index, clients_->has_calls(), r.others().reports()}, now);
+        for (auto const& [to, m] : todo.messages)
+            peers_.send(to, 0, group_message::encode(m));
+        clients_->redirect(todo.redirects_clients);
+        if (todo.saves)
+            parts_.owner->save(true);
     }
 
     // -- the end
@@ -409,6 +429,9 @@ private:
         } else if (what == kind::checked_part) {
             if (auto const p = group_message::decode_checked_part(body))
                 exchange_->on_part(from, *p);
+        } else if (what == kind::snapshot_turn) {
+            if (auto const t = group_message::decode_turn(body))
+                turns_.receive(from, *t, parts_.now());
         } else if (what == kind::admin_request) {
             admin_->received(from, false, body, parts_.now());
         } else if (client_message::is_from_client(what)) {
@@ -472,6 +495,7 @@ private:
                          }};
     group_operations<World> operations_{parts_, [this] { run_later(); }};
 
+    snapshot_turns turns_{parts_.options.self, 2 * parts_.options.consensus.election_timeout};
     std::shared_ptr<snapshot_trials> trials_;
     std::shared_ptr<exchanged_snapshots<World>> store_;
     std::shared_ptr<snapshot_exchange<World>> exchange_; ///< From listen() until the close.
