@@ -9,6 +9,7 @@
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/failure_history.hpp>
 #include <perdure/durable/detail/nested_archive.hpp>
+#include <perdure/durable/detail/session_slices.hpp>
 #include <perdure/durable/sessions.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/codec.hpp>
@@ -256,11 +257,11 @@ public:
         switch (stage_) {
         case stage::front:
             save_front(ar, types_.state_version, front_);
-            keys_ = save_until_keys(ar, front_.sessions);
+            sessions_.begin(ar, front_.sessions);
             stage_ = stage::first_keys;
             [[fallthrough]];
         case stage::first_keys:
-            if (!keys_.save_oldest_block(ar)) {
+            if (!sessions_.save_some(ar)) {
                 ar << std::uint8_t{1};
                 stage_ = stage::state;
             }
@@ -279,7 +280,7 @@ public:
             stage_ = stage::last_keys;
             [[fallthrough]];
         default:
-            if (keys_.save_oldest_block(ar))
+            if (sessions_.save_some(ar))
                 return true;
             save_bytes(ar, beside_);
             return false;
@@ -296,7 +297,7 @@ private:
             at_end_ ? at_end_()
                     : std::pair(position(front_.complete), &std::as_const(front_.sessions));
         ar << static_cast<std::uint64_t>(complete);
-        keys_ = save_until_keys(ar, *sessions);
+        sessions_.begin(ar, *sessions);
         if (at_end_)
             beside_ = encode_beside(*front_.saved, types_, limits_);
     }
@@ -307,7 +308,7 @@ private:
     std::vector<std::byte> beside_;
     std::unique_ptr<state_slices> state_;
     end_function at_end_;
-    remembered_keys::unsaved keys_; ///< There may be millions, so they take many slices too.
+    session_slices sessions_;
     stage stage_ = stage::front;
     position reached_ = 0; ///< The state's next position at the last slice.
 };

@@ -68,7 +68,8 @@ public:
 
     std::span<std::byte const> next() override
     {
-        buffer_.resize(static_cast<std::size_t>(std::min<std::uint64_t>(rest_, nested_buffer_bytes)));
+        buffer_.resize(
+            static_cast<std::size_t>(std::min<std::uint64_t>(rest_, nested_buffer_bytes)));
         outer_.load_binary(buffer_.data(), buffer_.size());
         rest_ -= buffer_.size();
         return buffer_;

@@ -140,11 +140,31 @@ public:
     template <class Archive>
     void save(Archive& ar) const
     {
-        ar << static_cast<std::uint64_t>(blocks_.size());
-        for (auto const& b : blocks_) {
-            std::string const used(b.bytes->data() + b.begin, b.end - b.begin);
-            ar << used;
+        if constexpr (requires { ar.save_later(*this); }) { // See session_slices.
+            ar.save_later(*this);
+        } else {
+            auto rest = *this;
+            for (rest.save_count(ar); rest.save_block(ar);) {
+            }
         }
+    }
+    /// save() in steps, for a copy that has no other use.
+    template <class Archive>
+    void save_count(Archive& ar) const
+    {
+        ar << static_cast<std::uint64_t>(blocks_.size());
+    }
+    /// Writes the oldest block and drops it. Returns false if there is none.
+    template <class Archive>
+    bool save_block(Archive& ar)
+    {
+        if (blocks_.empty())
+            return false;
+        auto const& b = blocks_.front();
+        std::string const used(b.bytes->data() + b.begin, b.end - b.begin);
+        ar << used;
+        blocks_.pop_front();
+        return true;
     }
     /// Into an empty object.
     template <class Archive>

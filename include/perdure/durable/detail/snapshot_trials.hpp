@@ -84,7 +84,8 @@ std::shared_ptr<snapshot_trials> try_snapshots(durable_options& options, Codec c
 {
     auto trials = new_shared<snapshot_trials>(options.trials);
     if (!options.snapshots.trial_load)
-        options.snapshots.trial_load = [trials, codec = std::move(codec), files = std::move(files)](byte_source& source) {
+        options.snapshots.trial_load = [trials, codec = std::move(codec),
+                                        files = std::move(files)](byte_source& source) {
             auto const bytes = source.rest();
             bool const is_large = bytes >= snapshot_trials::large_bytes;
             if (!trials->due(bytes) || (is_large && !trials->fits(bytes, files)))

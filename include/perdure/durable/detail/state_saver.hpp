@@ -270,8 +270,8 @@ private:
     state_core& core_;
     std::weak_ptr<Runner> runner_;
     snapshot_schedule schedule_;
-    bool holds_commands_ = false;  ///< See command_log::holds_commands_in_memory.
-    bool awaits_turn_ = false; ///< The members of a group save large states one after the other.
+    bool holds_commands_ = false; ///< See command_log::holds_commands_in_memory.
+    bool awaits_turn_ = false;    ///< The members of a group save large states one after the other.
     error_code error_;
     proven_snapshot proven_;
     waiter_queue<void(error_code, snapshot_info)> callers_;

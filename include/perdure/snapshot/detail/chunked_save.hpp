@@ -163,7 +163,7 @@ protected:
     }
 
     std::shared_ptr<State> state_;
-    any_world jobs_; ///< Runs the jobs after the first.
+    any_world jobs_;      ///< Runs the jobs after the first.
     fifo<chunk> chunks_;  ///< Not written yet.
     bool writing_ = true; ///< A job is under way, or it has not started, or has ended.
     error_code failed_;
@@ -177,8 +177,7 @@ private:
         void (chunked_save::*step)(error_code);
         void operator()(error_code ec) const { ((*self).*step)(ec); }
     };
-    void run(void (chunked_save::*job)(error_code&),
-             void (chunked_save::*step)(error_code))
+    void run(void (chunked_save::*job)(error_code&), void (chunked_save::*step)(error_code))
     {
         writing_ = true;
         state_->run(

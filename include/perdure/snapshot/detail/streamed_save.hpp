@@ -4,6 +4,9 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_STREAMED_SAVE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_STREAMED_SAVE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/snapshot/detail/chunk_pipe.hpp>
 #include <perdure/snapshot/detail/chunked_save.hpp>
@@ -75,5 +78,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

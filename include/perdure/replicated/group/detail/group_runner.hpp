@@ -213,7 +213,8 @@ private:
     /// commands at once, which makes the deadline obsolete. So a step after their handlers sets it.
     void schedule_step(bool has_answered)
     {
-        auto const deadline = core_.deadline(exchange_->is_busy() || admin_->is_busy() || turns_.is_busy());
+        auto const deadline =
+            core_.deadline(exchange_->is_busy() || admin_->is_busy() || turns_.is_busy());
         if (this->has_alarm() && alarm_deadline_ <= deadline)
             return;
         if (has_answered || this->is_posted())
@@ -307,8 +308,8 @@ private:
         if (!state.lags)
             parts_.state_as_of = r.as_of();
         state.is_due = state.is_due && may_save();
-        auto const todo = turns_.step(
-            {state, r.point().index, clients_->has_calls(), r.others().reports()}, now);
+        auto const todo =
+            turns_.step({state, r.point().index, clients_->has_calls(), r.others().reports()}, now);
         for (auto const& [to, m] : todo.messages)
             peers_.send(to, 0, group_message::encode(m));
         clients_->redirect(todo.redirects_clients);

@@ -49,7 +49,8 @@ public:
     };
 
     /// @param timeout  the time that a member may be silent
-    snapshot_turns(member_id self, std::chrono::nanoseconds timeout) : self_(self), timeout_(timeout)
+    snapshot_turns(member_id self, std::chrono::nanoseconds timeout)
+        : self_(self), timeout_(timeout)
     {
     }
 
