@@ -124,6 +124,7 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         break;
     case 5:
         check(in, or_error(group::decode_ask), without_kind);
+        check(in, or_error(group::decode_turn), without_kind);
         break;
     case 6:
         check(in, or_error(group::decode_part), without_kind);

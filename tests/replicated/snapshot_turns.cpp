@@ -1,0 +1,175 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "support/catch.hpp"
+#include <perdure/replicated/client.hpp>
+#include <perdure/replicated/group/detail/snapshot_turns.hpp>
+#include <perdure/replicated/replicated.hpp>
+#include <perdure/simulation/cluster.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <vector>
+
+namespace {
+
+using namespace std::chrono_literals;
+using perdure::error_code;
+using perdure::member_id;
+using perdure::detail::snapshot_turns;
+using perdure::simulation::world;
+namespace wire = perdure::detail::group_message;
+using verb = wire::snapshot_turn::verb;
+
+/// Member 1 of two.
+struct one_core {
+    snapshot_turns::effects step(perdure::detail::saving_status state)
+    {
+        perdure::member_report const other[] = {{.id = 2, .asked = now}};
+        return turns.step({state, 100, false, other}, now);
+    }
+    void receive(verb what, perdure::log_index due_at = 0)
+    {
+        turns.receive(2, {what, due_at}, now);
+    }
+
+    snapshot_turns turns{1, 1s};
+    perdure::time_point now;
+};
+
+struct tally {
+    static constexpr bool exactly_once = true;
+    static inline std::function<void()> on_save{};
+    int count = 0;
+    void apply(std::string const&) { ++count; }
+    template <class Archive>
+    void serialize(Archive& archive, unsigned)
+    {
+        if (Archive::is_saving::value)
+            on_save();
+        archive& count;
+    }
+};
+
+struct three_members {
+    using member = perdure::basic_replicated<tally, std::string, world>;
+
+    three_members()
+    {
+        for (member_id id = 1; id <= 3; ++id)
+            listed.push_back({id, machines.address(std::to_string(id)).to_string() + ":7000"});
+        for (member_id id = 1; id <= 3; ++id)
+            machines.add(std::to_string(id), [this, id](world const& w) {
+                perdure::replicated_options o{.directory = "d", .self = id, .members = listed};
+                o.storage.snapshot_every_bytes = 4 << 20;
+                o.consensus.election_timeout = 2s; // Encoding stalls a simulated disk.
+                auto m = std::make_shared<member>(w, o);
+                m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
+                members[id] = m.get();
+                return m;
+            });
+        machines.add("client", [](world const&) { return std::make_shared<int>(); });
+        machines.run_for(20s);
+    }
+
+    std::vector<perdure::member_address> listed;
+    std::map<member_id, member*> members;
+    perdure::simulation::cluster machines{1};
+};
+
+} // namespace
+
+TEST_CASE("snapshot turns: a member waits for a busy one, but not for a silent one", "[replicated]")
+{
+    one_core c;
+    for (int i = 0; i != 10; ++i, c.now += 500ms) {
+        auto const todo = c.step({.is_due = true});
+        CHECK(!todo.saves);
+        REQUIRE(todo.messages.size() == 1);
+        CHECK(perdure::as_text(encode(todo.messages[0].second)) ==
+              std::string("\x11\x01\x64\0\0\0\0\0\0\0", 10));
+        c.receive(verb::wait);
+    }
+    c.now += 1s;
+    CHECK(c.step({.is_due = true}).saves);
+}
+
+TEST_CASE("snapshot turns: the earlier request goes first, and a turn is limited", "[replicated]")
+{
+    one_core c;
+    c.step({.is_due = true});
+    c.receive(verb::grant);
+    c.receive(verb::request, 99);
+    auto const yielded = c.step({.is_due = true});
+    CHECK((!yielded.saves && yielded.messages.at(0).second.what == verb::grant));
+
+    c.receive(verb::grant);
+    c.receive(verb::request, 100);
+    auto const begun = c.step({.is_due = true});
+    CHECK((begun.saves && begun.messages.at(0).second.what == verb::wait));
+    CHECK(c.step({.is_saving = true}).messages.empty());
+    c.now += snapshot_turns::turn_max;
+    CHECK((c.step({.is_saving = true}).messages.at(0).second.what == verb::grant));
+}
+
+TEST_CASE("snapshot turns: clients are served meanwhile, and a paused member reports its age",
+          "[replicated][sim]")
+{
+    three_members g;
+    std::vector<std::chrono::nanoseconds> saves, acknowledged;
+    tally::on_save = [&] { // A second passes for the machine whose file job this is.
+        saves.push_back(g.machines.now());
+        error_code ignored;
+        for (auto const* const name : {"1", "2", "3"})
+            for (int i = 0; i != 1000; ++i)
+                g.machines.world_of(name).blocking_files().sync_directory("none", ignored);
+    };
+    perdure::basic_replicated_client<tally, std::string, world> client(
+        g.machines.world_of("client"), {.members = g.listed});
+    std::chrono::nanoseconds longest_call{}, longest_lag{};
+    for (int i = 0; i != 100; ++i) {
+        std::optional<error_code> done;
+        auto const from = g.machines.now();
+        client.async_execute(std::string(i < 9 ? 500'000 : 1, 'x'),
+                             [&](error_code ec) { done = ec; });
+        REQUIRE(g.machines.run_until([&] { return done.has_value(); }, 20s));
+        REQUIRE(!*done);
+        acknowledged.push_back(g.machines.now());
+        longest_call = (std::max)(longest_call, g.machines.now() - from);
+        g.machines.run_for(70ms);
+        for (auto const& [id, m] : g.members)
+            if (auto const has = static_cast<std::size_t>(m->state().count);
+                has < acknowledged.size()) {
+                auto const lag = g.machines.now() - acknowledged[has];
+                CHECK(m->status().age >= lag);
+                longest_lag = (std::max)(longest_lag, lag);
+            }
+    }
+    REQUIRE(saves.size() == 3);
+    CHECK(saves[1] - saves[0] >= 1s);
+    CHECK(saves[2] - saves[1] >= 1s);
+    CHECK(longest_lag > 700ms);
+    CHECK(longest_call < 400ms);
+}
+
+TEST_CASE("snapshot turns: an idle member repeats a failed snapshot", "[replicated][sim]")
+{
+    three_members g;
+    int attempts = 0;
+    tally::on_save = [&] {
+        if (++attempts < 3)
+            throw std::runtime_error("not yet");
+    };
+    g.members[2]->async_snapshot([](error_code ec, auto const&) { CHECK(ec); });
+    g.machines.run_for(10s);
+    CHECK(attempts == 2);
+    g.machines.run_for(60s);
+    CHECK(attempts == 3);
+}
