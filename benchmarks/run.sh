@@ -9,7 +9,7 @@ usage() {
     cat <<'USAGE'
 benchmarks/run.sh: builds and runs the benchmarks and writes their tables to benchmarks/RESULTS.md.
 
-  benchmarks/run.sh            all of them; installs the peers (RocksDB, LevelDB, libmemcached) where Debian has them
+  benchmarks/run.sh            all of them; installs the peers (RocksDB, LevelDB, Redis, libmemcached) where Debian has them
   benchmarks/run.sh ring wal   only these; the others keep their tables
   benchmarks/run.sh --print    to the screen, without changing RESULTS.md
 

@@ -1,0 +1,7 @@
+perdure_benchmark(large_state PARTS replicated)
+find_path(PERDURE_rocksdb_INCLUDE rocksdb/db.h)
+find_library(PERDURE_rocksdb_LIBRARY rocksdb)
+if(PERDURE_rocksdb_INCLUDE AND PERDURE_rocksdb_LIBRARY)
+  target_compile_definitions(benchmark_large_state PRIVATE PERDURE_BENCHMARK_rocksdb)
+  target_link_libraries(benchmark_large_state PRIVATE ${PERDURE_rocksdb_LIBRARY})
+endif()
