@@ -194,6 +194,7 @@ TEST_CASE("large states: bytes flow to and from the file, and a trial needs memo
     boost::asio::io_context io;
     std::vector<perdure::durable_event_kind> events;
     perdure::durable_options o{.directory = "d"};
+    o.log.idle_seal_after = {}; // This World has no clock that advances.
     o.on_event = [&](perdure::durable_event const& e) { events.push_back(e.kind); };
     auto const succeeds = [](error_code ec, auto const&...) { CHECK(!ec); };
     auto const run = [&] {

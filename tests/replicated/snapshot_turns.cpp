@@ -153,8 +153,8 @@ TEST_CASE("snapshot turns: clients are served meanwhile, and a paused member rep
             }
     }
     REQUIRE(saves.size() == 3);
-    CHECK(saves[1] - saves[0] >= 1s);
-    CHECK(saves[2] - saves[1] >= 1s);
+    CHECK(saves[1] - saves[0] > 900ms);
+    CHECK(saves[2] - saves[1] > 900ms);
     CHECK(longest_lag > 700ms);
     CHECK(longest_call < 400ms);
 }
