@@ -283,7 +283,8 @@ void measure(std::uint64_t keys, perdure::durable_options const& options,
         if (restarts)
             notes = measure_restart(options, keys);
     }
-    print_ratios(all);
+    if (all.size() > 1)
+        print_ratios(all);
     std::printf("\n%s", notes.c_str());
     if (wanted("group"))
         in_process([&] { print_longest_call(keys, options); });

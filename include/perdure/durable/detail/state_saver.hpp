@@ -240,11 +240,11 @@ private:
         error_ = ec;
         if (ec != asio::error::operation_aborted)
             schedule_.ended(world_.now(), !ec);
-        if (!ec)
+        if (!ec) {
             schedule_.measured(info.raw_size);
-        if (!ec)
             proven_ = {info.id, info.position, whole ? 0 : parts_.state.reached() + 1,
                        callers_.empty()};
+        }
         if (!ec && !core_.life().failure())
             parts_.log->snapshot_taken(info.position, whole, parts_.snapshots->kept());
         else
