@@ -8,6 +8,7 @@
 
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/durable.hpp>
+#include <perdure/durable/health.hpp>
 #include <perdure/durable/host.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/record.hpp>

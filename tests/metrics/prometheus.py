@@ -43,6 +43,7 @@ expected = {
     'perdure_standby_age_seconds{name="copy"} < bool +Inf': 1,
     'perdure_backup_position{name="total"}': 4,
     'perdure_backup_failing{name="total"}': 1,
+    'perdure_problems{name="total",kind="backup_failed"}': 1,
     'perdure_backup_failures_total{name="total"} > bool 0': 1,
     'perdure_backup_age_seconds{name="total"} > bool 0': 1,
     'perdure_group_is_leader{name="shop"}': 1,

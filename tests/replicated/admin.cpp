@@ -6,15 +6,22 @@
 #include "replicated/group_examples.hpp"
 #include "replicated/site.hpp"
 #include "support/catch.hpp"
+#include <perdure/durable/durable.hpp>
 #include <perdure/replicated/group/detail/admin_message.hpp>
+#include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/peer_link.hpp>
+#include <perdure/snapshot/faulty_backend.hpp>
+#include <perdure/snapshot/memory_backend.hpp>
+#include <perdure/standby/backup.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
+#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
@@ -99,6 +106,46 @@ std::string hex(std::span<std::byte const> bytes)
     return text;
 }
 
+std::string printed(auto const& value)
+{
+    std::ostringstream out;
+    out << value;
+    return out.str();
+}
+
+std::string kinds(std::vector<health_problem> const& all)
+{
+    std::string text;
+    for (auto const& p : all)
+        text += (text.empty() ? "" : " ") + std::string(to_string(p.kind));
+    return text;
+}
+
+/// The ids of the members that have stored a probe.
+std::string proved(admin::answer const& a)
+{
+    REQUIRE(a.result == outcome::done);
+    std::string ids;
+    for (auto const& m : a.state.value().status.members)
+        ids += m.caught_up ? site::name(m.id) : "";
+    return ids;
+}
+
+/// Collects the events of member 1.
+tuning heard_in(std::string& heard)
+{
+    return [&heard](replicated_options& o) {
+        allow(o);
+        if (o.self == 1)
+            o.storage.on_health = [&heard](health_event const& e) { heard += printed(e) + '\n'; };
+    };
+}
+
+simulation::disk_options& disks(site& s)
+{
+    return const_cast<simulation::options&>(s.machines.options()).disk;
+}
+
 } // namespace
 
 TEST_CASE("admin: the bytes are those of the format's page, and limits are checked")
@@ -117,13 +164,23 @@ TEST_CASE("admin: the bytes are those of the format's page, and limits are check
     for (std::size_t size = 0; size + 1 != answer.size(); ++size)
         CHECK(!admin::decode_answer(std::span(answer).subspan(1, size)));
 
+    auto unwell = group_examples::admin_answer();
+    unwell.state->status.problems = {{problem_kind::member_unreachable, "t", "r", {}, 2, 5ns}};
+    auto const longer = admin::encode(unwell); // Older tools skip the end.
+    CHECK(hex(longer) == hex(answer) + "010000000a02000000050000000000000001000000740100000072");
+    CHECK(admin::encode(admin::decode_answer(std::span(longer).subspan(1)).value()) == longer);
+    for (auto size = answer.size(); size + 1 != longer.size(); ++size)
+        CHECK(!admin::decode_answer(std::span(longer).subspan(1, size)));
+
     auto large = group_examples::admin_answer();
     large.reason.assign(5000, 'x');
     large.state->status.members.resize(2000);
+    large.state->status.problems.resize(100);
     auto const cut = admin::encode(large);
     auto const read = admin::decode_answer(std::span(cut).subspan(1)).value();
     CHECK(read.reason.size() == 1024);
     CHECK(read.state->status.members.size() == 1024);
+    CHECK(read.state->status.problems.size() == 64);
 
     answer[1] = std::byte{2};
     CHECK(admin::decode_answer(std::span(answer).subspan(1)).value().result ==
@@ -203,6 +260,170 @@ TEST_CASE("admin: a member that has just failed does not count for the majority"
     s.crash(3);
     CHECK(c.ask(on, {.what = command::remove, .who = 3}).result == outcome::done);
     CHECK_THAT(c.ask(on, {.what = command::can_stop, .who = 2}).reason, Contains("add a voter"));
+}
+
+TEST_CASE("health: a probe finds an idle disk that has stalled, whichever member is asked")
+{
+    site s(3, allow);
+    caller c(s);
+    auto const [on, stalled] = GENERATE(std::pair(1U, 3U), std::pair(2U, 3U), std::pair(2U, 1U));
+    CHECK(proved(c.ask(on, admin::request::probe())) == "123");
+    s.occupy_disk(stalled, 15'000, [] {});
+    auto const sound = 4 - stalled;
+    REQUIRE(s.seen(on, sound).can_stop); // Nothing has tried the disk.
+    for (auto const what : {command::can_stop, command::remove})
+        CHECK(c.ask(on, {.what = what, .who = sound}).result == outcome::refused);
+    s.pass(2s);
+    CHECK(!s.seen(s[on].status().leader, sound).can_stop);
+    CHECK(proved(c.ask(on, admin::request::probe())) == (stalled == 1 ? "23" : "12"));
+    CHECK(c.ask(on, {.what = command::can_stop, .who = stalled}).result == outcome::done);
+    CHECK_THAT(kinds(c.ask(stalled, {}).state.value().status.problems), Contains("disk_stalled"));
+    s.pass(20s);
+    CHECK(proved(c.ask(on, admin::request::probe())) == "123");
+    CHECK(s[stalled].problems().empty());
+}
+
+TEST_CASE("health: a group that commits nothing says so, and one with slow disks passes")
+{
+    site s(3, [](replicated_options& o) {
+        allow(o);
+        o.patience = 10s;
+    });
+    caller c(s);
+    for (auto const id : {2U, 3U})
+        s.occupy_disk(id, 15'000, [] {});
+    auto const a = c.ask(1, admin::request::probe());
+    CHECK(a.result == outcome::failed);
+    CHECK_THAT(kinds(a.state.value().status.problems),
+               Contains("no_progress") || Contains("no_leader"));
+    for (auto const by : {1U, 2U})
+        CHECK(!s.seen(by, 3).can_stop);
+    s.pass(15s);
+    CHECK(s[1].problems().empty());
+    disks(s).sync_min = 2s;
+    CHECK(c.ask(1, {.what = command::can_stop, .who = 2}).result == outcome::done);
+}
+
+TEST_CASE("health: followers that cannot reach each other need their leader")
+{
+    site s(3, allow);
+    caller c(s);
+    s.machines.block("2", "3");
+    s.pass(1s);
+    CHECK(kinds(s[2].problems()) == "member_unreachable");
+    CHECK(c.ask(2, {.what = command::can_stop, .who = 1}).result == outcome::refused);
+    CHECK(c.ask(1, {.what = command::can_stop, .who = 2}).result == outcome::done);
+}
+
+TEST_CASE("health: hook, status, metrics and report show one list")
+{
+    std::string heard;
+    site s(3, heard_in(heard));
+    caller c(s);
+    heard.clear();
+    s.result(s.hand_over(1, 2));
+    s.pass(1s);
+    CHECK_THAT(heard, Contains("member 2 leads"));
+
+    s.machines.kill("3");
+    s.pass(5s);
+    CHECK_THAT(heard, Contains("problem: this node gets no answer from member 3"));
+    REQUIRE(kinds(s[1].problems()) == "member_unreachable");
+    auto const p = s[1].status().problems.at(0);
+    CHECK((p.member == 3 && p.lasted > 4s && p.lasted <= 5s && !p.remedy.empty()));
+    CHECK(c.ask(1, {}).state.value().status.problems.at(0).text == p.text);
+    metric_set metrics;
+    collect_metrics(metrics, s[1], "a");
+    CHECK_THAT(printed(metrics), Contains(R"(problems{name="a",kind="member_unreachable"} 1)") &&
+                                     Contains(R"(problems{name="a",kind="not_a_member"} 0)"));
+    s.start(3);
+    s.pass(5s);
+    CHECK_THAT(heard, Contains("no longer true: this node gets no answer from member 3"));
+
+    s.result(s.remove(2, 1));
+    s.pass(1s);
+    CHECK_THAT(s.wait(s.execute(1, 1)).ec->what(), Contains("the group has removed"));
+    CHECK_THAT(heard, Contains("was removed"));
+    CHECK_THAT(printed(s[1].status()), Contains("was removed"));
+}
+
+TEST_CASE("health: a disk's faults are named with the system's error, in a group and alone")
+{
+    std::string heard, events;
+    site s(1, [&](replicated_options& o) {
+        heard_in(heard)(o);
+        o.storage.on_event = [&](durable_event const& e) { events += printed(e); };
+    });
+    basic_durable<letters, std::string, simulation::world> alone(
+        s.machines.world_of("1"),
+        {.directory = "alone", .on_health = [&](health_event const& e) { heard += printed(e); }});
+    alone.async_open([](error_code ec, auto const&) { CHECK(!ec); });
+    s.pass(5s);
+    bool const is_group = GENERATE(true, false);
+    auto const list = [&] { return is_group ? s[1].problems() : alone.problems(); };
+    // The hook must have heard of it before anybody asks.
+    auto const check_after_command = [&](char const* event, std::string const& problems) {
+        heard.clear();
+        if (is_group)
+            s.execute(1, 1);
+        else
+            alone.async_execute(std::string("x"), [](error_code, long) {});
+        s.pass(2s);
+        CHECK_THAT(heard, Contains(event));
+        CHECK(kinds(list()) == problems);
+    };
+    s.occupy_disk(1, 2'500, [] {});
+    check_after_command("problem: this node has a stalled disk", "disk_stalled");
+    check_after_command("no longer true", "");
+    disks(s).no_space = 1;
+    check_after_command("has a full disk", "disk_full");
+    disks(s).no_space = 0;
+    check_after_command("no longer true", "");
+    disks(s).sync_error = 1;
+    check_after_command("has a failed disk", "disk_failed");
+    auto const cause = list().at(0).cause;
+    CHECK(cause == boost::system::errc::io_error);
+    if (is_group)
+        CHECK_THAT(events, Contains(cause.message()) && !Contains("threw"));
+}
+
+TEST_CASE("health: failed snapshots and backups are problems, and probes cause no upload")
+{
+    std::string heard;
+    site s(1, heard_in(heard));
+    caller c(s);
+    disks(s).no_space = 1;
+    CHECK(c.ask(1, {.what = command::snapshot}).result != outcome::done);
+    CHECK_THAT(heard, Contains("has failed to take its last snapshot"));
+    disks(s).no_space = 0;
+    CHECK(c.ask(1, {.what = command::snapshot}).result == outcome::done);
+
+    auto const objects = std::make_shared<memory_objects>();
+    auto const faults = std::make_shared<backend_faults>();
+    std::optional<basic_backup<simulation::world>> copy;
+    copy.emplace(s.machines.world_of("1"), s[1],
+                 [=] { return faulty_backend(memory_backend(objects), faults); });
+    copy->async_open([](error_code ec) { CHECK(!ec); });
+    s.result(s.execute(1, 1));
+    s.pass(5s);
+    auto const before = copy->status();
+    CHECK(proved(c.ask(1, admin::request::probe())) == "1");
+    s.pass(5s);
+    CHECK(s[1].status().applied == before.last + 1);
+    CHECK(copy->status().bytes == before.bytes);
+    CHECK(copy->status().age == 0s);
+    s.result(s.call([&](auto done) { copy->async_reach(before.last + 1, done); }));
+
+    *faults = {.fail_at = 1, .from_there_on = true};
+    s.result(s.execute(1, 1));
+    s.pass(5s);
+    CHECK_THAT(heard, Contains("has a backup that fails"));
+    faults->error = errc::timed_out;
+    s.pass(5s);
+    REQUIRE(kinds(s[1].problems()) == "backup_failed");
+    CHECK(s[1].problems().at(0).cause == boost::system::errc::io_error); // The first cause stays.
+    copy.reset();
+    CHECK(s[1].problems().empty());
 }
 
 TEST_CASE("admin: wrong requests are refused, and too many wait at their caller")

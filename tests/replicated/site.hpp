@@ -183,7 +183,7 @@ struct site {
         machines.world_of(name(id)).async_file_job(
             [milliseconds](auto& files, error_code& ec) {
                 for (int i = 0; i != milliseconds; ++i)
-                    files.sync_directory("state", ec);
+                    files.sync_directory("absent", ec); // The disk would remember real ones.
             },
             [then](error_code) { then(); });
     }

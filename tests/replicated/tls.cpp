@@ -408,12 +408,14 @@ TEST_CASE("tls: a renewed certificate needs no restart, and half a renewal chang
     };
     replace(renewed.certificate, expired.certificate);
     CHECK(own->expires() == old_end);
+    CHECK_THAT(own->renewal_error(), Catch::Contains("tls_files::key"));
     CHECK_FALSE(both.run_until([&] { return both.connected(); }, 200ms));
     replace(renewed.key, expired.key);
     CHECK(both.run_until([&] { return both.connected(); }));
+    CHECK(own->renewal_error().empty());
     fs::remove(expired.key);
-    CHECK(own->expires() > std::chrono::system_clock::now() + 1h);
-    CHECK(own->expires() <= std::chrono::system_clock::now() + 2h);
+    CHECK(own->expires() > std::chrono::system_clock::now());
+    CHECK(own->expires() <= std::chrono::system_clock::now() + 1h); // The authority ends first.
 }
 
 TEST_CASE("tls: a file that cannot be used is named", "[replicated][asio]")

@@ -211,6 +211,17 @@ def secure(group):
     eventually(f"{at} {own} health", 0, "healthy")
     eventually(f"{at} {operator} can-stop 1", 1, "add a voter first")
 
+    print("An authority is about to expire, which does not matter once its successor is trusted too.")
+    trusted = pathlib.Path("authority.pem")
+    lasting = trusted.read_text()
+    openssl("req -x509 -key authority.key -subj /CN=authority -days 2 -out authority.pem")
+    eventually(f"{at} {operator} health", 1, "member 2 has a certificate with less than 7 days left")
+    trusted.write_text(trusted.read_text() + lasting)
+    eventually(f"{at} {operator} health", 0, "healthy")
+    trusted.write_text(lasting)
+    pathlib.Path("2.key").write_text("half a renewal")
+    eventually(f"{at} {operator} status --json", 0, '"kind":"certificate_unusable"')
+
     print("A renewal goes wrong, and the open connections hide that.")
     for role, days, remedy in (("member:2", 0, "has not expired"), ("member:1", 365, "perdure:member:2")):
         sign("2", role, days)

@@ -33,7 +33,7 @@ inline constexpr char usage[] = R"(perdure-ctl --at ADDRESS[,ADDRESS...] COMMAND
 Operates a running group over its members' port. Their program must set replicated_options::remote_admin.
 
   status [--watch]                leader, roles, lag, versions, disks, snapshots, and what is wrong
-  health                          what is wrong, and an exit code for scripts
+  health                          tests the group; prints what is wrong, with an exit code for scripts
   can-stop ID [--wait]            whether the group keeps working without this member now
   member add ID ADDRESS           adds a running member, and waits until it votes; --observer: it never votes
   member update ID [ADDRESS]      gives a member another address, or another role: --observer, --voter
@@ -66,7 +66,7 @@ Examples:
   perdure-ctl --at 10.0.0.1:7001 backup s3://backups/orders/monday
   perdure-ctl restore s3://backups/orders/monday data-1
 
-Exit codes: 0 done, healthy, or yes; 1 refused, unwell, or no; 2 the group has no leader (health); 3 no member could be asked, or
+Exit codes: 0 done, healthy, or yes; 1 refused, unwell, or no; 2 the group is down (health); 3 no member could be asked, or
 one reported an error; 4 the time ran out, but the change may still complete, and repeating it is safe; 64 wrong usage.
 )";
 

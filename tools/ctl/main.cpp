@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <exception>
 #include <iostream>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -50,10 +51,12 @@ public:
         auto const& name = arguments_.command;
         if (arguments_.watch)
             return watch();
-        if (name == "status" || name == "health") {
+        if (name == "health")
+            return health();
+        if (name == "status") {
             session_.look();
-            std::cout << view(name == "status");
-            return name == "status" ? exit_code::yes : overview(session_).health();
+            std::cout << view(overview(session_), true);
+            return exit_code::yes;
         }
         auto const text = name == "can-stop"        ? can_stop()
                           : name == "member add"    ? add()
@@ -66,10 +69,26 @@ public:
     }
 
 private:
-    std::string view(bool with_members) const
+    std::string view(overview const& o, bool with_members) const
     {
-        overview const o(session_);
         return arguments_.json ? o.json(with_members) : o.text(with_members);
+    }
+
+    exit_code health()
+    {
+        session_.look();
+        std::optional<admin::answer> proof;
+        if (session_.group().leader != 0)
+            proof = ask_once(session_.group().self, admin::request::probe());
+        if (overview(session_, proof).has_failed_probe())
+            session_.look(); // The members know the cause by now.
+        overview const o(session_, proof);
+        std::cout << view(o, false);
+        return o.health();
+    }
+    admin::answer ask_once(member_id to, admin::request const& r)
+    {
+        return session_.ask(to, r, (std::max)(deadline_, clock::now() + 5s), [] {});
     }
 
     /// Prints the status whenever it has changed, until the output fails.
@@ -78,7 +97,7 @@ private:
         for (std::string shown; std::cout; session_.pause(1s)) {
             std::string now;
             if (auto const trouble = try_look(); trouble.empty())
-                now = view(true);
+                now = view(overview(session_), true);
             else
                 now = arguments_.json ? result_json(exit_code::error, trouble)
                                       : printable(trouble) + '\n';
@@ -100,10 +119,7 @@ private:
                     throw;
                 continue;
             }
-            // The leader also knows whether the disks of the others keep up.
-            auto const asked = session_.group().self;
-            auto const a = session_.ask(asked, {.what = command::can_stop, .who = arguments_.id},
-                                        (std::max)(deadline_, clock::now() + 5s), [] {});
+            auto const [asked, a] = ask_to_stop();
             if (a.result == outcome::done)
                 return "yes: the group keeps working without " + member_name(arguments_.id);
             if ((a.result != outcome::refused && a.result != outcome::unfinished) ||
@@ -112,6 +128,28 @@ private:
                               (a.result == outcome::refused ? "no" : member_name(asked)) + ": " +
                                   a.reason);
         }
+    }
+    /// Asks the leader. If that is to stop, one of the remaining voters must also reach a quorum
+    /// without it. @returns the member whose answer counts, and that answer.
+    std::pair<member_id, admin::answer> ask_to_stop()
+    {
+        admin::request const r{.what = command::can_stop, .who = arguments_.id};
+        auto const group = session_.group();
+        std::pair last(group.self, ask_once(group.self, r));
+        if (last.first != r.who || last.second.result != outcome::done)
+            return last;
+        for (auto const& m : group.members) {
+            if (m.id == r.who || m.role != member_role::voter || !session_.at(m.id).report)
+                continue;
+            last = {m.id, ask_once(m.id, r)};
+            if (last.second.result == outcome::done)
+                break;
+            if (last.second.result == outcome::refused)
+                last.second.reason.insert(0, "as " + member_name(m.id) + " sees it, ");
+        }
+        if (last.first == r.who)
+            progress("note: no other voter can be asked whether it reaches the remaining ones");
+        return last;
     }
     bool keeps_waiting(std::string const& reason)
     {
@@ -125,7 +163,7 @@ private:
     {
         session_.look();
         auto const role = arguments_.observer ? member_role::observer : member_role::voter;
-        if (auto const* const m = find(arguments_.id);
+        if (auto const* const m = session_.find(arguments_.id);
             m != nullptr && (m->address != arguments_.address || wanted_role(*m) != role))
             throw failure(exit_code::no, "the group already has " + member_name(m->id) + " at " +
                                              m->address + " as " + std::string(to_string(m->role)) +
@@ -155,7 +193,7 @@ private:
     std::string remove()
     {
         session_.look();
-        bool const was_member = find(arguments_.id) != nullptr;
+        bool const was_member = session_.find(arguments_.id) != nullptr;
         change({.what = command::remove, .who = arguments_.id});
         return was_member
                    ? member_name(arguments_.id) + " is removed, so you can stop it"
@@ -300,7 +338,7 @@ private:
     {
         if (session_.group().leader == 0)
             return no_leader(session_.group());
-        auto const* const m = find(id);
+        auto const* const m = session_.find(id);
         if (m != nullptr && !m->reachable)
             return member_name(id) + " does not answer at " + m->address;
         if (m != nullptr && m->lag != 0)
@@ -327,16 +365,10 @@ private:
             return f.what();
         }
     }
-    perdure::member_status const* find(member_id id) const
-    {
-        auto const& all = session_.group().members;
-        auto const m = std::ranges::find(all, id, &perdure::member_status::id);
-        return m == all.end() ? nullptr : &*m;
-    }
     /// @throws failure if the group lacks it.
     perdure::member_status member(member_id id) const
     {
-        auto const* const m = find(id);
+        auto const* const m = session_.find(id);
         if (m == nullptr)
             throw failure(exit_code::no, "the group has no " + member_name(id) +
                                              "; perdure-ctl status lists the members");

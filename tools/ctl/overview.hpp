@@ -7,11 +7,13 @@
 #include "arguments.hpp"
 #include "session.hpp"
 #include <perdure/detail/valid_text.hpp>
+#include <perdure/replicated/group/detail/group_problems.hpp>
 #include <perdure/replicated/status.hpp>
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -36,26 +38,51 @@ inline std::string no_leader(perdure::replicated_status const& s)
     return member_name(s.self) + " knows no leader: " + s.why_no_leader;
 }
 
+/// A member's list of problems. Older releases send none, but some follow from their other fields.
+inline std::vector<perdure::health_problem> problems_of(admin::report const& r)
+{
+    namespace detail = perdure::detail;
+    auto all = r.status.problems;
+    if (!all.empty())
+        return all;
+    if (r.status.no_space)
+        all.push_back(detail::disk_problem({.kind = perdure::wal_event_kind::no_space}));
+    if (!r.snapshot_error.empty())
+        all.emplace_back(detail::snapshot_problem({})).text += " (" + r.snapshot_error + ')';
+    std::chrono::sys_seconds const expires{std::chrono::seconds(r.certificate_expires)};
+    if (auto const p = detail::expiry_problem(expires); p && r.certificate_expires != 0)
+        all.push_back(*p);
+    for (auto const& m : r.status.members)
+        if (!m.reachable && r.status.leader != 0)
+            all.push_back(detail::unreachable_problem(m));
+    return all;
+}
+
 /// A group at the session's last look.
 class overview {
 public:
-    explicit overview(session const& s) : session_(s), group_(s.group())
+    /// @param proof  the answer to a probe, if there was one
+    explicit overview(session const& s, std::optional<admin::answer> const& proof = {})
+        : session_(s), group_(s.group()), is_down_(group_.leader == 0)
     {
-        if (group_.leader == 0)
+        if (is_down_)
             problems_.push_back(no_leader(group_));
+        else if (proof)
+            examine(*proof);
         for (auto const& m : group_.members) {
             examine(m, s.at(m.id));
             if (auto const& own = s.at(m.id).report)
-                examine(member_name(m.id), *own);
+                examine(*own);
         }
     }
 
     exit_code health() const
     {
-        if (group_.leader == 0)
+        if (is_down_)
             return exit_code::no_leader;
         return problems_.empty() ? exit_code::yes : exit_code::no;
     }
+    bool has_failed_probe() const { return has_failed_probe_; }
 
     std::string text(bool with_members) const
     {
@@ -112,21 +139,47 @@ private:
         if (m.older)
             notes_.push_back(name + " runs an older program");
     }
-    /// Judges what a member says of itself.
-    void examine(std::string const& name, admin::report const& r)
+    /// Adds a member's own problems, unless the group's view has shown them.
+    void examine(admin::report const& r)
     {
-        if (r.status.no_space)
-            problems_.push_back(name + " has a full disk; free some space, and it continues");
-        if (!r.snapshot_error.empty())
-            problems_.push_back(name + " has failed to take its last snapshot, so its log grows: " +
-                                r.snapshot_error);
-        using namespace std::chrono;
-        auto const soon = floor<seconds>(system_clock::now()) + days(7);
-        if (r.certificate_expires != 0 && r.certificate_expires < soon.time_since_epoch().count())
-            problems_.push_back(name +
-                                " has a certificate with less than 7 days left; replace its files");
+        using enum perdure::problem_kind;
+        for (auto const& p : problems_of(r)) {
+            auto const* const other = session_.find(p.member);
+            bool const is_shown =
+                (p.kind == no_leader && r.status.why_no_leader == group_.why_no_leader) ||
+                (p.kind == no_progress && r.status.self != group_.self) ||
+                (p.kind == member_unreachable && (other == nullptr || !other->reachable)) ||
+                (p.kind == member_differs && r.status.self == group_.self);
+            if (!is_shown)
+                problems_.push_back(member_name(r.status.self) + ' ' +
+                                    perdure::detail::problem_line(p));
+        }
+    }
+    /// Adds the faults that only the probe has found.
+    void examine(admin::answer const& proof)
+    {
+        is_down_ = proof.result == admin::outcome::failed;
+        if (is_down_)
+            problems_.push_back(proof.reason);
+        else if (!proof.state)
+            problems_.push_back("the probe has no result: " + proof.reason);
+        else
+            for (auto const& m : proof.state->status.members)
+                if (auto const* const seen = session_.find(m.id);
+                    !m.caught_up && seen != nullptr && seen->caught_up)
+                    problems_.push_back(member_name(m.id) +
+                                        " has not stored a probe in time; check its disk");
+        has_failed_probe_ = !problems_.empty();
     }
 
+    static char const* disk_word(perdure::replicated_status const& s)
+    {
+        if (s.no_space)
+            return "full";
+        return perdure::detail::find_problem(s.problems, perdure::problem_kind::disk_stalled)
+                   ? "stalled"
+                   : "ok";
+    }
     char const* health_word() const
     {
         if (health() == exit_code::no_leader)
@@ -152,9 +205,9 @@ private:
             m.reachable ? std::to_string(m.lag) : "-",
             m.can_stop ? "yes" : "no"};
         if (auto const& r = session_.at(m.id).report)
-            row.insert(row.end(), {std::to_string(r->status.applied), std::to_string(r->snapshot),
-                                   r->status.no_space ? "full" : "ok", release_of(*r),
-                                   std::to_string(r->apply_version)});
+            row.insert(row.end(),
+                       {std::to_string(r->status.applied), std::to_string(r->snapshot),
+                        disk_word(r->status), release_of(*r), std::to_string(r->apply_version)});
         return row;
     }
     std::string table() const
@@ -190,8 +243,15 @@ private:
             out += field("applied", r->status.applied) + field("snapshot", r->snapshot) +
                    field("disk_full", r->status.no_space) + field("perdure", release_of(*r)) +
                    field("apply_version", r->apply_version) +
-                   field("certificate_expires", r->certificate_expires);
+                   field("certificate_expires", r->certificate_expires) +
+                   list("problems", problems_of(*r), problem_json);
         return out + '}';
+    }
+    static std::string problem_json(perdure::health_problem const& p)
+    {
+        return R"({"kind":)" + json_text(to_string(p.kind)) + field("member", p.member) +
+               field("seconds", p.lasted / 1s) + field("text", p.text) + field("remedy", p.remedy) +
+               '}';
     }
     /// A field that follows another one.
     template <class Value>
@@ -215,6 +275,8 @@ private:
 
     session const& session_;
     perdure::replicated_status const& group_;
+    bool is_down_;
+    bool has_failed_probe_ = false;
     std::vector<std::string> problems_;
     std::vector<std::string> notes_; ///< They do not make the group unwell.
 };

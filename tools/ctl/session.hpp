@@ -124,6 +124,13 @@ public:
     }
     /// Valid from a look that has succeeded until the next one.
     perdure::replicated_status const& group() const { return best()->status; }
+    /// Null unless group() lists this member.
+    perdure::member_status const* find(member_id id) const
+    {
+        auto const& all = group().members;
+        auto const m = std::ranges::find(all, id, &perdure::member_status::id);
+        return m == all.end() ? nullptr : &*m;
+    }
     /// Precondition: group() lists this member.
     contact const& at(member_id id) const { return contacts_.at(id); }
 

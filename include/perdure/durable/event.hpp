@@ -19,8 +19,8 @@ namespace perdure {
 enum class durable_event_kind : std::uint8_t {
     /// `apply` threw and had no effect, as the state's type promises. The state continues.
     command_threw,
-    /// `apply` threw and may have left the state half changed. The state accepts nothing until it
-    /// is reopened.
+    /// The state accepts nothing until it is reopened. With an `exception`, `apply` threw and may
+    /// have left it half changed. Otherwise `cause` and `detail` name the reason, such as a disk.
     stopped,
     /// No snapshot was taken. The log is kept, and grows until a snapshot succeeds. perdure tries
     /// again after 5 to 30 s, or ten times as long as the attempt took. A state that is no member of
@@ -50,7 +50,7 @@ constexpr std::string_view to_string(durable_event_kind k) noexcept
     case durable_event_kind::command_threw:
         return "a command threw and had no effect";
     case durable_event_kind::stopped:
-        return "a command threw, and the state takes no more";
+        return "the state takes no more";
     case durable_event_kind::snapshot_failed:
         return "no snapshot was taken";
     case durable_event_kind::snapshot_refused:
@@ -81,6 +81,8 @@ struct durable_event {
 /// On one line, for people.
 inline std::ostream& operator<<(std::ostream& out, durable_event const& e)
 {
+    if (e.kind == durable_event_kind::stopped && e.exception)
+        out << "a command threw, and ";
     out << to_string(e.kind) << ", at position " << e.at;
     if (e.cause)
         out << ": " << e.cause.message();

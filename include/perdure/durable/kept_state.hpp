@@ -11,6 +11,7 @@
 #include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_query.hpp>
+#include <perdure/durable/health.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/wal/position.hpp>
@@ -24,6 +25,7 @@
 #include <memory>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 namespace perdure {
 
@@ -144,6 +146,10 @@ public:
     /// The error of the last background snapshot, or of the trim after it; none if both succeeded.
     /// The log is kept while snapshots fail.
     error_code snapshot_error() const noexcept { return this->engine()->snapshot_error(); }
+
+    /// The present faults of this state, its backups and its group, with causes and remedies. Empty
+    /// if none is known, and unless it is open. durable_options::on_health reports the changes.
+    std::vector<health_problem> problems() const { return this->engine()->check_health(); }
 
     /// The number of remembered clients of async_execute_once.
     std::size_t clients() const noexcept { return this->engine()->clients(); }

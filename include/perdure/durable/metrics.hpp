@@ -4,10 +4,13 @@
 #ifndef PERDURE_DURABLE_METRICS_HPP
 #define PERDURE_DURABLE_METRICS_HPP
 
+#include <perdure/durable/health.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/wal/metrics.hpp>
 #include <perdure/world/metrics.hpp>
 
+#include <cstddef>
+#include <cstdint>
 #include <string>
 
 namespace perdure {
@@ -40,6 +43,14 @@ void collect_state(metric_set& m, auto const& e, std::string const& name)
     m.gauge("perdure_state_snapshot_failed", "1 if the last background snapshot failed.",
             e.snapshot_error().failed(), l);
     m.gauge("perdure_state_disk_full", "1 if the log waits for disk space.", e.log_is_full(), l);
+    auto const problems = e.check_health();
+    for (std::uint8_t k = 0; !to_string(problem_kind{k}).empty(); ++k) {
+        std::size_t count = 0;
+        for (auto const& p : problems)
+            count += p.kind == problem_kind{k};
+        m.gauge("perdure_problems", "The present problems of this kind.", count,
+                {{"name", name}, {"kind", std::string(to_string(problem_kind{k}))}});
+    }
 }
 
 } // namespace detail

@@ -10,6 +10,7 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/durable/detail/snapshot_cipher.hpp>
 #include <perdure/durable/event.hpp>
+#include <perdure/durable/health.hpp>
 #include <perdure/durable/sessions.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/options.hpp>
@@ -178,6 +179,10 @@ struct durable_options {
      *  for two more snapshots.
      */
     bool snapshot_interval_grows = true;
+
+    /// Called when one of the state's `problems()` begins or ends, and when its group's leader
+    /// changes. It runs on the state's executor, and may use or destroy the state.
+    std::function<void(health_event const&)> on_health{};
 };
 
 namespace detail {

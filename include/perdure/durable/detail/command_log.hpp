@@ -9,6 +9,7 @@
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/detail/saving_status.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
@@ -46,6 +47,10 @@ public:
     virtual void stopped(error_code, std::string detail) = 0;
     /// The log could not remove the records that no snapshot needs.
     virtual void not_trimmed(error_code) = 0;
+
+    /// As state_engine::check_health, for a log that has just found its own problems. It calls no
+    /// code of the program, so a log may call it at any time.
+    virtual std::vector<health_problem> update_health(health_findings) const = 0;
 
     /// During replay(); see durable_progress. Returns false if the owner is gone.
     virtual bool progress(durable_progress::stage, position until) = 0;
@@ -168,6 +173,8 @@ public:
     virtual latency_histogram sync_times() const = 0;
     /// Whether it waits for space on this disk.
     virtual bool is_full() const = 0;
+    /// The problems of its disk and its group.
+    virtual health_findings health() = 0;
     /// Whether it takes no more records, although it has not called stopped().
     virtual bool has_failed() const { return false; }
 };

@@ -62,6 +62,8 @@ public:
     /// Names the group or the log in its backups.
     virtual wal_format::log_id id() const = 0;
     virtual log_extent entries() const = 0;
+    /// Later entries are probes, which change nothing.
+    virtual position last_change() const { return entries().next - 1; }
     /// Whether this member leads, and has all entries of earlier leaders.
     virtual bool leads(time_point now) const = 0;
     /// Why this member's state must not be backed up. No error if it may.

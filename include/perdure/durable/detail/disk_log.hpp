@@ -93,6 +93,13 @@ public:
     latency_histogram sync_times() const override { return records_->sync_times(); }
     bool is_full() const override { return records_->is_full(); }
     bool has_failed() const override { return records_->has_failed(); }
+    health_findings health() override
+    {
+        health_findings found;
+        if (auto const trouble = records_->trouble())
+            found.problems.push_back(disk_problem(*trouble));
+        return found;
+    }
 
     // -- opening
 

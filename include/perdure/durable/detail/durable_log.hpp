@@ -25,6 +25,7 @@
 #include <concepts>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -74,6 +75,8 @@ public:
     virtual void stop_waiting_for_space() {}
     /// Whether it waits for space.
     virtual bool is_full() const { return false; }
+    /// See log_engine::trouble.
+    virtual std::optional<wal_event> trouble() const { return std::nullopt; }
     /// Whether it has failed for good.
     virtual bool has_failed() const { return false; }
     /// Whether it has dropped a damaged tail that the report of open() does not show. Note that on
@@ -193,6 +196,7 @@ public:
     void close(done_function f) override { engine().close(std::move(f), engine().executor()); }
     void stop_waiting_for_space() override { engine().stop_waiting_for_space(); }
     bool is_full() const override { return engine().is_full(); }
+    std::optional<wal_event> trouble() const override { return engine().trouble(); }
     bool has_failed() const override { return engine().failure().failed(); }
     latency_histogram sync_times() const override { return engine().sync_times(); }
 

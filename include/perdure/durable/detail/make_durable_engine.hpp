@@ -11,6 +11,7 @@
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_runner.hpp>
 #include <perdure/durable/detail/usual_snapshots.hpp>
+#include <perdure/durable/detail/watch_disk.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -55,6 +56,7 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     durable_codec codec{types, options.archive};
     codec.types.opens_sessions_late = true;
     auto const trials = try_snapshots(options, codec, world.blocking_files());
+    auto const watcher = watch_disk(options);
     auto records = options.log;
     records.directory = state_directory(options.directory).log();
     if (options.lost_ranges) {
@@ -68,8 +70,10 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     auto const snapshots = [parts, codec](durable_options const& o) {
         return parts->make_snapshots(state_directory(o.directory).snapshots(), o.snapshots, codec);
     };
-    return new_shared<state_runner<World>>(world, std::move(options), codec, log, snapshots,
-                                           trials);
+    std::shared_ptr<state_engine> state =
+        new_shared<state_runner<World>>(world, std::move(options), codec, log, snapshots, trials);
+    *watcher = state;
+    return state;
 }
 
 } // namespace perdure::detail

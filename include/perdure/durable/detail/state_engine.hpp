@@ -95,6 +95,11 @@ public:
     virtual latency_histogram const& command_latency() const = 0;
     /// Whether its log waits for disk space.
     virtual bool log_is_full() const = 0;
+    /// Updates its problem_list, and posts the changes to the hook. @returns the problems.
+    virtual std::vector<health_problem> check_health() const = 0;
+    /// Adds the problems of another object, such as a backup. Returns false once that is gone.
+    using problem_source = shared_function<bool(std::vector<health_problem>&)>;
+    virtual void add_problem_source(problem_source) = 0;
 
     // -- for named states, which share this state's log
 

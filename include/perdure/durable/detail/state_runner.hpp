@@ -16,6 +16,7 @@
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/command_times.hpp>
+#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_opening.hpp>
@@ -94,6 +95,11 @@ public:
     {
         return saver_.schedule().interval(world_.now());
     }
+    std::vector<health_problem> check_health() const override
+    {
+        return update_health(has_health() ? log()->health() : health_findings());
+    }
+    void add_problem_source(problem_source s) override { problem_sources_.push_back(std::move(s)); }
     bool follow(bool yes) override { return std::exchange(following_, yes); }
     proven_snapshot newest_snapshot() const override { return saver_.proven(); }
     void after_batches(shared_function<bool()> const& f) override { batch_listeners_.push_back(f); }
@@ -269,11 +275,53 @@ private:
     /// Events are posted, so that they follow the completion of the command that caused them.
     void tell(durable_event event)
     {
+        if (event.kind == durable_event_kind::stopped && why_stopped_.empty())
+            why_stopped_ = " at position " + std::to_string(event.at) + ": " + event.detail;
         if (options().on_event)
             run_on(executor_, [self = this->shared_from_this(), event = std::move(event)] {
                 if (!self->has_ended())
                     self->options().on_event(event);
             });
+    }
+
+    // -- health
+
+    bool has_health() const noexcept
+    {
+        return !has_ended() && (core_.life().is(phase::open) || core_.life().is(phase::failed));
+    }
+
+    std::vector<health_problem> update_health(health_findings found) const override
+    {
+        if (!has_health())
+            return {};
+        auto& all = found.problems;
+        checked_faults_ = own_faults();
+        if (core_.halted() && !find_problem(all, problem_kind::disk_failed))
+            all.push_back(make_problem(problem_kind::stopped, "has stopped" + why_stopped_,
+                                       "remove the cause, and restart", core_.halted()));
+        if (auto const ec = saver_.error(); ec && ec != asio::error::operation_aborted)
+            all.push_back(snapshot_problem(ec));
+        for (auto s = problem_sources_.begin(); s != problem_sources_.end();)
+            s = (*s)(all) ? s + 1 : problem_sources_.erase(s);
+        for (auto& change : problems_.update(std::move(found), world_.now()))
+            if (options().on_health)
+                run_on(executor_, [self = this->shared_from_this(), event = std::move(change)] {
+                    if (!self->has_ended())
+                        self->options().on_health(event);
+                });
+        return problems_.all();
+    }
+
+    std::pair<error_code, error_code> own_faults() const
+    {
+        return {core_.halted(), saver_.error()};
+    }
+    /// A log reports no event when it has space again.
+    bool is_health_outdated() const
+    {
+        return checked_faults_ != own_faults() ||
+               find_problem(problems_.all(), problem_kind::disk_full) != nullptr;
     }
 
     // -- opening and closing
@@ -416,6 +464,11 @@ private:
 
     void stopped(error_code ec, std::string detail) override
     {
+        // The log's own error only says that it has failed.
+        auto const found = has_health() ? log()->health() : health_findings();
+        if (auto const* const p = find_problem(found.problems, problem_kind::disk_failed);
+            p && !detail.empty())
+            detail += ' ' + p->text;
         core_.fail(ec);
         if (!detail.empty())
             tell({durable_event_kind::stopped, applied(), ec, std::move(detail), {}});
@@ -430,7 +483,11 @@ private:
     {
         tell({durable_event_kind::read_failed, at, ec, options().directory + "/log", {}});
     }
-    void not_trimmed(error_code ec) override { saver_.not_trimmed(ec); }
+    void not_trimmed(error_code ec) override
+    {
+        saver_.not_trimmed(ec);
+        check_health();
+    }
 
     // -- effects
 
@@ -455,6 +512,8 @@ private:
         times_.completed(core_.requests(), world_);
         if (!batch_listeners_.empty())
             std::erase_if(batch_listeners_, [](auto const& f) { return !f(); });
+        if (is_health_outdated())
+            check_health();
         tell_watchers();
         PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);
         return false;
@@ -623,6 +682,12 @@ private:
     bool asked_to_open_ = false; ///< By open(). Named states only join.
     bool following_ = false;
     bool has_yielded_ = false; ///< A later turn of the loop is posted.
+
+    // Observers update these, so that an idle state needs no timer.
+    mutable problem_list problems_;
+    mutable std::vector<problem_source> problem_sources_;
+    mutable std::pair<error_code, error_code> checked_faults_; ///< own_faults() at the last check.
+    std::string why_stopped_;
 
     command_callers callers_{executor_, core_};
     fifo<callback> reads_, flushes_, barriers_;

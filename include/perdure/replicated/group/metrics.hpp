@@ -41,7 +41,7 @@ void collect_group(metric_set& m, auto const& e, std::string const& given)
     auto const& security = e.group->options().network.security;
     auto const expires = security ? security->expires() : std::nullopt;
     m.gauge("perdure_group_certificate_expiry_timestamp_seconds",
-            "When this member's certificate expires; +Inf without TLS.",
+            "When the first certificate in this member's chain expires; +Inf without TLS.",
             expires ? static_cast<double>(expires->time_since_epoch().count())
                     : std::numeric_limits<double>::infinity(),
             l);

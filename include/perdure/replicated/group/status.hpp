@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_STATUS_HPP
 #define PERDURE_REPLICATED_GROUP_STATUS_HPP
 
+#include <perdure/durable/health.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
@@ -54,9 +55,10 @@ struct member_status {
     /// It answers, and has the entries that were committed one to two election timeouts ago. Unlike
     /// a `lag` of 0, this also holds under load.
     bool caught_up = false;
-    /// It is safe to stop this member now: the group has a leader, and a quorum of the other voters
-    /// answers and has caught up. A member that has just failed may still count for one election
-    /// timeout. Only the leader also knows whether the disks of the others keep up.
+    /// It is safe to stop this member now: the group has a leader and commits, and a quorum of the
+    /// other voters answers and has caught up. A member that has just failed may still count for
+    /// one election timeout, and an idle disk is not tested. Only the leader knows at once whether
+    /// the other disks keep up. `perdure-ctl can-stop` tests all disks, and the remaining links.
     bool can_stop = false;
 };
 
@@ -79,6 +81,8 @@ struct replicated_status {
     /// The random number that identifies the group, for replicated_options::joins; 0: this member
     /// has no group yet.
     std::uint64_t identity = 0;
+    /// The faults that this member knows of, with causes and remedies.
+    std::vector<health_problem> problems{};
 };
 
 /// On one line, for people.
@@ -103,6 +107,9 @@ inline std::ostream& operator<<(std::ostream& out, replicated_status const& s)
         if (m.older)
             out << ", has an older program";
     }
+    for (auto const& p : s.problems) // The line already shows the other ones.
+        if (p.member == 0 && p.kind != problem_kind::no_leader && p.kind != problem_kind::disk_full)
+            out << "; " << p;
     return out;
 }
 

@@ -42,8 +42,12 @@ public:
     /// Wraps the streams of a World in this security layer.
     virtual std::shared_ptr<detail::streams_inside const>
         over(std::shared_ptr<detail::streams_inside const>) const = 0;
-    /// When the certificate for new connections expires. Empty if there is none.
+    /// When the certificate for new connections expires, or one of the authorities that it needs.
+    /// Empty if there is no certificate.
     virtual std::optional<std::chrono::sys_seconds> expires() const { return std::nullopt; }
+    /// For people: why changed credentials cannot be loaded, so that older ones stay in use. Empty
+    /// if the newest are in use.
+    virtual std::string renewal_error() const { return {}; }
 };
 
 /// The peers and limits of a peer_link.

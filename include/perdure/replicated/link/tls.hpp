@@ -23,6 +23,7 @@
 #include <boost/asio/ssl/verify_mode.hpp>
 #include <boost/system/system_error.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -30,6 +31,7 @@
 #include <filesystem>
 #include <memory>
 #include <mutex>
+#include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509_vfy.h>
 #include <openssl/x509v3.h>
@@ -64,6 +66,55 @@ inline void require_certificates(asio::ssl::context& context)
                                 X509_V_FLAG_PARTIAL_CHAIN);
 }
 
+/// The last second in which a certificate is valid; 1970 if that cannot be read.
+inline std::chrono::sys_seconds expiry_of(X509 const* certificate)
+{
+    using namespace std::chrono;
+    std::tm end{};
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1)
+        return {};
+    return sys_days(year(end.tm_year + 1900) / (end.tm_mon + 1) / end.tm_mday) +
+           hours(end.tm_hour) + minutes(end.tm_min) + seconds(end.tm_sec);
+}
+
+/// The first expiry in the chain that OpenSSL builds at that time, even if it rejects the chain.
+inline std::chrono::sys_seconds chain_expiry_at(SSL_CTX* context, std::chrono::sys_seconds at)
+{
+    auto* const own = SSL_CTX_get0_certificate(context);
+    auto first = expiry_of(own);
+    STACK_OF(X509)* intermediates = nullptr;
+    SSL_CTX_get_extra_chain_certs(context, &intermediates);
+    std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> const check(
+        X509_STORE_CTX_new(), &X509_STORE_CTX_free);
+    if (!check ||
+        X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(context), own, intermediates) != 1)
+        return first;
+    X509_STORE_CTX_set_flags(check.get(), X509_V_FLAG_PARTIAL_CHAIN);
+    X509_STORE_CTX_set_time(check.get(), 0,
+                            static_cast<std::time_t>(at.time_since_epoch().count()));
+    if (X509_verify_cert(check.get()) != 1)
+        ERR_clear_error(); // The next operation on this thread would report it as its own.
+    auto* const chain = X509_STORE_CTX_get0_chain(check.get());
+    for (int i = 0; i < sk_X509_num(chain); ++i)
+        first = (std::min)(first, expiry_of(sk_X509_value(chain, i)));
+    return first;
+}
+
+/// See stream_security::expires. A renewed authority may take over when the old one expires.
+inline std::optional<std::chrono::sys_seconds> chain_expiry(asio::ssl::context& context)
+{
+    using namespace std::chrono;
+    auto* const native = context.native_handle();
+    if (!SSL_CTX_get0_certificate(native))
+        return std::nullopt;
+    for (auto end = chain_expiry_at(native, floor<seconds>(system_clock::now()));;) {
+        auto const next = chain_expiry_at(native, end + seconds(1));
+        if (next <= end)
+            return end;
+        end = next;
+    }
+}
+
 /// The context for new connections. If it comes from files, it is reloaded when they change.
 class tls_credentials {
 public:
@@ -83,18 +134,40 @@ public:
     std::shared_ptr<asio::ssl::context> current()
     {
         std::lock_guard const lock(mutex_);
-        if (auto const now = stamps_of(files_); now && now != stamps_)
-            try {
-                context_ = load(files_);
-                stamps_ = now;
-            } catch (boost::system::system_error const&) {
-                return context_;
-            }
+        reload_if_changed();
         return context_;
+    }
+
+    std::optional<std::chrono::sys_seconds> expires()
+    {
+        std::lock_guard const lock(mutex_);
+        reload_if_changed();
+        if (!expires_ || files_.authorities.empty()) // The program may change its own context.
+            expires_ = chain_expiry(*context_);
+        return expires_;
+    }
+    std::string renewal_error()
+    {
+        std::lock_guard const lock(mutex_);
+        reload_if_changed();
+        return renewal_error_;
     }
 
 private:
     using stamps = std::vector<std::pair<std::filesystem::file_time_type, std::uintmax_t>>;
+
+    void reload_if_changed()
+    {
+        renewal_error_.clear();
+        if (auto const now = stamps_of(files_); now && now != stamps_)
+            try {
+                context_ = load(files_);
+                stamps_ = now;
+                expires_.reset();
+            } catch (boost::system::system_error const& e) {
+                renewal_error_ = e.what();
+            }
+    }
 
     /// Empty unless all are regular files, because reading a pipe again could block.
     static std::optional<stamps> stamps_of(tls_files const& files)
@@ -140,6 +213,8 @@ private:
     tls_files files_{};
     std::optional<stamps> stamps_{};
     std::shared_ptr<asio::ssl::context> context_;
+    std::optional<std::chrono::sys_seconds> expires_{}; ///< Cached, because it checks signatures.
+    std::string renewal_error_{};
 };
 
 /// A stream of some World under TLS. An accepted stream does its handshake with the first read, so
@@ -330,15 +405,9 @@ public:
     }
     std::optional<std::chrono::sys_seconds> expires() const override
     {
-        using namespace std::chrono;
-        auto const context = credentials_->current();
-        auto const* const own = SSL_CTX_get0_certificate(context->native_handle());
-        std::tm end{};
-        if (!own || ASN1_TIME_to_tm(X509_get0_notAfter(own), &end) != 1)
-            return std::nullopt;
-        return sys_days(year(end.tm_year + 1900) / (end.tm_mon + 1) / end.tm_mday) +
-               hours(end.tm_hour) + minutes(end.tm_min) + seconds(end.tm_sec);
+        return credentials_->expires();
     }
+    std::string renewal_error() const override { return credentials_->renewal_error(); }
 
 private:
     std::shared_ptr<tls_credentials> credentials_;

@@ -17,6 +17,7 @@
 #include <perdure/standby/detail/backup_engine.hpp>
 #include <perdure/standby/detail/commit_times.hpp>
 #include <perdure/standby/detail/disk_feed.hpp>
+#include <perdure/standby/detail/watch_backup.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/runner.hpp>
 
@@ -97,6 +98,7 @@ public:
             return true;
         });
         opening_ = std::move(who);
+        watch_backup(*state_, this->weak_from_this(), options_.every);
         if (disk_)
             return begin_term();
         opened(); // A member may never lead, so it does not wait for the storage.
@@ -124,6 +126,7 @@ public:
 
     bool step()
     {
+        state_->check_health();
         if (life_.failure())
             return false;
         if (log() == nullptr) {
@@ -180,8 +183,11 @@ private:
 
     /// A state's own log also has the commands in flight.
     position committed() const { return disk_ ? state_->applied() : log()->entries().next - 1; }
-    /// The last record that a restore should reach.
-    position last_needed() const { return log()->entries().next - 1; }
+    /// The last record that a restore should reach. Probes get no upload unless a caller waits.
+    position last_needed() const
+    {
+        return reaching_.empty() ? log()->last_change() : log()->entries().next - 1;
+    }
     /// The last record whose effects the newest snapshot may hold.
     position last_in_snapshot() const
     {
@@ -448,6 +454,7 @@ private:
         unknown_since_.reset();
         if (!opening_)
             finish(why);
+        state_->check_health();
     }
 
     /// Releases the log, and answers all callers.

@@ -194,6 +194,7 @@ public:
             writing_.drop_front(static_cast<std::ptrdiff_t>(removable_without_seal()));
         if (!ec && !begun && may_acknowledge(r.synced)) {
             writing_.accept(r.synced);
+            shortage_ = {};
             if (r.synced)
                 sync_times_.add(now - began_);
             if (flight().continues)
@@ -385,6 +386,20 @@ public:
         return false;
     }
 
+    /// See log_engine::trouble.
+    std::optional<wal_event> trouble(time_point now) const
+    {
+        auto const durable = writing_.durable();
+        if (cause_)
+            return wal_event{wal_event_kind::failed, durable, {}, cause_};
+        if (shortage_)
+            return wal_event{wal_event_kind::no_space, durable, {}, shortage_};
+        if (working_ && options_->stall_after.count() != 0 &&
+            now >= after(began_, options_->stall_after))
+            return wal_event{wal_event_kind::disk_stalled, durable, now - began_};
+        return std::nullopt;
+    }
+
     /// Takes the events to report to the log's owner.
     fifo<wal_event> take_events() { return events_.take_all(); }
 
@@ -461,6 +476,7 @@ private:
     void lack_space(error_code const& cause, std::uint64_t bytes, std::string const& in)
     {
         lacked_ = bytes;
+        shortage_ = cause;
         add_event(wal_event_kind::no_space, cause, {}, in, bytes);
     }
     void add_event(wal_event_kind kind, error_code const& cause, std::chrono::nanoseconds took = {},
@@ -478,6 +494,7 @@ private:
     error_code cause_;
     position sealed_front_ = 1;
     std::uint64_t lacked_ = 0;
+    error_code shortage_; ///< Why the last write found no space, until one succeeds.
     bool working_ = false;
     bool stalled_ = false;
     bool is_idle_ = false; ///< timeout() has asked for the next group.

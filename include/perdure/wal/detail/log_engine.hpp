@@ -15,6 +15,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -113,6 +114,8 @@ public:
     virtual bool append_in_place(record_source const&) = 0;
     /// Whether the log is waiting for disk space.
     virtual bool is_full() const = 0;
+    /// The event that still holds, if any: `failed`, `no_space` or `disk_stalled`.
+    virtual std::optional<wal_event> trouble() const = 0;
     /// Stops waiting for disk space, now and in future.
     virtual void stop_waiting_for_space() = 0;
 

@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -186,6 +187,7 @@ public:
     wal_counters counters() const override { return locked()->writing().counters(); }
     latency_histogram sync_times() const override { return locked()->sync_times(); }
     error_code failure() const override { return locked()->cause(); }
+    std::optional<wal_event> trouble() const override { return locked()->trouble(world_.now()); }
     position trim_wanted() const override { return locked()->keeping().wanted(); }
     bool is_full() const override
     {

@@ -14,8 +14,10 @@
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/time.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
@@ -25,14 +27,16 @@ namespace perdure::detail {
 
 /* Decides which requests of remote operators a member carries out.
  *
- * A request that relies on the other voters waits until a quorum of them has answered a heartbeat
- * that was sent after the request arrived. So a member that was stopped just before does not count.
+ * A request that relies on the other voters waits for a probe that began after it arrived: an entry
+ * without effect must commit, and a quorum of those voters must report it on their disks. So neither
+ * a member that was stopped just before counts, nor an idle disk that has stalled.
  * The proof holds for one configuration, so a change that relies on it fails if another change
  * comes first.
  *
  * Invariants:
  * 1. Each request gets one verdict.
  * 2. At most requests_max requests wait here or are being carried out.
+ * 3. At most one probe is in flight.
  */
 class admin_core {
 public:
@@ -46,13 +50,17 @@ public:
         outcome result = outcome::done;
         std::string reason{};
         log_index proved_for = 0; ///< See change_request::based_on.
+        /// After request::probe(): the members that have stored it. If it has not committed,
+        /// `reason` says so.
+        std::vector<member_id> working{};
     };
 
     admin_core(replica const& r, working_voters const& voters, replicated_options const& o)
         : replica_(r),
           voters_(voters),
           is_enabled_(o.remote_admin),
-          allows_backups_(o.remote_backup)
+          allows_backups_(o.remote_backup),
+          probe_time_((std::min<std::chrono::nanoseconds>)(o.patience, std::chrono::seconds(10)))
     {
     }
 
@@ -88,12 +96,14 @@ public:
         if (request.what == add && request.role != member_role::voter &&
             request.role != member_role::observer)
             return decline(outcome::refused, "a member's role must be voter or observer");
-        // A status is answered at once, so it does not count towards the limit.
-        if (request.what != status && waiting_.size() + running_ >= requests_max)
+        // A plain status is answered at once, so it does not count towards the limit.
+        if ((request.what != status || request.is_probe()) &&
+            waiting_.size() + running_ >= requests_max)
             return decline(outcome::unfinished,
                            "it has too many requests in progress; try again later");
-        if (request.what == can_stop || request.what == add || request.what == remove) {
-            waiting_.push_back({std::move(v), now});
+        if (request.what == can_stop || request.what == add || request.what == remove ||
+            request.is_probe()) {
+            waiting_.push_back({std::move(v), {now}, replica_.members().members});
             return std::nullopt;
         }
         ++running_;
@@ -112,6 +122,27 @@ public:
         return due;
     }
 
+    /// Call it after step(). @returns whether to start a change_request::probe() now.
+    bool begin_probe(time_point now)
+    {
+        if (is_probing_ || waiting_.empty() || replica_.leader(now) == 0)
+            return false;
+        for (auto& w : waiting_)
+            if (w.probe == stage::wanted) {
+                w.probe = stage::in_flight;
+                is_probing_ = true;
+            }
+        return is_probing_;
+    }
+    /// The probe has ended. The replica may be gone by now.
+    void on_probed(bool has_committed)
+    {
+        is_probing_ = false;
+        for (auto& w : waiting_)
+            if (w.probe == stage::in_flight)
+                w.probe = has_committed ? stage::committed : stage::wanted;
+    }
+
     /// Reports that a request with the verdict `done` was answered.
     void finished()
     {
@@ -122,13 +153,69 @@ public:
     bool is_busy() const noexcept { return !waiting_.empty() || running_ != 0; }
 
 private:
+    enum class stage : std::uint8_t { wanted, in_flight, committed };
+
     struct waiting_request {
         verdict pending;
-        time_point began;
+        probe_demand demand;
+        std::vector<configured_member> members; ///< At its arrival.
+        stage probe = stage::wanted;
+        std::optional<time_point> stored_by{}; ///< The deadline for the disks, after the commit.
     };
+
+    static constexpr char not_committed[] =
+        "the group has not committed a probe in time; check the disks of its voters";
+
+    std::chrono::nanoseconds election_timeout() const
+    {
+        return replica_access::options(replica_).election_timeout;
+    }
+    /// Whether the members have had the time to answer a heartbeat.
+    bool were_asked(waiting_request const& w, time_point now) const
+    {
+        return now >= w.demand.began + election_timeout();
+    }
+    bool is_late(waiting_request const& w, time_point now) const
+    {
+        return now >= w.stored_by.value_or(w.demand.began +
+                                           (std::max)(probe_time_, 4 * election_timeout()));
+    }
 
     /// @returns false if the request must wait longer.
     bool decide(waiting_request& w, time_point now)
+    {
+        if (w.probe == stage::committed && !w.stored_by) {
+            w.demand.entry = replica_.members().index;
+            // If all disks are slow, each may have to finish an earlier write first.
+            w.stored_by = now + 4 * election_timeout() + 2 * (now - w.demand.began);
+        }
+        if (!(w.pending.request.is_probe() ? decide_health(w, now) : decide_quorum(w, now)))
+            return false;
+        running_ += w.pending.result == outcome::done;
+        return true;
+    }
+
+    bool decide_health(waiting_request& w, time_point now) const
+    {
+        auto& v = w.pending;
+        if (!w.stored_by) {
+            if (!is_late(w, now))
+                return false;
+            v.reason = not_committed;
+            return true;
+        }
+        probe_demand const answers{w.demand.began};
+        v.working.clear();
+        for (auto const& m : replica_.members().members)
+            if (!voters_.fault_of(m.id, now, &w.demand))
+                v.working.push_back(m.id);
+            else if (!is_late(w, now) &&
+                     (!were_asked(w, now) || !voters_.fault_of(m.id, now, &answers)))
+                return false;
+        return true;
+    }
+
+    bool decide_quorum(waiting_request& w, time_point now) const
     {
         auto& v = w.pending;
         auto const& r = v.request;
@@ -146,23 +233,36 @@ private:
         // The leader refuses a configuration that is impossible, and names its own reason.
         bool const needs_proof =
             stops || (after.voters() != members.voters() && may_follow(members, after));
-        auto const without = stops ? r.who : 0;
-        if (!needs_proof || voters_.are_quorum(after, without, now, w.began)) {
-            v.proved_for = needs_proof ? members.index : 0;
-            ++running_;
+        if (!needs_proof)
+            return true;
+        if (!stops && members.members != w.members) {
+            v.result = outcome::unfinished;
+            v.reason = "another change of the members has come first; try again";
             return true;
         }
-        if (now < w.began + replica_access::options(replica_).election_timeout)
-            return false; // The voters get that long to answer.
+        auto const without = stops ? r.who : 0;
+        if (w.stored_by && voters_.are_quorum(after, without, now, &w.demand)) {
+            v.proved_for = members.index;
+            return true;
+        }
+        probe_demand const answers{w.demand.began};
+        bool const quorum_answers = voters_.are_quorum(after, without, now, &answers);
+        if (!(quorum_answers ? is_late(w, now) : were_asked(w, now)))
+            return false;
         v.result = outcome::refused;
         v.reason = "too few voters would work without member " + std::to_string(r.who) + ": " +
-                   voters_.why_no_quorum(after, without, now, w.began);
+                   (quorum_answers && !w.stored_by
+                        ? not_committed
+                        : voters_.why_no_quorum(after, without, now,
+                                                quorum_answers ? &w.demand : &answers));
         return true;
     }
 
     replica const& replica_;
     working_voters const& voters_;
     bool is_enabled_, allows_backups_;
+    std::chrono::nanoseconds probe_time_; ///< For its commit.
+    bool is_probing_ = false;
     std::vector<waiting_request> waiting_;
     std::size_t running_ = 0;
 };

@@ -10,6 +10,8 @@
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/status.hpp>
 
+#include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -27,6 +29,7 @@ namespace perdure::detail::admin_message {
 inline constexpr std::uint8_t version = 1;
 inline constexpr std::size_t text_bytes_max = 1024;
 inline constexpr std::size_t members_max = 1024;
+inline constexpr std::size_t problems_max = 64;
 
 enum class command : std::uint8_t {
     status = 1,
@@ -58,6 +61,10 @@ struct request {
     std::uint64_t file = 0;                ///< backup_part: the id of a snapshot or pack.
     bool is_pack = false;                  ///< backup_part
     std::uint64_t offset = 0;              ///< backup_part
+
+    /// A status that first tests the group. Releases without probes only report their status.
+    static request probe() { return {.who = 1}; }
+    bool is_probe() const noexcept { return what == command::status && who != 0; }
 
     static void fields(auto& io, auto& r)
     {
@@ -151,7 +158,7 @@ inline std::optional<request> decode_request(std::span<std::byte const> bytes)
     return decode_fields<request>(bytes);
 }
 
-/// Texts and the list of members are truncated at their limits.
+/// Texts and lists are truncated at their limits.
 inline std::vector<std::byte> encode(answer const& a)
 {
     auto bytes = encode_fields(group_message::kind::admin_answer, version, a.number, a.result);
@@ -173,6 +180,15 @@ inline std::vector<std::byte> encode(answer const& a)
     for (auto const& m : members) {
         put_fields(out, member_fields<member_status const&>{m});
         text(m.address);
+    }
+    std::span problems(a.state->status.problems);
+    problems = problems.first((std::min)(problems.size(), problems_max));
+    if (!problems.empty())
+        out.u32(static_cast<std::uint32_t>(problems.size()));
+    for (auto const& p : problems) {
+        field_writer<byte_writer>{out}(p.kind, p.member, std::int64_t{p.lasted.count()});
+        text(p.text);
+        text(p.remedy);
     }
     return bytes;
 }
@@ -197,6 +213,17 @@ inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
         for (; count != 0 && in.ok(); --count) {
             r.status.members.push_back(get_fields<member_fields<member_status>>(in).m);
             r.status.members.back().address = in.sized_text(text_bytes_max);
+        }
+        count = in.remaining() == 0 ? 0 : in.u32();
+        if (count > problems_max)
+            return std::nullopt;
+        for (; count != 0 && in.ok(); --count) {
+            auto& p = r.status.problems.emplace_back();
+            std::int64_t lasted = 0;
+            field_reader{in}(p.kind, p.member, lasted);
+            p.lasted = std::chrono::nanoseconds(lasted);
+            p.text = in.sized_text(text_bytes_max);
+            p.remedy = in.sized_text(text_bytes_max);
         }
     } else if (is_readable && in.remaining() != 0) {
         auto const data = in.sized_bytes(in.remaining());

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/config.hpp>
+#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/admin_backups.hpp>
@@ -20,6 +21,7 @@
 
 #include <boost/asio/error.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -59,6 +61,11 @@ public:
         backups_->release_unused(now);
         for (auto const& v : core_.step(now))
             carry_out(v);
+        if (core_.begin_probe(now))
+            group_.change(change_request::probe(),
+                          make_arriving<>([self = shared_from_this()](
+                                              error_code ec) { self->core_.on_probed(!ec); },
+                                          group_.executor()));
     }
     /// Whether step() still has something to do.
     bool is_busy() const noexcept { return core_.is_busy() || backups_->holds_files(); }
@@ -97,7 +104,7 @@ private:
         switch (r.what) {
         case admin_message::command::status:
             core_.finished();
-            return send(v.caller, {.number = r.number, .state = report()});
+            return send(v.caller, status_answer(v));
         case admin_message::command::can_stop:
             return done({});
         case admin_message::command::add:
@@ -115,17 +122,26 @@ private:
         }
     }
 
+    admin_message::answer status_answer(admin_core::verdict const& v) const
+    {
+        auto state = report();
+        if (v.request.is_probe() && v.reason.empty())
+            for (auto& m : state.status.members)
+                m.caught_up = std::ranges::count(v.working, m.id) != 0;
+        return {v.request.number, v.reason.empty() ? outcome::done : outcome::failed, v.reason,
+                std::move(state)};
+    }
+
     admin_message::report report() const
     {
         admin_message::report r{.status = group_.status(),
                                 .release = PERDURE_VERSION_MAJOR * 1'000'000 +
                                            PERDURE_VERSION_MINOR * 1'000 + PERDURE_VERSION_PATCH,
                                 .snapshot = group_.newest_snapshot()};
-        if (auto const state = state_.lock()) {
+        if (auto const state = state_.lock())
             r.apply_version = state->types().forms().apply;
-            if (auto const ec = state->snapshot_error())
-                r.snapshot_error = reason_of(ec);
-        }
+        if (auto const* const p = find_problem(r.status.problems, problem_kind::snapshot_failed))
+            r.snapshot_error = reason_of(p->cause);
         if (auto const& security = group_.options().network.security)
             r.certificate_expires =
                 security->expires().value_or(std::chrono::sys_seconds()).time_since_epoch().count();
@@ -150,13 +166,6 @@ private:
         return ec == asio::error::invalid_argument || ec == errc::unavailable
                    ? text
                    : ec.message() + ": " + text;
-    }
-    /// The text that explained() has added; empty if there is none.
-    static std::string explanation_of(error_code const& ec)
-    {
-        std::string const text = ec.has_location() ? ec.location().file_name() : "";
-        auto const end = text.rfind(" -- ");
-        return end == text.npos ? std::string() : text.substr(0, end);
     }
 
     void send(member_id to, admin_message::answer const& a)

@@ -11,6 +11,7 @@
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/older_entries.hpp>
+#include <perdure/replicated/group/detail/pending_requests.hpp>
 #include <perdure/replicated/group/detail/result_exchange.hpp>
 #include <perdure/time.hpp>
 
@@ -29,9 +30,11 @@ public:
     /// @param kept_max  the bytes of entries that a reader may keep after the log has dropped them
     /// @param step      makes the member take a step
     backup_feed(std::shared_ptr<replica const> r, result_exchange const& results,
-                older_entries& older, std::size_t kept_max, shared_function<void()> step)
+                pending_requests const& requests, older_entries& older, std::size_t kept_max,
+                shared_function<void()> step)
         : replica_(std::move(r)),
           results_(results),
+          requests_(requests),
           older_(older),
           kept_max_(kept_max),
           step_(std::move(step))
@@ -40,6 +43,7 @@ public:
 
     wal_format::log_id id() const override { return {replica_->members().group, 0}; }
     log_extent entries() const override { return {older_.first(), replica_->point().index + 1}; }
+    position last_change() const override { return requests_.last_change(); }
     bool leads(time_point now) const override
     {
         return replica_->lead().settled(replica_->log()) && replica_->leader(now) != 0;
@@ -125,6 +129,7 @@ private:
 
     std::shared_ptr<replica const> replica_;
     result_exchange const& results_;
+    pending_requests const& requests_;
     older_entries& older_;
     std::size_t kept_max_;
     shared_function<void()> step_;

@@ -21,6 +21,11 @@ struct change_request {
     std::string address{};                 ///< For `add`.
     /// The index of the only configuration that it may change; 0: any.
     log_index based_on = 0;
+
+    /// A probe removes nobody, so it commits the same configuration again. That is the only entry
+    /// without effect that all releases can replay.
+    static change_request probe() { return {.what = kind::remove}; }
+    bool is_probe() const noexcept { return what == kind::remove && who == 0; }
 };
 
 } // namespace perdure::detail

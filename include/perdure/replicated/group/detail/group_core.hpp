@@ -348,6 +348,7 @@ public:
         BOOST_ASSERT(has_opened() && !life_.close_requested());
         [[maybe_unused]] auto const ec = life_.begin_closing();
         closing_since_ = now;
+        changes_.end_probes(now);
         replica_access::delay_commits(replica_, {}); // There may be no later step.
         replica_access::delay_spares(replica_, {});
     }
@@ -411,6 +412,7 @@ public:
     std::uint64_t identity() const noexcept { return replica_.members().group; }
     group_beginning const& beginning() const noexcept { return beginning_; }
     snapshot_points const& snapshots() const noexcept { return snapshots_; }
+    pending_requests const& requests() const noexcept { return requests_; }
     working_voters const& voters() const noexcept { return voters_; }
     settings_negotiation const& settings() const noexcept { return settings_; }
 
@@ -478,7 +480,7 @@ private:
             return fail({ec, "the records of this member"});
         if (auto const ec = requests_.check(todo))
             return fail({ec, "the entries that this member has decided"});
-        voters_.update(now, disk_is_full);
+        voters_.update(now, disk_is_full, writer_.stored_length());
         older_.step(now, next_);
         next_.consensus = todo.messages;
         if (writer_.has_records())

@@ -208,6 +208,7 @@ public:
     wal_counters counters() const override { return parts_.log->counters(); }
     latency_histogram sync_times() const override { return parts_.log->sync_times(); }
     bool is_full() const override { return parts_.disk_is_full(); }
+    health_findings health() override { return runner_->health().findings(); }
 
 private:
     /// A handler that does nothing once the owner is gone.
@@ -309,8 +310,12 @@ private:
     member_parts<World>& parts_ = runner_->parts();
     group_core& core_ = parts_.core;
     bool has_lost_log_ = false; ///< The directory has had a log, and has none now.
-    backup_feed feed_{core_.shared_consensus(), core_.results(), core_.older(),
-                      parts_.options.consensus.bytes_waiting_max, [this] { runner_->run_later(); }};
+    backup_feed feed_{core_.shared_consensus(),
+                      core_.results(),
+                      core_.requests(),
+                      core_.older(),
+                      parts_.options.consensus.bytes_waiting_max,
+                      [this] { runner_->run_later(); }};
 };
 
 } // namespace perdure::detail

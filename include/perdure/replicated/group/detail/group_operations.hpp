@@ -11,6 +11,7 @@
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/leader_watch.hpp>
+#include <perdure/replicated/group/detail/member_health.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
 #include <perdure/replicated/group/detail/replicated_engine.hpp>
 #include <perdure/world/detail/ask.hpp>
@@ -35,8 +36,12 @@ template <class World>
 class group_operations final : public replicated_group {
 public:
     /// @param wake  asks the runner for a step
-    group_operations(member_parts<World>& parts, shared_function<void()> wake)
-        : parts_(parts), executor_(parts.world.get_executor()), wake_(std::move(wake))
+    group_operations(member_parts<World>& parts, member_health<World>& health,
+                     shared_function<void()> wake)
+        : parts_(parts),
+          health_(health),
+          executor_(parts.world.get_executor()),
+          wake_(std::move(wake))
     {
     }
 
@@ -95,19 +100,7 @@ public:
         return leaders_;
     }
 
-    replicated_status status() const override
-    {
-        parts_.core.refresh(parts_.now());
-        parts_.core.on_disk_space(parts_.disk_is_full());
-        auto s = parts_.core.status(parts_.now());
-        if (parts_.owner)
-            s.applied = parts_.owner->shown();
-        if (parts_.owner && parts_.owner->saving().lags)
-            s.age = parts_.state_as_of == (time_point::min)() ? std::chrono::nanoseconds(-1)
-                                                              : parts_.now() - parts_.state_as_of;
-        s.no_space = parts_.disk_is_full();
-        return s;
-    }
+    replicated_status status() const override { return health_.status(); }
 
     // -- for the runner
 
@@ -162,6 +155,7 @@ private:
     }
 
     member_parts<World>& parts_;
+    member_health<World>& health_;
     asio::any_io_executor executor_;
     shared_function<void()> wake_;
     std::weak_ptr<void> keeper_;

@@ -19,6 +19,7 @@
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/detail/group_operations.hpp>
+#include <perdure/replicated/group/detail/member_health.hpp>
 #include <perdure/replicated/group/detail/member_links.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
 #include <perdure/replicated/group/detail/memory_share.hpp>
@@ -73,6 +74,7 @@ public:
 
     member_parts<World>& parts() noexcept { return parts_; }
     memory_share& memory() noexcept { return memory_; }
+    member_health<World>& health() noexcept { return health_; }
     bool has_ended() const noexcept { return core_.life().is(life_cycle::phase::closed); }
     /// Inputs of one turn of the loop share a step.
     using base::enter;
@@ -190,6 +192,7 @@ private:
         if (todo.fetch != 0)
             exchange_->fetch(todo.fetch_from, todo.fetch);
         operations_.complete(todo, now);
+        health_.step(now);
         for (auto const& [at, member] : todo.differences)
             parts_.owner->differs(at,
                                   "member " + std::to_string(member) +
@@ -213,8 +216,9 @@ private:
     /// commands at once, which makes the deadline obsolete. So a step after their handlers sets it.
     void schedule_step(bool has_answered)
     {
-        auto const deadline =
-            core_.deadline(exchange_->is_busy() || admin_->is_busy() || turns_.is_busy());
+        auto const deadline = (std::min)(
+            core_.deadline(exchange_->is_busy() || admin_->is_busy() || turns_.is_busy()),
+            health_.deadline());
         if (this->has_alarm() && alarm_deadline_ <= deadline)
             return;
         if (has_answered || this->is_posted())
@@ -494,7 +498,8 @@ private:
                              core_.reclaim_log(parts_.now());
                              run_later();
                          }};
-    group_operations<World> operations_{parts_, [this] { run_later(); }};
+    member_health<World> health_{parts_};
+    group_operations<World> operations_{parts_, health_, [this] { run_later(); }};
 
     snapshot_turns turns_{parts_.options.self, 2 * parts_.options.consensus.election_timeout};
     std::shared_ptr<snapshot_trials> trials_;

@@ -17,6 +17,12 @@
 
 namespace perdure::detail {
 
+/// Whether this member knows a group that does not list it.
+inline bool is_outside_group(replica const& r)
+{
+    return r.members().index != 0 && !r.members().find(replica_access::options(r).self);
+}
+
 /// The reason why a member with an empty disk has no group yet. Empty if it will found one.
 inline std::string why_not_joined(replica const& r, replica_options const& o, time_point now)
 {

@@ -19,6 +19,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -158,6 +159,10 @@ public:
             run_on(world_.get_executor(), [closed] { closed(error_code(errc::closed)); });
     }
 
+    std::optional<wal_event> trouble() const override
+    {
+        return log() ? log()->trouble() : std::nullopt;
+    }
     bool is_full() const override { return log() && log()->is_full(); }
     bool has_failed() const override { return user_->failure.failed(); }
     bool has_damaged_tail() const override { return user_->has_damaged_tail; }

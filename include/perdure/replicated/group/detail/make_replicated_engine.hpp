@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/durable/detail/state_runner.hpp>
 #include <perdure/durable/detail/wait_for_space.hpp>
+#include <perdure/durable/detail/watch_disk.hpp>
 #include <perdure/replicated/group/detail/group_log.hpp>
 #include <perdure/replicated/group/detail/named_state.hpp>
 #include <perdure/replicated/group/detail/replicated_engine.hpp>
@@ -30,6 +31,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     storage.skip_commands.clear();
     storage.on_progress = nullptr;
     wait_for_space(storage, "the log of this member");
+    auto const watcher = watch_disk(storage);
     durable_codec codec{types, storage.archive, snapshot_layout::of_member()};
     codec.types.beside = std::make_shared<std::map<std::string, durable_types>>();
     auto const trials = try_snapshots(storage, codec, world.blocking_files());
@@ -37,6 +39,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     auto const state = std::make_shared<state_runner<World>>(
         world, storage, codec, std::make_shared<group_log<World>>(member),
         [member](durable_options const&) { return member->make_snapshots(); }, trials);
+    *watcher = state;
     return {state, member->serve(state)};
 }
 

@@ -158,6 +158,8 @@ public:
     latency_histogram sync_times() const override { return group_->sync_times(); }
     latency_histogram const& command_latency() const override { return group_->command_latency(); }
     bool log_is_full() const override { return group_->log_is_full(); }
+    std::vector<health_problem> check_health() const override { return group_->check_health(); }
+    void add_problem_source(problem_source s) override { group_->add_problem_source(std::move(s)); }
     durable_options const& options() const noexcept override { return group_->options(); }
     durable_types const& types() const noexcept override { return group_->types(); }
     std::shared_ptr<command_log> const& log() const noexcept override { return group_->log(); }

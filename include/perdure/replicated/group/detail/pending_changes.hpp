@@ -109,6 +109,14 @@ public:
         all_.erase(p);
     }
 
+    /// A close does not wait for probes.
+    void end_probes(time_point now)
+    {
+        for (auto& p : all_)
+            if (p.forwarded.request.is_probe())
+                p.deadline = now;
+    }
+
     /// The outcome of all requests stays unknown.
     void end_all(group_effects& out)
     {
@@ -189,7 +197,7 @@ private:
                                leader_is_released || p.has_begun;
         if (is_current && is_fenced && is_in_effect(request, now)) {
             p.has_begun = changes_members(request);
-            if (!changes_members(request) ||
+            if (!changes_members(request) || request.is_probe() ||
                 (is_stored_by_quorum() && (is_late || others_know_members(now))))
                 return error_code();
             return is_late ? std::optional<error_code>(errc::timed_out) : std::nullopt;
@@ -222,11 +230,21 @@ private:
         auto attempt = p.forwarded;
         if (changes_members(request))
             attempt.request.based_on = configuration;
+        if (request.is_probe()) // Messages cannot name member 0.
+            attempt.request.who = unused_id();
         if (leader != self_)
             out.control.push_back({leader, group_message::encode(attempt)});
         else if (!propose(attempt.request, now))
             return refusal_of(request);
         return std::nullopt;
+    }
+
+    member_id unused_id() const
+    {
+        auto id = ~member_id{0};
+        while (replica_.members().find(id))
+            --id;
+        return id;
     }
 
     /// The member that has the address which a new one shall get; null if there is none.

@@ -11,12 +11,15 @@
 #include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
+#include <perdure/replicated/group/detail/group_status.hpp>
 #include <perdure/time.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <utility>
 
 namespace perdure::detail {
 
@@ -124,9 +127,12 @@ public:
             d.awaited = c.ticket != 0 && take_awaited(c.ticket);
         }
         end_before(~std::uint64_t(0));
+        bool const is_probe = todo.members_changed && repeats_members() && todo.commands.empty();
         // Not all entries are commands that take effect.
         if (auto const at = replica_.point().index; at != delivered_) {
             delivered_ = at;
+            if (!is_probe)
+                last_change_ = at;
             if (todo.commands.empty() || todo.commands.back().index != at)
                 out.decided.push_back({at, {}, false, {}});
         }
@@ -134,7 +140,9 @@ public:
             out.confirmed_reads = todo.reads;
     }
     /// A snapshot has brought the state to the replica's point.
-    void on_snapshot_loaded() noexcept { delivered_ = replica_.point().index; }
+    void on_snapshot_loaded() noexcept { last_change_ = delivered_ = replica_.point().index; }
+    /// See committed_log::last_change.
+    log_index last_change() const noexcept { return last_change_; }
 
     void end_overdue(time_point now, group_effects& out)
     {
@@ -174,13 +182,27 @@ private:
         time_point deadline;
     };
 
+    /// Whether only the index of the configuration has changed since the last call.
+    bool repeats_members()
+    {
+        members_.index = replica_.members().index;
+        return std::exchange(members_, replica_.members()) == replica_.members();
+    }
+
     bool has_reads(std::uint64_t up_to) const
     {
         return !reads_.empty() && reads_.front().ticket <= up_to;
     }
 
     /// Ends the oldest local command without a result.
-    static void reject(errc why, group_effects& out) { out.decided.push_back({0, {}, true, why}); }
+    void reject(errc why, group_effects& out) const
+    {
+        error_code ec = why;
+        if (why == errc::unavailable && is_outside_group(replica_))
+            ec = explained(ec, "this member, which the group has removed or not added yet; send "
+                               "commands to one of its members");
+        out.decided.push_back({0, {}, true, ec});
+    }
 
     /// Removes a local command, and returns whether its caller still waits.
     bool take_awaited(std::uint64_t ticket)
@@ -196,6 +218,8 @@ private:
     std::deque<request> commands_, reads_;
     std::deque<deferred_command> deferred_;
     std::size_t deferred_bytes_ = 0;
+    configuration members_;
+    log_index last_change_ = 0;
     log_index delivered_ = 0; ///< The last entry that was reported to the state.
 };
 

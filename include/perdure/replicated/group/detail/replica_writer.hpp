@@ -36,6 +36,11 @@ public:
     explicit replica_writer(replica& r) : replica_(r) {}
 
     entry_positions const& positions() const noexcept { return positions_; }
+    /// The length of the log that is on disk.
+    log_index stored_length() const
+    {
+        return in_flight_.empty() ? length_ : in_flight_.front().earlier_length;
+    }
     log_beginnings const& beginnings() const noexcept { return beginnings_; }
     /// Call it after the replica has replayed this record.
     void note_record(position at, std::size_t bytes)

@@ -1,0 +1,125 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_HEALTH_HPP
+#define PERDURE_DURABLE_HEALTH_HPP
+
+#include <perdure/error.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <ostream>
+#include <string>
+#include <string_view>
+
+namespace perdure {
+
+/// The kind of a health_problem. Later releases may append kinds.
+enum class problem_kind : std::uint8_t {
+    disk_full,       ///< The log lacks space, file descriptors or memory.
+    disk_stalled,    ///< A write or sync has taken longer than wal_options::stall_after so far.
+    disk_failed,     ///< A write or sync has failed, so the state takes no more commands.
+    stopped,         ///< The state takes no more commands for another reason, such as an exception.
+    snapshot_failed, ///< The last snapshot has failed, or the trim after it, so the log grows.
+    /// A continuous backup has failed in its last attempt, or lags by both a minute and ten times
+    /// backup_options::every.
+    backup_failed,
+    certificate_expires,  ///< A certificate in this member's chain has less than 7 days left.
+    certificate_unusable, ///< The TLS files have changed, and cannot be loaded.
+    no_leader,            ///< This member knows no leader.
+    no_progress,          ///< Entries wait, and none has committed for ten election timeouts.
+    member_unreachable,   ///< Another member does not answer this one.
+    member_differs,       ///< A command had another result on another member.
+    not_a_member,         ///< The group has removed this member, or has not added it yet.
+};
+
+/// The enumerator's name, which is also its label in metrics. Empty for any other value.
+constexpr std::string_view to_string(problem_kind k) noexcept
+{
+    switch (k) {
+    case problem_kind::disk_full:
+        return "disk_full";
+    case problem_kind::disk_stalled:
+        return "disk_stalled";
+    case problem_kind::disk_failed:
+        return "disk_failed";
+    case problem_kind::stopped:
+        return "stopped";
+    case problem_kind::snapshot_failed:
+        return "snapshot_failed";
+    case problem_kind::backup_failed:
+        return "backup_failed";
+    case problem_kind::certificate_expires:
+        return "certificate_expires";
+    case problem_kind::certificate_unusable:
+        return "certificate_unusable";
+    case problem_kind::no_leader:
+        return "no_leader";
+    case problem_kind::no_progress:
+        return "no_progress";
+    case problem_kind::member_unreachable:
+        return "member_unreachable";
+    case problem_kind::member_differs:
+        return "member_differs";
+    case problem_kind::not_a_member:
+        return "not_a_member";
+    }
+    return {};
+}
+
+/// A fault that a state, its backup or its group has now. `kind` and `member` identify it.
+struct health_problem {
+    problem_kind kind = problem_kind::stopped; ///< The kind of fault.
+    /// For people, to follow the node's name: "has a full disk". It includes the cause.
+    std::string text{};
+    std::string remedy{}; ///< For people: the next step. It may be empty if `text` names that.
+    error_code cause{};   ///< The first error, if there was one. Later errors do not replace it.
+    std::uint32_t member = 0;           ///< The other member that it concerns; 0: none.
+    std::chrono::nanoseconds lasted{0}; ///< The time since perdure noticed it.
+};
+
+/// The kind of a health_event.
+enum class health_event_kind : std::uint8_t {
+    problem,        ///< A problem has begun, or has another text now.
+    problem_ended,  ///< A problem has left the list.
+    leader_changed, ///< This member knows another leader, or none.
+};
+
+/// The argument of durable_options::on_health.
+struct health_event {
+    health_event_kind kind = health_event_kind::problem; ///< The kind of change.
+    health_problem problem{};                            ///< Not set for `leader_changed`.
+    std::uint32_t leader = 0; ///< The group's leader, as far as this member knows; 0: none.
+};
+
+namespace detail {
+
+/// "has a full disk, for 12 s; free some space"
+inline std::string problem_line(health_problem const& p)
+{
+    auto const seconds = std::chrono::duration_cast<std::chrono::seconds>(p.lasted).count();
+    return p.text + (seconds > 0 ? ", for " + std::to_string(seconds) + " s" : "") +
+           (p.remedy.empty() ? "" : "; " + p.remedy);
+}
+
+} // namespace detail
+
+/// On one line, for people.
+inline std::ostream& operator<<(std::ostream& out, health_problem const& p)
+{
+    return out << "this node " << detail::problem_line(p);
+}
+
+/// On one line, for people.
+inline std::ostream& operator<<(std::ostream& out, health_event const& e)
+{
+    if (e.kind == health_event_kind::problem)
+        return out << "problem: " << e.problem;
+    if (e.kind == health_event_kind::problem_ended)
+        return out << "no longer true: this node " << e.problem.text;
+    return e.leader == 0 ? out << "no member leads" : out << "member " << e.leader << " leads";
+}
+
+} // namespace perdure
+
+#endif

@@ -1,0 +1,147 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_HEALTH_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_HEALTH_HPP
+
+#include <perdure/durable/detail/problem_list.hpp>
+#include <perdure/durable/health.hpp>
+#include <perdure/replicated/group/detail/group_problems.hpp>
+#include <perdure/replicated/group/detail/group_status.hpp>
+#include <perdure/replicated/group/detail/member_parts.hpp>
+#include <perdure/replicated/group/status.hpp>
+#include <perdure/time.hpp>
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// Finds the problems of a member's disk, certificates and group, for its state's problem_list.
+template <class World>
+class member_health {
+public:
+    explicit member_health(member_parts<World>& parts) : parts_(parts) {}
+
+    /// See command_log::health.
+    health_findings findings() { return examine().second; }
+
+    replicated_status status()
+    {
+        auto [s, found] = examine();
+        if (parts_.owner) {
+            s.applied = parts_.owner->shown();
+            if (parts_.owner->saving().lags)
+                s.age = parts_.state_as_of == (time_point::min)()
+                            ? std::chrono::nanoseconds(-1)
+                            : parts_.now() - parts_.state_as_of;
+            s.problems = parts_.owner->update_health(std::move(found));
+        }
+        return s;
+    }
+
+    /// Call it after each step. It gives problems their time, and the hook its events.
+    void step(time_point now)
+    {
+        auto const leader = core_.consensus().leader(now);
+        if (std::exchange(leader_, leader) == leader && now < next_check_ && !core_.is_quiescent())
+            return;
+        next_check_ = now + parts_.options.consensus.election_timeout;
+        status();
+    }
+    /// The time of the next step that an idle member needs, because certificates expire unasked.
+    time_point deadline() const
+    {
+        return parts_.options.network.security && parts_.options.storage.on_health
+                   ? next_check_ + std::chrono::minutes(1)
+                   : (time_point::max)();
+    }
+
+private:
+    std::pair<replicated_status, health_findings> examine()
+    {
+        auto const now = parts_.now();
+        auto const trouble = parts_.log ? parts_.log->trouble() : std::nullopt;
+        core_.refresh(now);
+        core_.on_disk_space(parts_.disk_is_full());
+        auto s = core_.status(now);
+        s.no_space = parts_.disk_is_full();
+        health_findings found{.leader = s.leader};
+        if (trouble)
+            found.problems.push_back(disk_problem(*trouble));
+        examine_certificates(now, found.problems);
+        if (core_.takes_part())
+            examine_group(s, now, found.problems);
+        return {std::move(s), std::move(found)};
+    }
+
+    /// This looks at files, and programs may ask for the status with each command.
+    void examine_certificates(time_point now, std::vector<health_problem>& out)
+    {
+        auto const& security = parts_.options.network.security;
+        if (security && now >= next_look_at_files_) {
+            next_look_at_files_ = now + std::chrono::seconds(1);
+            expires_ = security->expires();
+            renewal_error_ = security->renewal_error();
+        }
+        if (auto p = expires_ ? expiry_problem(*expires_) : std::nullopt)
+            out.push_back(std::move(*p));
+        if (!renewal_error_.empty())
+            out.push_back(make_problem(problem_kind::certificate_unusable,
+                                       "cannot load its new TLS files (" + renewal_error_ + ')',
+                                       "correct them before its next restart"));
+    }
+
+    void examine_group(replicated_status const& s, time_point now,
+                       std::vector<health_problem>& out) const
+    {
+        if (is_outside_group(core_.consensus()))
+            out.push_back(make_problem(problem_kind::not_a_member,
+                                       "was removed from its group, or is not added yet",
+                                       "stop it, or add it"));
+        if (s.leader == 0)
+            out.push_back(
+                make_problem(problem_kind::no_leader, "knows no leader: " + s.why_no_leader, {}));
+        else if (auto const waited = core_.voters().commit_wait(now);
+                 waited >= 10 * parts_.options.consensus.election_timeout)
+            out.push_back({.kind = problem_kind::no_progress,
+                           .text = "is in a group that commits nothing",
+                           .remedy = "check the disks of the voters",
+                           .lasted = waited});
+        for (auto const& m : s.members) {
+            // A member that waits to begin has not asked the others yet.
+            if (!m.reachable && m.id != s.self && core_.beginning().begun())
+                out.push_back(unreachable_problem(m, link_error(m.id)));
+            if (m.differs != 0)
+                out.push_back({.kind = problem_kind::member_differs,
+                               .text = "differs from member " + std::to_string(m.id) +
+                                       " since command " + std::to_string(m.differs),
+                               .remedy = "check that both run the same program, and that no disk "
+                                         "was restored from a copy",
+                               .member = m.id});
+        }
+    }
+
+    error_code link_error(member_id peer) const
+    {
+        for (auto const& link : parts_.peers->status())
+            if (link.peer == peer && !link.connected)
+                return link.cause;
+        return {};
+    }
+
+    member_parts<World>& parts_;
+    group_core& core_ = parts_.core;
+    member_id leader_ = 0; ///< At the last step.
+    time_point next_check_ = (time_point::min)();
+    time_point next_look_at_files_ = (time_point::min)();
+    std::optional<std::chrono::sys_seconds> expires_;
+    std::string renewal_error_;
+};
+
+} // namespace perdure::detail
+
+#endif

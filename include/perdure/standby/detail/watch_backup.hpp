@@ -1,0 +1,42 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_STANDBY_DETAIL_WATCH_BACKUP_HPP
+#define PERDURE_STANDBY_DETAIL_WATCH_BACKUP_HPP
+
+#include <perdure/durable/detail/problem_list.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/error.hpp>
+
+#include <chrono>
+#include <memory>
+#include <vector>
+
+namespace perdure::detail {
+
+/// Makes a backup's faults a problem of its state. @param every  see backup_options
+template <class Runner>
+void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
+                  std::chrono::duration<double> every)
+{
+    state.add_problem_source([weak, every](std::vector<health_problem>& out) {
+        auto const backup = weak.lock();
+        if (!backup || backup->has_ended())
+            return false;
+        auto const s = backup->status();
+        // A storage that hangs reports no error.
+        if (s.cause || (s.age > std::chrono::minutes(1) && s.age > 10 * every))
+            out.push_back(make_problem(
+                problem_kind::backup_failed,
+                s.cause ? "has a backup that fails" : "has a backup that lags far behind",
+                s.cause == errc::wrong_log
+                    ? "its storage holds another history, so raise backup_options::history"
+                    : "check the backup's storage",
+                s.cause));
+        return true;
+    });
+}
+
+} // namespace perdure::detail
+
+#endif
