@@ -1057,7 +1057,7 @@ TEST_CASE("group core: a member with a damaged tail dials the members that only 
     REQUIRE(!ec);
     configuration const own{
         .group = 9, .index = 1, .sizes = {}, .members = m.options.consensus.members};
-    m.core.on_damaged_tail(own, false, now);
+    m.core.on_damaged_tail(false);
     m.core.on_recovered(now, own);
     m.core.on_listening();
 

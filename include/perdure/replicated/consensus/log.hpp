@@ -403,6 +403,23 @@ private:
             begins_anew_ = changed_ = true;
     }
 
+    // Before begin(): takes the end of another log, whose `entries` follow its commit index. The
+    // committed entries in between become holes. Returns false if a record cannot count that many.
+    bool replace_end(ballot accepted, log_index chosen, std::span<log_entry const> entries)
+    {
+        if (chosen + entries.size() > base_ + omitted_max)
+            return false;
+        truncate(chosen_);
+        while (length() < chosen)
+            push_lost();
+        choose(chosen);
+        store_entries(chosen + 1, entries);
+        accepted_ = accepted;
+        has_gap_ = false;
+        begins_anew_ = rewrites_at_once_ = true;
+        return true;
+    }
+
     // As release(), but also drops entries after the snapshot, unless records must still get them.
     // Precondition: go_on_from() will get no index before `last`.
     void release_stored(std::size_t bytes, log_index last)

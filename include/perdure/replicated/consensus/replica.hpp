@@ -855,8 +855,8 @@ private:
             response.since_quorum_contact = now - election_.last_seen();
         auto answer = response.into(outbox_.make(message_kind::answer, log_));
         if (request.has_damaged_tail)
-            answer = detail::with_configuration(
-                std::move(answer), detail::last_configuration(log_, applied_, log_.length()));
+            for (auto const& list : detail::last_configurations(log_, applied_))
+                answer = detail::with_configuration(std::move(answer), list);
         outbox_.send(m.from, std::move(answer));
     }
 

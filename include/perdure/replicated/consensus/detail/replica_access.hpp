@@ -32,14 +32,18 @@ struct replica_access {
     /// Before start(): whether a gap ends the log, so that start() will make it a new disk.
     static bool has_lost_end(replica const& r) { return r.log_.has_gap_; }
 
-    /// Before start(), for a member that keeps its vote although its last write is lost. Promises a
-    /// ballot above `highest`, which forces an election that assumes nothing about this log. The
-    /// member does not campaign before `until`, so that one with an intact log can.
-    static void force_election(replica& r, ballot highest, time_point until)
+    /// Before start(), for a disk that keeps its vote although the end of its log is lost. Promises
+    /// `attempt` or more, so that no earlier leader relies on this log.
+    /// @param best  tail_recovery::proof; null in a group of one.
+    /// @returns false, without effect, if the log cannot take that end.
+    static bool force_election(replica& r, ballot attempt, message const* best)
     {
-        r.no_campaign_before_ = until;
-        r.log_.begin_behind(r.log_.boot()); // The lost write may have counted a start.
-        r.log_.promise((std::max)(highest, r.log_.promised()).next(r.options_.self));
+        if (best && !r.log_.replace_end(promise_response::of(*best).accepted_ballot, best->chosen,
+                                        best->entries))
+            return false;
+        r.log_.begin_behind(r.log_.boot() + 1024); // The lost writes may have counted starts.
+        r.log_.promise((std::max)(attempt, r.log_.promised().next(r.options_.self)));
+        return true;
     }
 
     /// Before start(): bootstraps no group before this time. Meanwhile an existing group can

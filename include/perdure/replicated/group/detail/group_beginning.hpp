@@ -9,7 +9,10 @@
 #include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/detail/tail_recovery.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
+#include <perdure/replicated/consensus/message_codec.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/detail/group_effects.hpp>
+#include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/time.hpp>
 
@@ -28,51 +31,41 @@ namespace perdure::detail {
  * One or two founders first listen whether a group exists that has them as members. Their disks may
  * be new, and their list of members may be that of the group's first day.
  *
- * A member that may have lost its last records must not act as if it had never written them:
- *
- * - If only its tail is damaged, it first hears the others, as tail_recovery says.
- * - Otherwise it starts as a new disk, which has no vote and founds no group.
- * - A new disk drops the entries that it does not know to be committed. The log of a sole voter may
- *   be their only copy, so it writes nothing until it hears of another voter's ballot.
+ * A disk that may have lost the end of its log has no vote. It writes nothing, because it may have
+ * the only copy of some entries, and it responds to heartbeats as a new disk. It becomes that new
+ * disk once a leader works without it, which is always safe. It regains its vote with the proof of
+ * tail_recovery. Timers only choose between these two.
  *
  * Invariant: only a replica that has not started and has no history joins.
  */
 class group_beginning {
 public:
-    group_beginning(replica& r, replicated_options const& options) : replica_(r), options_(options)
+    /// @param new_disk  the id that the replica takes if it starts as a new disk.
+    group_beginning(replica& r, replicated_options const& options, std::uint64_t new_disk)
+        : replica_(r), options_(options), new_disk_(new_disk)
     {
     }
 
     /// The log has dropped a damaged tail. Call it before open().
-    void lost_tail(configuration newest, bool is_one_write, time_point now)
+    void lost_tail(bool is_one_write)
     {
-        auto const& log = replica_.log();
-        // It cannot keep its vote without its disk's id, or without members to ask.
-        if (newest.index == 0 || log.disk() == 0 || has_lost_end())
-            return replica_.replay_gap();
-        auto own = lists_with(std::move(newest));
-        own.is_one_write = is_one_write;
-        tail_.emplace(std::move(own), options_.self, options_.consensus.election_timeout, now);
+        has_lost_tail_ = true;
+        is_one_write_ = is_one_write && !has_gap();
     }
-    /// Null unless it waits because of a damaged tail.
+    /// Null unless it waits because the end of its log is lost.
     tail_recovery const* tail() const noexcept { return tail_ ? &*tail_ : nullptr; }
 
     /// @param newest  the last configuration on this disk; its index is 0 if there is none.
     void open(time_point now, configuration const& newest)
     {
-        if (tail_) {
-            begins_at_ = (time_point::max)();
-            return recover_tail(now);
-        }
-        if (has_lost_end() && was_sole_voter(newest)) {
-            begins_at_ = (time_point::max)();
-            own_group_ = newest.group;
-            knows_members_ = newest.index != 0 && has_committed_entries_after(newest.index);
-            return;
+        if (has_lost_tail_ || has_gap()) {
+            tail_.emplace(newest, options_.self, replica_.log().disk());
+            opened_at_ = due_ = now;
+            return regain_vote(now);
         }
         auto const to_be_called = longest_until_called();
         if (may_found_group_of(1)) {
-            begins_at_ = now + to_be_called;
+            due_ = now + to_be_called;
             return;
         }
         if (may_found_group_of(2)) // Two founders are a minority of a group that has grown to five.
@@ -80,112 +73,155 @@ public:
         begin(now);
     }
 
-    void begin_if_due(time_point now)
+    /// Call it in each step, until the replica has begun.
+    void step(time_point now, group_effects& out)
     {
-        if (!begun_ && now >= begins_at_)
-            begin(now);
+        out.deadline = (std::min)(due_, now + timeout());
+        if (now < due_)
+            return;
+        if (!tail_)
+            return begin(now);
+        out.deadline = due_ = now + timeout() / ticks_per_election_timeout;
+        tail_->expire(now - 4 * timeout());
+        out.broadcast = heartbeat(now);
+        for (auto const* const list : tail_->lists())
+            for (auto const& m : list->members)
+                if (!tail_->members().find(m.id)) // The lost records may have added it.
+                    out.dial.push_back(m);
+        if (tail_->proof() || (tail_->is_spare() && now < led_until_))
+            return; // A prepare would only depose the leader.
+        for (auto const id : tail_->missing_promises())
+            send(id,
+                 {.kind = message_kind::prepare, // It names no log, so the promise has the entries.
+                  .from = options_.self,
+                  .disk = replica_.log().disk(),
+                  .group = tail_->members().group,
+                  .attempt = tail_->attempt()},
+                 out);
     }
 
     /// Handles a message that arrives before the replica has begun.
-    void hear(message const& m, time_point now)
+    void hear(message const& m, time_point now, group_effects& out)
     {
-        if (tail_) {
-            tail_->raise_timeout(replica_access::options(replica_).election_timeout);
-            tail_->hear(m, now);
-            recover_tail(now);
-        } else if (m.group != 0 && !has_lost_end()) {
-            join(m, now);
-        } else if (m.group != 0 && (own_group_ == 0 || m.group == own_group_) &&
-                   shows_other_voter(m.attempt)) {
-            begin(now);
-        }
-    }
-    /// The heartbeat of a member with a damaged tail, if one is due.
-    std::optional<message> heartbeat(time_point now)
-    {
-        if (!tail_ || now < next_heartbeat_)
-            return std::nullopt;
-        next_heartbeat_ = now + options_.consensus.election_timeout / 4;
-        auto m = detail::heartbeat_request{.sent_at = now, .has_damaged_tail = true}.into(
-            {.kind = message_kind::ask,
-             .from = options_.self,
-             .disk = replica_.log().disk(),
-             .group = tail_->members().group,
-             .attempt = replica_.log().promised()});
-        return with_configuration(std::move(m), tail_->members());
-    }
-    /// The members that others report, and that the lost records may have added. They must get the
-    /// heartbeats too. Precondition: tail() is not null.
-    std::vector<configured_member> unlisted_members() const
-    {
-        BOOST_ASSERT(tail_);
-        auto all = tail_->newest().members;
-        std::erase_if(all, [this](configured_member const& m) {
-            return tail_->members().find(m.id) != nullptr;
-        });
-        return all;
+        if (!tail_)
+            return m.group != 0 ? join(m, now) : void();
+        if (auto const own = tail_->members().group; m.group != 0 && own != 0 && m.group != own)
+            return;
+        if (m.kind == message_kind::ask)
+            on_heartbeat(m, now, out);
+        else if (m.kind == message_kind::promise)
+            tail_->on_promise(m);
+        else if (m.kind == message_kind::answer && heartbeat_response::of(m).round == round())
+            on_response(m, now);
     }
 
     bool begun() const noexcept { return begun_; }
-    /// Until then it listens; the maximum: until another voter calls.
-    time_point begins_at() const noexcept { return begins_at_; }
     /// Empty once it has begun.
     std::string why_it_waits() const
     {
-        if (begun_)
-            return "";
-        if (tail_)
-            return "the end of this disk's log is damaged, so it waits for " + awaited_by_tail();
-        return has_lost_end()
-                   ? "this disk may have lost the end of its log, and no other voter has called; "
-                     "if there is none, see `perdure-inspect alone`, or empty the directory to "
-                     "found a new group"
-                   : "it listens whether there is a group that has this member";
+        if (!tail_)
+            return begun_ ? "" : "it listens whether there is a group that has this member";
+        if (tail_->lists()[0]->index == 0)
+            return "member " + std::to_string(options_.self) +
+                   " has lost its log, and no leader has called; start the others, or see "
+                   "`perdure-inspect alone`, or empty all directories to found a new group";
+        std::string cause;
+        for (auto const id : tail_->silent_voters())
+            cause += (cause.empty() ? "it waits for member " : ", ") + std::to_string(id);
+        if (cause.empty())
+            cause = is_sole_voter(*tail_->lists()[0]) ? "no other voter has called"
+                                                      : "too few intact disks vouch for it";
+        return "the end of this disk's log is damaged or lost, so it has no vote until the others "
+               "elect a leader or vouch for it: " +
+               cause + "; if that lasts, run `perdure-inspect alone`" +
+               (has_gap() ? "" : ", or delete the file damaged-tail here and restart") +
+               ", which may lose commands";
     }
 
 private:
-    bool has_lost_end() const { return replica_access::has_lost_end(replica_); }
-
-    tail_recovery::finding lists_with(configuration newest) const
+    bool has_gap() const { return replica_access::has_lost_end(replica_); }
+    std::chrono::nanoseconds timeout() const
     {
-        auto const& log = replica_.log();
-        return {.newest = std::move(newest),
-                .committed = last_configuration(log, replica_.point(), log.chosen())};
-    }
-    bool was_sole_voter(configuration const& newest) const
-    {
-        return newest.index != 0 ? lists_with(newest).was_sole_voter(options_.self)
-                                 : options_.consensus.members.size() == 1;
+        return replica_access::options(replica_).election_timeout;
     }
 
-    bool has_committed_entries_after(log_index first) const
+    /// Identifies this process's heartbeats. It is above all rounds that its replica will use.
+    std::uint64_t round() const { return new_disk_ | std::uint64_t{3} << 62; }
+    /// Its length shows that the member has a history, so nobody founds a group with it.
+    message as_new_disk(message_kind kind) const
     {
-        auto const& log = replica_.log();
-        for (auto i = (std::max)(first, replica_.point().index); i++ < log.chosen();)
-            if (i <= log.base() || log.at(i).kind() == entry_kind::lost)
+        return {.kind = kind,
+                .from = options_.self,
+                .disk = new_disk_,
+                .group = tail_->members().group,
+                .length = 1};
+    }
+    message heartbeat(time_point now) const
+    {
+        heartbeat_request const request{.round = round(), .sent_at = now, .has_damaged_tail = true};
+        return with_configuration(request.into(as_new_disk(message_kind::ask)), tail_->members());
+    }
+    static void send(member_id to, message const& m, group_effects& out)
+    {
+        out.control.push_back({to, encode_fields(group_message::kind::consensus)});
+        encode_message(m, out.control.back().bytes);
+    }
+
+    void on_heartbeat(message const& m, time_point now, group_effects& out) const
+    {
+        auto const asked = heartbeat_request::of(m);
+        heartbeat_response const response{.round = asked.round, .heartbeat_sent_at = asked.sent_at};
+        send(m.from, response.into(as_new_disk(message_kind::answer)), out);
+        // On shared connections, a broadcast reaches only the members that this one knows.
+        if (!asked.has_damaged_tail && !tail_->members().find(m.from))
+            send(m.from, heartbeat(now), out);
+    }
+
+    void on_response(message const& m, time_point now)
+    {
+        tail_->on_response(m, now);
+        auto const response = heartbeat_response::of(m);
+        bool const is_led = response.known_leader && response.since_quorum_contact <= timeout() &&
+                            response.known_leader.member != options_.self;
+        if (is_led)
+            led_until_ = now + timeout();
+        // A new disk cannot give the vote back, so the group must not need it: neither for an
+        // election, nor after a change of members that was in flight at the start.
+        if (!is_led || !response.is_settled_leader ||
+            response.heartbeat_sent_at < opened_at_ + 2 * timeout() ||
+            (tail_->lists()[0]->sizes != quorum_sizes() && !tail_->is_spare()))
+            return regain_vote(now);
+        replica_.replay_gap();
+        begin(now);
+    }
+
+    void regain_vote(time_point now)
+    {
+        if (auto const* const best = tail_->proof();
+            (best || is_group_of_one()) &&
+            replica_access::force_election(replica_, tail_->attempt(), best))
+            begin(now);
+    }
+
+    bool is_sole_voter(configuration const& list) const
+    {
+        return list.voters() == std::vector{options_.self};
+    }
+    /// A group of one drops its last write, as a durable state does. One write cannot both add a
+    /// member and give it a vote, so only a known learner can report that the group has grown.
+    bool is_group_of_one() const
+    {
+        auto const& own = tail_->members();
+        if (!is_one_write_ || !is_sole_voter(own) || replica_.log().disk() == 0)
+            return false;
+        for (auto const& m : own.members)
+            if (m.role == member_role::joining && !tail_->has_responded(m.id))
                 return false;
-        return true;
-    }
-    /// A ballot that this member knows may be from before the group shrank.
-    bool shows_other_voter(ballot b) const
-    {
-        auto const known = replica_.log().promised();
-        return b && b.member != options_.self && (knows_members_ ? b > known : b >= known);
-    }
-
-    std::string awaited_by_tail() const
-    {
-        std::string const give_up = ", delete the file damaged-tail in this member's directory and "
-                                    "restart, which may lose commands";
-        if (tail_->needs_leader())
-            return tail_->knows_other_voter()
-                       ? "the others to elect a leader; if they are too few, run `perdure-inspect "
-                         "alone` on one of them"
-                       : "members that the lost records may have added; if there are none" +
-                             give_up;
-        auto const silent = tail_->silent_members();
-        return silent.empty() ? "the others to elect a leader"
-                              : "member " + silent + "; if that one is gone for good" + give_up;
+        for (auto const* const list : tail_->lists())
+            if (list->index > own.index && !is_sole_voter(*list))
+                return false;
+        auto const in_force = last_configurations(replica_.log(), replica_.point());
+        return !in_force.empty() && is_sole_voter(in_force.back());
     }
 
     /// The others dial again after retry_max. After a power cut they first keep their connections,
@@ -212,7 +248,7 @@ private:
     /// A member of this group calls. It has the log, or the listed members have it.
     void join(message const& m, time_point now)
     {
-        BOOST_ASSERT(!begun_ && replica_.log().length() == 0 && !has_lost_end());
+        BOOST_ASSERT(!begun_ && replica_.log().length() == 0 && !has_gap());
         log_point known;
         known.members = {
             .group = m.group, .index = 1, .sizes = {}, .members = options_.consensus.members};
@@ -222,22 +258,10 @@ private:
         begin(now);
     }
 
-    void recover_tail(time_point now)
-    {
-        auto const verdict = tail_->decide(now);
-        if (verdict == tail_recovery::verdict::wait)
-            return;
-        if (verdict == tail_recovery::verdict::new_disk)
-            replica_.replay_gap();
-        else
-            replica_access::force_election(replica_, tail_->highest(), now + tail_->head_start());
-        tail_.reset();
-        begin(now);
-    }
-
     void begin(time_point now)
     {
-        [[maybe_unused]] bool const has_history = has_lost_end();
+        [[maybe_unused]] bool const has_history = has_gap();
+        tail_.reset();
         begun_ = true;
         replica_.start(now);
         BOOST_ASSERT(!has_history || replica_.log().length() != 0);
@@ -245,12 +269,13 @@ private:
 
     replica& replica_;
     replicated_options const& options_;
+    std::uint64_t new_disk_;
     bool begun_ = false;
-    time_point begins_at_{};
-    std::uint64_t own_group_ = 0; ///< Whose call it waits for; 0: that of any group.
-    bool knows_members_ = false;  ///< No lost entry can have changed the list that it has found.
+    bool has_lost_tail_ = false, is_one_write_ = false;
     std::optional<tail_recovery> tail_;
-    time_point next_heartbeat_ = (time_point::min)();
+    time_point due_{}; ///< Of the next heartbeat, or of the end of listening.
+    time_point opened_at_{};
+    time_point led_until_ = (time_point::min)(); ///< Until then the others lead or campaign.
 };
 
 } // namespace perdure::detail

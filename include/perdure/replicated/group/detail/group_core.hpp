@@ -91,11 +91,8 @@ public:
     replica& recovering_replica() noexcept { return replica_; }
     /// See replica_writer::note_record.
     void on_record(position at, std::size_t size) { writer_.note_record(at, size); }
-    /// The log has dropped a damaged tail. `newest` is the last configuration on this disk.
-    void on_damaged_tail(configuration newest, bool is_one_write, time_point now)
-    {
-        beginning_.lost_tail(std::move(newest), is_one_write, now);
-    }
+    /// The log has dropped a damaged tail.
+    void on_damaged_tail(bool is_one_write) { beginning_.lost_tail(is_one_write); }
     /// Founds a group from a backup: see restored_log. @returns the point of its first snapshot.
     log_point const& found_restored(log_index first)
     {
@@ -366,15 +363,10 @@ public:
             requests_.end_overdue(now, next_);
             changes_.step(now, !changes_.empty() && settings_.is_released(replica_.leader(now)),
                           next_);
-            beginning_.begin_if_due(now);
-            if (beginning_.begun()) {
+            if (!beginning_.begun())
+                beginning_.step(now, next_);
+            if (beginning_.begun())
                 step_replica(now, disk_is_full);
-            } else {
-                next_.broadcast = beginning_.heartbeat(now);
-                if (next_.broadcast)
-                    next_.dial = beginning_.unlisted_members();
-                next_.deadline = (std::min)(beginning_.begins_at(), now + election_timeout());
-            }
         }
         if (life_.is(phase::closing) && !has_left_ && (life_.failure() || may_leave(now)))
             has_left_ = next_.closes = true;
@@ -566,7 +558,7 @@ private:
         if (beginning_.begun())
             replica_.receive(std::move(m), now);
         else
-            beginning_.hear(m, now);
+            beginning_.hear(m, now, next_);
     }
 
     void on_change(member_id from, bytes body, time_point now)
@@ -589,7 +581,7 @@ private:
     std::shared_ptr<replica> shared_replica_;
     replica& replica_ = *shared_replica_;
 
-    group_beginning beginning_{replica_, options_};
+    group_beginning beginning_{replica_, options_, random_ | 1};
     replica_writer writer_{replica_};
     older_entries older_{replica_, writer_.positions(), writer_.beginnings()};
     snapshot_points snapshots_{replica_};

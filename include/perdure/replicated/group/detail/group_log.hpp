@@ -117,8 +117,7 @@ public:
                     if (failed)
                         return done(failed);
                     if (damage != tail_damage::none)
-                        core_.on_damaged_tail(parts_.replay.newest_members(),
-                                              damage == tail_damage::one_write, parts_.now());
+                        core_.on_damaged_tail(damage == tail_damage::one_write);
                     parts_.log->begin_writing(report.log, done);
                 });
             });

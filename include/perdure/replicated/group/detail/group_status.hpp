@@ -68,9 +68,10 @@ inline std::string why_no_leader(replica const& r, member_id self, std::size_t a
                " members have lost their disks: see `perdure-inspect alone`";
     if (!members.find(self, r.log().disk()))
         return "this disk does not belong to the group yet";
-    if (reachable < quorum.sizes().promises)
-        return "no quorum: " + of + "answer, " + std::to_string(quorum.sizes().promises) +
-               " are needed";
+    if (auto const voting = reachable - lost; voting < quorum.sizes().promises)
+        return "no quorum: " + std::to_string(voting) + " of " + std::to_string(all) +
+               " members answer, " + std::to_string(quorum.sizes().promises) + " are needed" +
+               (lost == 0 ? "" : "; members that have lost records do not count");
     return "an election is under way";
 }
 
