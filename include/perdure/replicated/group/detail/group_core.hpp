@@ -381,8 +381,8 @@ public:
     {
         if (!takes_part())
             return (time_point::max)();
-        auto const until = requests_.next_deadline(
-            is_quiescent_ && !has_services ? (time_point::max)() : effects_.deadline);
+        auto const until = changes_.next_deadline(requests_.next_deadline(
+            is_quiescent_ && !has_services ? (time_point::max)() : effects_.deadline));
         return beginning_.begun() ? (std::min)(until, results_.next_report()) : until;
     }
 

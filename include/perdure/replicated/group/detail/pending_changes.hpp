@@ -50,6 +50,7 @@ public:
                         .barrier = replica_.read(),
                         .began = now,
                         .deadline = deadline});
+        plan_round(all_.back(), now);
         return last_number_;
     }
 
@@ -70,8 +71,19 @@ public:
             auto const outcome = advance(*p, now, leader_is_released, out);
             if (outcome)
                 out.changes.push_back({p->forwarded.number, *outcome});
+            if (!outcome && now >= p->next_round) {
+                replica_.read();
+                plan_round(*p, now);
+            }
             p = outcome ? all_.erase(p) : p + 1;
         }
+    }
+    /// The time of the next step, at the latest `until`.
+    time_point next_deadline(time_point until) const
+    {
+        for (auto const& p : all_)
+            until = (std::min)(until, p.next_round);
+        return until;
     }
 
     /// Starts the change, if this member leads. @returns false if the change is impossible.
@@ -128,7 +140,7 @@ private:
     struct pending {
         group_message::forwarded_change forwarded{};
         std::uint64_t barrier = 0; ///< The ticket of its read.
-        time_point began{}, deadline{}, next_try{};
+        time_point began{}, deadline{}, next_try{}, next_round{};
         std::optional<log_index> at_barrier{}; ///< The configuration that its read has found.
         log_index last_based_on = 0;           ///< The configuration of its last attempt.
         bool is_sent = false;                  ///< The leader may have begun it.
@@ -139,6 +151,13 @@ private:
     std::chrono::nanoseconds retry_interval() const
     {
         return replica_access::options(replica_).election_timeout;
+    }
+
+    /// Only heartbeat responses show that a request has succeeded. Under overload the regular ones
+    /// may be further apart than its whole patience, so each request starts its own rounds.
+    static void plan_round(pending& p, time_point now)
+    {
+        p.next_round = (std::min)(p.deadline, now + (p.deadline - p.began) / 16);
     }
 
     static bool changes_members(change_request const& c)
