@@ -880,7 +880,16 @@ private:
 
     // -- catching up, which non-members may do too, and bootstrapping
 
-    void on_catch_up_request(message const& m) { follower_.teach(m.from, m.first, log_, outbox_); }
+    void on_catch_up_request(message const& m)
+    {
+        follower_.teach(m.from, m.first, log_, outbox_);
+        // A learner gets its sync as soon as it reaches the entries in memory. Under load they
+        // would be gone again before a prepare and its promise have made their way.
+        auto const* const f = role_.find(m.from, m.disk);
+        if (role_.leading() && f && !f->votes && !f->synced &&
+            m.chosen >= (std::max)(log_.base(), role_.inherited()))
+            role_.promised(detail::promise_response{.only_requests_sync = true}.into(m));
+    }
 
     void on_catch_up_response(message const& m)
     {
