@@ -1061,6 +1061,7 @@ TEST_CASE("group core: a member with a damaged tail dials the members that only 
     m.core.on_recovered(now, own);
     m.core.on_listening();
 
+    auto const round = m.core.step(now, false).broadcast.value().round;
     using addresses = std::vector<std::string>;
     auto const dialled_after = [&](std::chrono::nanoseconds time) {
         addresses all;
@@ -1071,8 +1072,11 @@ TEST_CASE("group core: a member with a damaged tail dials the members that only 
     auto const report = [&](member_id from, member_id added, log_index index) {
         auto list = with_member(own, added, "new:" + std::to_string(added), member_role::voter);
         list.index = index;
-        message const response{
-            .kind = message_kind::answer, .from = from, .disk = from, .group = own.group};
+        message const response{.kind = message_kind::answer,
+                               .from = from,
+                               .disk = from,
+                               .group = own.group,
+                               .round = round};
         receive(m, detail::with_configuration(response, list), now);
     };
     CHECK(dialled_after(0ms).empty());

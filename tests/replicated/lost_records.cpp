@@ -294,6 +294,64 @@ TEST_CASE("lost records: a member whose damaged tail had changes of members trus
     CHECK(s.seen(2, 1).role == member_role::voter);
 }
 
+TEST_CASE("lost records: a voter that has answered and is gone vouches for nothing")
+{
+    auto const alone_for = GENERATE(0s, 30s);
+    site s(3);
+    s.crash(3);
+    s.result(s.execute(1, 1000));
+    s.crash(1);
+    s.damage_tail(1);
+    s.start(1);
+    s.pass(3s);
+    s.crash(2);
+    s.pass(alone_for);
+    s.start(3);
+    s.pass(30s);
+    CHECK(*s.wait(s.query(3)).ec == errc::unavailable);
+    CHECK_THAT(s[1].status().why_no_leader, Catch::Contains("waits for member 2;"));
+    s.start(2);
+    s.pass(8s);
+    CHECK(s.result(s.query(1)) == 1000);
+}
+
+TEST_CASE("lost records: half of the voters regain their votes, and all acknowledged commands")
+{
+    auto const count = GENERATE(2U, 4U);
+    bool const is_gap = GENERATE(false, true);
+    auto const interrupted_after = GENERATE(range(0, 8)) * 60ms;
+    CAPTURE(count, is_gap, interrupted_after.count());
+    site s(count);
+    s.result(s.execute(1, 500));
+    s.pass(1s);
+    std::vector const ends{s.log_end(1).second, s.log_end(2).second};
+    if (count == 4)
+        s.crash(4); // Only member 3 will have the commands.
+    for (int i = 0; i != 3; ++i)
+        s.result(s.execute(1, 1000));
+    if (is_gap)
+        s.pass(2s); // A later seal proves the loss.
+    for (member_id id = 1; id <= count; ++id)
+        s.crash(id);
+    for (member_id id = 1; id <= count / 2; ++id)
+        (is_gap ? damage_records_from : garble_from)(s, id, ends[id - 1]);
+    for (member_id id = 1; id <= count; ++id)
+        s.start(id);
+    s.pass(interrupted_after);
+    s.crash(1);
+    s.start(1);
+    s.crash(count / 2 + 1);
+    s.pass(2s);
+    auto const early = s.wait(s.query(1));
+    CHECK((*early.ec == errc::unavailable || early.value == 3500));
+    s.start(count / 2 + 1);
+    s.pass(8s);
+    for (member_id id = 1; id <= count; ++id) {
+        CHECK(s.result(s.execute(id, 1)) == 3500 + long(id));
+        CHECK(s.seen(count, id).role == member_role::voter);
+    }
+}
+
 TEST_CASE("lost records: a member finds a leader that only its lost records name")
 {
     site s(2, [](replicated_options& o) {

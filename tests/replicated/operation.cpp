@@ -1045,22 +1045,44 @@ TEST_CASE("operation: a member does not vouch for a last page that it cannot rea
     CHECK(s.seen(3, 2).role == member_role::voter);
 }
 
-TEST_CASE("operation: a group continues if too few members have an intact tail")
+TEST_CASE("operation: a group whose tails are all damaged waits, unless it has one member")
 {
-    auto const [count, damaged] =
-        GENERATE(std::pair(1U, 1U), std::pair(2U, 1U), std::pair(3U, 3U), std::pair(5U, 5U));
+    auto const count = GENERATE(1U, 3U);
     site s(count);
     s.result(s.execute(1, 10));
     s.pass(1s);
     s.result(s.execute(1, 1000));
     for (member_id id = 1; id <= count; ++id)
         s.crash(id);
-    for (member_id id = 1; id <= damaged; ++id)
+    for (member_id id = 1; id <= count; ++id)
         s.damage_tail(id);
     for (member_id id = 1; id <= count; ++id)
         s.start(id);
-    s.pass(5s);
-    CHECK(s.result(s.execute(1, 1)) >= (damaged == count ? 11 : 1011));
+    s.pass(20s);
+    for (member_id id = 1; id < count; ++id) {
+        REQUIRE(*s.wait(s.query(id)).ec == errc::unavailable);
+        CHECK_THAT(s[id].status().why_no_leader, Catch::Contains("delete the file damaged-tail"));
+        error_code ec;
+        s.machines.world_of(site::name(id)).blocking_files().remove("state/damaged-tail", ec);
+        s.machines.kill(site::name(id));
+        s.start(id);
+        s.pass(5s);
+    }
+    CHECK(s.result(s.execute(count, 1)) >= 11);
+}
+
+TEST_CASE("operation: a change of members does not wait for the next regular heartbeat")
+{
+    site s(3);
+    s.tune = [](replicated_options& o) {
+        o.consensus.election_timeout = 4s;
+        o.patience = 200ms;
+    };
+    for (member_id id = 1; id <= 3; ++id)
+        s.start(id);
+    s.pass(30s);
+    for (member_id const id : {1U, 2U, 3U, 1U, 2U, 3U})
+        CHECK(*s.wait(s.add(id, s.address(3))).ec == error_code());
 }
 
 TEST_CASE("operation: a damaged tail does not cost the vote that a group of two has just given")

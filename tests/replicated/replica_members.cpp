@@ -201,3 +201,34 @@ TEST_CASE("replica: a group begins when all are there, and no sooner", "[replica
     CHECK(g.works(2));
     CHECK(g.members().members.size() == 3);
 }
+
+TEST_CASE("replica: a learner that reaches the leader's memory gets its sync at once")
+{
+    log_point point;
+    point.index = 5;
+    point.members = {
+        .group = 7,
+        .index = 1,
+        .members = {{.id = 1, .disk = 7}, {.id = 2, .disk = 9, .role = member_role::joining}}};
+    replica leader({.self = 1, .members = {{.id = 1}}}, 7);
+    time_point const now{std::chrono::hours(1)};
+    leader.restore(point);
+    leader.start(now);
+    for (int i = 0; i != 5; ++i)
+        if (auto const change = leader.step(now).change; change != 0)
+            leader.stored(on_disk(change));
+    REQUIRE(leader.lead().leading());
+    for (log_index const has : {4U, 5U}) {
+        leader.receive({.kind = message_kind::learn,
+                        .from = 2,
+                        .disk = 9,
+                        .group = 7,
+                        .attempt = leader.log().promised(),
+                        .length = has,
+                        .chosen = has,
+                        .first = has + 1},
+                       now);
+        leader.step(now);
+        CHECK(leader.lead().followers().at(0).synced == (has == 5));
+    }
+}
