@@ -799,6 +799,18 @@ TEST_CASE("replicated: a durable state becomes the first member of a group", "[r
     CHECK(g.found("other"));
     CHECK(g.once(*g.alone.lock(), {.client = 7, .sequence = 6}, 1).first == errc::read_only);
 
+    // Neither must a restart. Only the operator can allow that.
+    for (bool const is_allowed : {false, true}) {
+        if (is_allowed)
+            g.world->blocking_files().remove("alone/moved", ec);
+        g.machines.kill("a");
+        g.machines.restart("a");
+        g.machines.run_for(1s);
+        CHECK(g.found("other"));
+        CHECK(g.once(*g.alone.lock(), {.client = 7, .sequence = 6}, 1).first ==
+              (is_allowed ? error_code() : errc::read_only));
+    }
+
     g.founded = true;
     g.machines.restart("a");
     g.machines.run_for(1s);
@@ -848,6 +860,7 @@ TEST_CASE("replicated: an interrupted founding never opens as another group", "[
             REQUIRE(!open(first.emplace(*g.world, g.options(1))));
         }
         CHECK(g.once(*first, {.client = 7, .sequence = 2}, 1) == std::pair(error_code(), 11L));
+        CHECK(g.once(*g.alone.lock(), {.client = 7, .sequence = 2}, 1).first == errc::read_only);
     }
     CHECK(refused > 5);
 }

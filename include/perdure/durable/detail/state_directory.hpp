@@ -37,6 +37,7 @@ namespace perdure::detail {
  *     snapshots/
  *     epochs       the primaries of the log, if it has standbys
  *     backups      the backups that have this history
+ *     moved        async_found_group has given the state to a group, so it takes no commands
  *     copy/        a state that will replace this one. See finish_switch() for `ready` and `moving`
  *     aside/       records and snapshots that were cut off
  *
@@ -49,6 +50,8 @@ public:
     /// The files in the root that every copy and every backup carries.
     static constexpr std::string_view manifest_name = "manifest";
     static constexpr std::string_view commands_name = "commands";
+
+    static constexpr std::string_view moved_name = "moved";
 
     /// @param second  wal_options::second_directory of the state's log
     explicit state_directory(std::string root, std::string second = {})
@@ -80,6 +83,7 @@ public:
         std::vector<listed_command> commands;
         bool has_commands_file = false;
         std::vector<std::byte> skipped{}; ///< The file of skipped_commands.
+        bool has_moved = false;
     };
 
     /// @par Errors  those of reading, unsupported_version, and locked until finish_switch() has run.
@@ -101,6 +105,7 @@ public:
         }
         if (auto bytes = ec ? std::nullopt : read(files, skipped_commands::name, ec))
             found.skipped = std::move(*bytes);
+        found.has_moved = !ec && exists(files, path(moved_name), ec);
         if (ec)
             return {};
         // A released version updates only this file.

@@ -61,6 +61,8 @@ public:
     std::uint64_t replayed_bytes() const noexcept { return replayed_bytes_; }
     std::uint64_t replayed_count() const noexcept { return replayed_count_; }
     std::chrono::nanoseconds replay_time() const noexcept { return replay_time_; }
+    /// Whether a group continues this state.
+    bool has_moved() const noexcept { return stored_.has_moved; }
     /// Whether the disk had no space for the manifest.
     bool manifest_is_unsaved() const noexcept { return manifest_is_unsaved_; }
 

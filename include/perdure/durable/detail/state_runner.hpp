@@ -100,9 +100,12 @@ public:
         return update_health(has_health() ? log()->health() : health_findings());
     }
     void add_problem_source(problem_source s) override { problem_sources_.push_back(std::move(s)); }
-    bool follow(bool yes) override { return std::exchange(following_, yes); }
     proven_snapshot newest_snapshot() const override { return saver_.proven(); }
     void after_batches(shared_function<bool()> const& f) override { batch_listeners_.push_back(f); }
+    bool follow(bool yes) override
+    {
+        return std::exchange(following_, yes) || opening_.has_moved();
+    }
     void distrust_snapshots() override
     {
         if (core_.is_running())
@@ -190,6 +193,10 @@ public:
         error_code ec = core_.life().refusal();
         if (!ec && following_)
             ec = errc::read_only;
+        if (!ec && opening_.has_moved())
+            ec = explained(errc::read_only,
+                           "a state that async_found_group has moved to a group; use the group, or "
+                           "give it up, delete the state's file `moved` and open the state again");
         if (!ec && from && from->sequence == 0)
             ec = explained(
                 asio::error::invalid_argument,

@@ -31,10 +31,11 @@ namespace perdure {
  *      co_await shared.async_open();
  *      co_await shared.async_add_member(2, "10.0.0.2:7001");
  *
- *  It writes a new directory, and leaves that of the durable state as it is. From then on the
- *  durable state refuses commands with errc::read_only, until it is reopened, because later
- *  commands would be missing in the group. If a founding is interrupted, the group refuses to
- *  open with asio::error::in_progress, until another call has finished it.
+ *  It writes a new directory, and adds the file `moved` to that of the durable state, unless that
+ *  was opened read-only. The state then refuses commands with errc::read_only, because they would
+ *  be missing in the group. It takes them again only if you delete that file and reopen it. If a
+ *  founding is interrupted, the group refuses to open with asio::error::in_progress, until another
+ *  call has finished it.
  *
  *  @param source   the state's execution context, executor or World.
  *  @param options  those of the basic_replicated that continues from here. `members` must list

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/usual_snapshots.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
@@ -37,7 +38,8 @@ namespace perdure::detail {
 
 /* Bootstraps a group from a durable state. It writes the first member's directory: a snapshot, and
  * then a log that begins after it. The snapshot alone founds no group, so a founding that crashes
- * between the two can be repeated.
+ * between the two can be repeated. The state gets its file `moved` between the two as well, so the
+ * state and the group never both take commands.
  */
 template <class World>
 class group_founding_of final : public group_founding,
@@ -141,8 +143,43 @@ private:
                             if (ec)
                                 me->finish(ec);
                             else
-                                me->write_first_records();
+                                me->mark_state();
                         });
+    }
+
+    void mark_state()
+    {
+        if (state_->options().log.read_only) // Its directory must not change.
+            return write_first_records();
+        world_.async_file_job(
+            [root = state_->directory()](auto& files, error_code& ec) {
+                files.create_directories(root, ec); // A program's own log and store need none.
+                if (!ec)
+                    write_small_file(files, root, std::string(state_directory::moved_name), {}, ec);
+            },
+            on_loop([self = this->shared_from_this()](error_code ec) {
+                if (ec)
+                    self->unmark_state(ec);
+                else
+                    self->write_first_records();
+            }));
+    }
+    /// Ends a founding that has failed. The state stays read-only if its mark may remain.
+    void unmark_state(error_code result)
+    {
+        if (!resumes_on_failure_ || state_->options().log.read_only)
+            return finish(result);
+        world_.async_file_job(
+            [old = state_directory(state_->directory())](auto& files, error_code& ec) {
+                files.remove(old.path(state_directory::moved_name), ec);
+                if (!ec)
+                    files.sync_directory(old.root(), ec);
+            },
+            on_loop([self = this->shared_from_this(), result](error_code ec) {
+                self->resumes_on_failure_ =
+                    !ec || ec == boost::system::errc::no_such_file_or_directory;
+                self->finish(result);
+            }));
     }
 
     void write_first_records()
@@ -159,7 +196,7 @@ private:
                 if (at != 0) // The record may be on disk, so the group may exist.
                     self->resumes_on_failure_ = false;
                 if (ec)
-                    return self->finish(ec);
+                    return self->unmark_state(ec);
                 self->log_->async_close(
                     self->on_loop([self](error_code) { self->remove_mark({}); }));
             }));
