@@ -1042,53 +1042,6 @@ TEST_CASE("group core: a member that has reconnected counts only once it has ans
     CHECK(status_of(next).can_stop);
 }
 
-TEST_CASE("group core: a member with a damaged tail dials the members that only others list",
-          "[replicated][core]")
-{
-    member m(1, 1 << 24, 0ms);
-    time_point now{1h};
-    replicated_log disk;
-    disk.begin(77);
-    std::vector<std::vector<std::byte>> records;
-    disk.take_records(1000, records);
-    error_code ec;
-    m.core.on_program({}, {});
-    m.core.recovering_replica().replay(records.at(0), ec);
-    REQUIRE(!ec);
-    configuration const own{
-        .group = 9, .index = 1, .sizes = {}, .members = m.options.consensus.members};
-    m.core.on_damaged_tail(false);
-    m.core.on_recovered(now, own);
-    m.core.on_listening();
-
-    auto const round = m.core.step(now, false).broadcast.value().round;
-    using addresses = std::vector<std::string>;
-    auto const dialled_after = [&](std::chrono::nanoseconds time) {
-        addresses all;
-        for (auto const& other : m.core.step(now += time, false).dial)
-            all.push_back(other.address);
-        return all;
-    };
-    auto const report = [&](member_id from, member_id added, log_index index) {
-        auto list = with_member(own, added, "new:" + std::to_string(added), member_role::voter);
-        list.index = index;
-        message const response{.kind = message_kind::answer,
-                               .from = from,
-                               .disk = from,
-                               .group = own.group,
-                               .round = round};
-        receive(m, detail::with_configuration(response, list), now);
-    };
-    CHECK(dialled_after(0ms).empty());
-    report(2, 4, 5);
-    CHECK(dialled_after(1ms).empty()); // No heartbeat is due.
-    CHECK(dialled_after(election_timeout) == addresses{"new:4"});
-    CHECK(dialled_after(1ms).empty());
-    CHECK(dialled_after(1ms).empty()); // The effects take turns.
-    report(2, 5, 7);                   // Member 4 was removed again.
-    CHECK(dialled_after(election_timeout) == addresses{"new:5"});
-}
-
 TEST_CASE("group core: a leader hands over before it closes", "[replicated][core]")
 {
     group g;

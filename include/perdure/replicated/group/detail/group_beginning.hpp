@@ -20,6 +20,7 @@
 #include <chrono>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -83,11 +84,13 @@ public:
             return begin(now);
         out.deadline = due_ = now + timeout() / ticks_per_election_timeout;
         tail_->expire(now - 4 * timeout());
-        out.broadcast = heartbeat(now);
-        for (auto const* const list : tail_->lists())
-            for (auto const& m : list->members)
-                if (!tail_->members().find(m.id)) // The lost records may have added it.
-                    out.dial.push_back(m);
+        for (auto const& m : tail_->lists().back()->members)
+            to_ask_.insert(m.id);
+        heartbeat_request const request{.round = round(), .sent_at = now, .has_damaged_tail = true};
+        auto const heartbeat = request.into(as_new_disk(message_kind::ask));
+        for (auto const id : std::exchange(to_ask_, {}))
+            if (id != options_.self) // Only perdure 0.4 reads the configuration.
+                send(id, with_configuration(heartbeat, tail_->members()), out);
         if (tail_->proof() || (tail_->is_spare() && now < led_until_))
             return; // A prepare would only depose the leader.
         for (auto const id : tail_->missing_promises())
@@ -108,7 +111,7 @@ public:
         if (auto const own = tail_->members().group; m.group != 0 && own != 0 && m.group != own)
             return;
         if (m.kind == message_kind::ask)
-            on_heartbeat(m, now, out);
+            on_heartbeat(m, out);
         else if (m.kind == message_kind::promise)
             tail_->on_promise(m);
         else if (m.kind == message_kind::answer && heartbeat_response::of(m).round == round())
@@ -156,25 +159,18 @@ private:
                 .group = tail_->members().group,
                 .length = 1};
     }
-    message heartbeat(time_point now) const
-    {
-        heartbeat_request const request{.round = round(), .sent_at = now, .has_damaged_tail = true};
-        return with_configuration(request.into(as_new_disk(message_kind::ask)), tail_->members());
-    }
     static void send(member_id to, message const& m, group_effects& out)
     {
         out.control.push_back({to, encode_fields(group_message::kind::consensus)});
         encode_message(m, out.control.back().bytes);
     }
 
-    void on_heartbeat(message const& m, time_point now, group_effects& out) const
+    void on_heartbeat(message const& m, group_effects& out)
     {
         auto const asked = heartbeat_request::of(m);
         heartbeat_response const response{.round = asked.round, .heartbeat_sent_at = asked.sent_at};
         send(m.from, response.into(as_new_disk(message_kind::answer)), out);
-        // On shared connections, a broadcast reaches only the members that this one knows.
-        if (!asked.has_damaged_tail && !tail_->members().find(m.from))
-            send(m.from, heartbeat(now), out);
+        to_ask_.insert(m.from); // The lost records may have added it.
     }
 
     void on_response(message const& m, time_point now)
@@ -273,7 +269,8 @@ private:
     bool begun_ = false;
     bool has_lost_tail_ = false, is_one_write_ = false;
     std::optional<tail_recovery> tail_;
-    time_point due_{}; ///< Of the next heartbeat, or of the end of listening.
+    std::set<member_id> to_ask_; ///< They get the next heartbeat.
+    time_point due_{};           ///< Of the next heartbeat, or of the end of listening.
     time_point opened_at_{};
     time_point led_until_ = (time_point::min)(); ///< Until then the others lead or campaign.
 };

@@ -54,9 +54,7 @@ struct group_effects {
 
     std::vector<control_message> control;
     std::span<outgoing_message const> consensus;
-    std::vector<configured_member> dial; ///< Connect to these too, until `members_changed`.
-    std::optional<message> broadcast;    ///< For every connected peer, even one that is no member.
-    std::optional<idle_point> idle;      ///< See peer_engine::set_idle.
+    std::optional<idle_point> idle; ///< See peer_engine::set_idle.
 
     // -- the disk
 
@@ -95,8 +93,6 @@ struct group_effects {
     {
         control.clear();
         consensus = {};
-        dial.clear();
-        broadcast.reset();
         idle.reset();
         records.clear();
         forms_file.clear();

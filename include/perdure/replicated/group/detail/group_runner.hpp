@@ -34,7 +34,6 @@
 #include <boost/asio/error.hpp>
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -234,11 +233,6 @@ private:
         for (auto const& m : todo.control)
             peers_.send(m.to, 0, m.bytes);
         sender_.send(todo.consensus);
-        for (auto const& m : todo.dial)
-            connect_member(peers_, m, parts_.options);
-        if (todo.broadcast)
-            for (auto const& peer : peers_.status())
-                sender_.send(std::array{outgoing_message{peer.peer, *todo.broadcast}});
     }
 
     void write(group_effects const& todo)

@@ -73,15 +73,6 @@ private:
     unsigned small_in_a_row_ = 0;
 };
 
-/// All members may have moved since the log was written, so it also tries the options' address.
-inline void connect_member(peer_engine& peers, configured_member const& m,
-                           replicated_options const& options)
-{
-    auto const* const now = listed(options, m.id);
-    bool const moved = now && now->address != m.address;
-    peers.put_peer({m.id, m.address}, moved ? now->address : std::string());
-}
-
 /// Makes `peers` connect to exactly the members of `known`.
 inline void connect_members(peer_engine& peers, configuration const& known,
                             replicated_options const& options)
@@ -92,8 +83,12 @@ inline void connect_members(peer_engine& peers, configuration const& known,
     for (auto const& p : peers.status())
         if (!known.find(p.peer))
             peers.put_peer({p.peer, {}});
-    for (auto const& m : known.members)
-        connect_member(peers, m, options);
+    // All members may have moved since the log was written, so it also tries the options' address.
+    for (auto const& m : known.members) {
+        auto const* const now = listed(options, m.id);
+        bool const moved = now && now->address != m.address;
+        peers.put_peer({m.id, m.address}, moved ? now->address : std::string());
+    }
 }
 
 } // namespace perdure::detail
