@@ -1052,6 +1052,7 @@ TEST_CASE("operation: a group whose tails are all damaged waits, unless it has o
     s.result(s.execute(1, 10));
     s.pass(1s);
     s.result(s.execute(1, 1000));
+    s.pass(20ms); // All members write it.
     for (member_id id = 1; id <= count; ++id)
         s.crash(id);
     for (member_id id = 1; id <= count; ++id)
