@@ -61,7 +61,7 @@ public:
     {
         if (has_lost_tail_ || has_gap()) {
             tail_.emplace(newest, options_.self, replica_.log().disk());
-            opened_at_ = due_ = now;
+            opened_at_ = unled_since_ = due_ = now;
             return regain_vote(now);
         }
         auto const to_be_called = longest_until_called();
@@ -91,8 +91,10 @@ public:
         for (auto const id : std::exchange(to_ask_, {}))
             if (id != options_.self) // Only perdure 0.4 reads the configuration.
                 send(id, with_configuration(heartbeat, tail_->members()), out);
-        if (tail_->proof() || (tail_->is_spare() && now < led_until_))
-            return; // A prepare would only depose the leader.
+        if (!tail_->is_spare())
+            unled_since_ = now;
+        else if (now < unled_since_ + 4 * timeout() || tail_->proof())
+            return; // A prepare would only disturb the others' leader or election.
         for (auto const id : tail_->missing_promises())
             send(id,
                  {.kind = message_kind::prepare, // It names no log, so the promise has the entries.
@@ -180,7 +182,7 @@ private:
         bool const is_led = response.known_leader && response.since_quorum_contact <= timeout() &&
                             response.known_leader.member != options_.self;
         if (is_led)
-            led_until_ = now + timeout();
+            unled_since_ = now;
         // A new disk cannot give the vote back, so the group must not need it: neither for an
         // election, nor after a change of members that was in flight at the start.
         if (!is_led || !response.is_settled_leader ||
@@ -272,7 +274,7 @@ private:
     std::set<member_id> to_ask_; ///< They get the next heartbeat.
     time_point due_{};           ///< Of the next heartbeat, or of the end of listening.
     time_point opened_at_{};
-    time_point led_until_ = (time_point::min)(); ///< Until then the others lead or campaign.
+    time_point unled_since_{}; ///< Since then the others could have elected a leader.
 };
 
 } // namespace perdure::detail
