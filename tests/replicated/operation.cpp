@@ -1060,16 +1060,12 @@ TEST_CASE("operation: a group whose tails are all damaged waits, unless it has o
     for (member_id id = 1; id <= count; ++id)
         s.start(id);
     s.pass(20s);
-    for (member_id id = 1; id < count; ++id) {
-        REQUIRE(*s.wait(s.query(id)).ec == errc::unavailable);
-        CHECK_THAT(s[id].status().why_no_leader, Catch::Contains("delete the file damaged-tail"));
-        error_code ec;
-        s.machines.world_of(site::name(id)).blocking_files().remove("state/damaged-tail", ec);
-        s.machines.kill(site::name(id));
-        s.start(id);
-        s.pass(5s);
+    if (count == 1) {
+        CHECK(s.result(s.execute(1, 1)) >= 11);
+    } else {
+        CHECK(*s.wait(s.query(1)).ec == errc::unavailable);
+        CHECK_THAT(s[1].status().why_no_leader, Catch::Contains("perdure-inspect alone"));
     }
-    CHECK(s.result(s.execute(count, 1)) >= 11);
 }
 
 TEST_CASE("operation: a change of members does not wait for the next regular heartbeat")
