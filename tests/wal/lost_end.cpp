@@ -5,6 +5,7 @@
 
 #include "support/catch.hpp"
 #include "wal/scripted_log.hpp"
+#include <perdure/wal/closed_log_copy.hpp>
 #include <perdure/wal/detail/last_write.hpp>
 
 #include <algorithm>
@@ -151,6 +152,15 @@ TEST_CASE("lost end: a zeroed page does not hide the records before an idle seal
     CHECK(s.report.proof_segment == wal_format::lock_name);
     REQUIRE(s.opened(recovery_mode::salvage).has_value());
     CHECK(s.report.tail == tail_damage::unknown);
+    {
+        auto disk = s.disk;
+        closed_log_copy<simulation::disk_files> copy(simulation::disk_files(disk), s.options, 99);
+        error_code ec;
+        copy.open(ec);
+        REQUIRE(!ec);
+        CHECK(!copy.lost().empty());
+        CHECK(copy.finish(ec).outcome == recovery_outcome::damaged);
+    }
     REQUIRE(s.open(recovery_mode::point_in_time));
     CHECK(s.read().size() + s.report.positions_lost() == 40);
     CHECK(s.append("next") == 41);

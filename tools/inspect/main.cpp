@@ -757,15 +757,12 @@ private:
                                    .compare = args_.apply || before.lost.empty()});
         error_code kept;
         std::uint64_t given_up = 0;
-        position reached = before.recovered.last;
         while (auto const question = ec ? std::nullopt : all.next()) {
             auto const answer = perdure::answer_repair(theirs, *question, ec);
             if (!ec)
                 all.take(
                     answer,
                     [&](perdure::repair_item const& i) {
-                        reached = std::max<position>(
-                            reached, perdure::closed_log_copy<files>::position_of(i));
                         if (args_.apply && !kept)
                             given_up += !mine.keep(i, kept) && !kept;
                     },
@@ -793,9 +790,7 @@ private:
         if (!args_.apply)
             return done("nothing: --apply does it, and copies the log first",
                         damaged ? corruption : clean);
-        // lost() does not list the records that only the lock file proves.
-        bool const lacks_records = !mine.lost().empty() || reached < before.proof_durable;
-        if (lacks_records && args_.mode != recovery_mode::salvage)
+        if (!mine.lost().empty() && args_.mode != recovery_mode::salvage)
             return done("nothing: both have lost some records. What was fetched is kept; repair it "
                         "from a third "
                         "copy too, or give up the rest with --mode salvage",

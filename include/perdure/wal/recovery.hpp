@@ -337,7 +337,8 @@ private:
         auto const witness = noted > found.durable ? std::string(wal_format::lock_name)
                                                    : name_of(found.durable_sequence);
         // Salvage lists only losses whose extent it knows, and reports this one as `end_reason`.
-        if (mode != recovery_mode::salvage)
+        // A repair must know which records to ask for.
+        if (mode != recovery_mode::salvage || options_.found)
             found.claim(noted, options_.end.sequence);
         report.durable = found.durable;
         if (auto const claimed = (std::max)(found.durable, noted); claimed >= expected) {
