@@ -6,6 +6,7 @@
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/skipped_commands.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_world.hpp>
@@ -382,6 +383,19 @@ TEST_CASE("opening: skip_commands spares a later command at its position", "[dur
     REQUIRE(perdure::cut_log(files, log, 2, "", 99, ec).count() == 1);
     CHECK(entries_after(1) == 3);
     CHECK(entries_after(0) == 3);
+}
+
+TEST_CASE("opening: skip_commands spares the commands of a standby's new copy", "[durable]")
+{
+    using perdure::detail::skipped_commands;
+    std::vector<perdure::position> const named{3};
+    auto const before = skipped_commands::of(named, std::nullopt, {});
+    perdure::detail::manifest m;
+    auto const copied = skipped_commands::of(named, m, before.file);
+    CHECK(copied.positions.empty());
+    m.fork({5, 7});
+    CHECK(skipped_commands::of(named, m, copied.file).positions.empty());
+    CHECK(skipped_commands::of(named, m, before.file).positions == named);
 }
 
 TEST_CASE("opening: a close at any step ends closed, and releases the directory", "[durable][sim]")

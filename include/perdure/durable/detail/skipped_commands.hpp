@@ -30,6 +30,9 @@ struct skipped_commands {
     static skipped_commands of(std::span<position const> named, std::optional<manifest> const& m,
                                std::span<std::byte const> stored)
     {
+        // The records of a standby's new copy have mark 0, as the replaced ones may have had.
+        bool const is_new_copy = m && m->of == manifest::kind::alone && m->history.empty();
+        constexpr auto replaced = ~std::uint64_t{0};
         skipped_commands out;
         byte_writer to(out.file);
         for (auto const at : named) {
@@ -37,7 +40,7 @@ struct skipped_commands {
             auto meant = present;
             for (byte_reader from(stored); from.remaining() >= 16;)
                 if (history_mark const entry{from.u64(), from.u64()}; entry.first == at)
-                    meant = entry.id;
+                    meant = is_new_copy ? replaced : entry.id;
             if (meant == present)
                 out.positions.push_back(at);
             to.u64(at);
