@@ -558,6 +558,13 @@ TEST_CASE("opening: a state's own salvage does not accept the loss of either dis
     std::filesystem::remove_all(d / "state/log");
     std::filesystem::rename(d / "away", d / "state/log");
     CHECK(!open_and_write(0));
+
+    o.directory = d / "other";
+    o.log.second_directory = d / "unused";
+    REQUIRE(!open_and_write(1));
+    std::filesystem::remove_all(d / "unused");
+    o.log.mode = recovery_mode::salvage;
+    CHECK(!open_and_write(0));
 }
 
 TEST_CASE("durable: a trim that fails is reported, and the next snapshot repeats it", "[durable]")

@@ -452,11 +452,15 @@ private:
         if (is_second_scan_ && !report.log.lost.empty() && report.log.lost.back().last >= next)
             return refuse_gap();
         // The lost commands cannot be counted, so neither a snapshot nor lost_ranges can replace them.
-        if (lacks_second_directory(report.log)) {
+        // Only the program knows whether there were any, so its own salvage may give them up.
+        bool const gives_up_second = lacks_second_directory(report.log) && !lost_ranges_ &&
+                                     options_.mode == recovery_mode::salvage &&
+                                     records_->next_position() != 1;
+        if (lacks_second_directory(report.log) && !gives_up_second) {
             report.detail = report.log.detail;
             return started(errc::segment_missing);
         }
-        if (lacks_end(report.log)) {
+        if (lacks_end(report.log) && !gives_up_second) {
             report.detail = "the end of the log is lost, and a state skips no commands in any "
                             "mode: restore a backup";
             return started(errc::acknowledged_data_lost);
