@@ -30,7 +30,9 @@ void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
                 problem_kind::backup_failed,
                 s.cause ? "has a backup that fails" : "has a backup that lags far behind",
                 s.cause == errc::wrong_log
-                    ? "its storage holds another history, so raise backup_options::history"
+                    ? "its storage holds another history, so check the prefix; raise "
+                      "backup_options::history only to take over, because that stops the backup "
+                      "of any state that still writes there"
                     : "check the backup's storage",
                 s.cause));
         return true;

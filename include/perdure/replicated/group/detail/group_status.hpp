@@ -51,8 +51,9 @@ inline std::string why_not_joined(replica const& r, replica_options const& o, ti
 }
 
 /// @param lost  the number of voters whose disk is not the one that the group knows
+/// @param stalled  the number of other voters that answer, but cannot store
 inline std::string why_no_leader(replica const& r, member_id self, std::size_t all,
-                                 std::size_t reachable, std::size_t lost)
+                                 std::size_t reachable, std::size_t lost, std::size_t stalled)
 {
     auto const& members = r.members();
     auto const of = std::to_string(reachable) + " of " + std::to_string(all) + " members ";
@@ -72,6 +73,9 @@ inline std::string why_no_leader(replica const& r, member_id self, std::size_t a
         return "no quorum: " + std::to_string(voting) + " of " + std::to_string(all) +
                " members answer, " + std::to_string(quorum.sizes().promises) + " are needed" +
                (lost == 0 ? "" : "; members that have lost records do not count");
+    if (reachable - lost < quorum.sizes().promises + stalled)
+        return "no quorum: " + of + "answer, but the disk is stalled or full on " +
+               std::to_string(stalled) + " of them";
     return "an election is under way";
 }
 
@@ -91,7 +95,7 @@ inline replicated_status status_of(replica const& r, replica_options const& o, t
         s.age = now - r.as_of();
     for (auto const& other : r.others().reports())
         s.chosen = (std::max)(s.chosen, other.chosen);
-    std::size_t reachable = 0, lost = 0;
+    std::size_t reachable = 0, lost = 0, stalled = 0;
     for (auto const& m : members.index == 0 ? o.members : members.members) {
         auto& one = s.members.emplace_back();
         one.id = m.id;
@@ -99,6 +103,7 @@ inline replicated_status status_of(replica const& r, replica_options const& o, t
         one.role = m.role;
         one.length = r.log().length();
         one.reachable = open;
+        bool is_stalled = r.is_stalled();
         if (m.id == o.self && members.index != 0 && m.disk != r.log().disk() &&
             m.role == member_role::voter)
             one.role = member_role::joining;
@@ -106,19 +111,22 @@ inline replicated_status status_of(replica const& r, replica_options const& o, t
             auto const* const report = r.others().find(m.id);
             one.length = report ? report->length : 0;
             one.reachable = report && report->asked >= now - o.election_timeout;
+            is_stalled = report && report->is_stalled;
             one.differs = report ? report->diverged : 0;
             if (one.reachable && report->disk != m.disk)
                 one.role = member_role::joining; // The voter was this machine's previous disk.
         }
         lost += m.role == member_role::voter && members.index != 0 && one.role != m.role;
         one.lag = s.chosen - (std::min)(s.chosen, one.length);
+        stalled += is_stalled && one.reachable && one.role == member_role::voter;
         reachable += one.reachable && m.role == member_role::voter;
     }
     if (s.leader == 0 && open && members.index == 0)
         s.why_no_leader = why_not_joined(r, o, now);
     if (s.leader == 0 && s.why_no_leader.empty())
-        s.why_no_leader =
-            open ? why_no_leader(r, o.self, s.members.size(), reachable, lost) : why_inactive;
+        s.why_no_leader = open
+                              ? why_no_leader(r, o.self, s.members.size(), reachable, lost, stalled)
+                              : why_inactive;
     return s;
 }
 
