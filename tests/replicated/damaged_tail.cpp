@@ -5,8 +5,8 @@
 #include <perdure/replicated/consensus/detail/tail_recovery.hpp>
 #include <perdure/replicated/group/detail/damaged_tail.hpp>
 
-#include <vector>
 #include <cstdint>
+#include <vector>
 
 using namespace perdure;
 
