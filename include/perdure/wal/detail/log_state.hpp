@@ -225,6 +225,8 @@ public:
         read_ = false;
         if (auto const ec = core.news(known, known_cuts))
             readers_.complete_all(*ec);
+        else
+            watch.retry_for_readers();
     }
     /// Has all who wait for something to read look again.
     void wake_readers() { readers_.complete_all(error_code()); }

@@ -7,17 +7,19 @@
 #include <perdure/time.hpp>
 #include <perdure/world/any_world.hpp>
 
+#include <chrono>
 #include <mutex>
 #include <optional>
 #include <utility>
 
 namespace perdure::detail {
 
-/// The timer of a log_state. It detects a stalled disk, and requests a seal when the log is idle.
+/// The timers of a log_state. They detect a stalled disk, and request a seal when the log is idle
+/// or a reader needs one.
 template <class Log>
 class log_watch {
 public:
-    explicit log_watch(Log& log) : log_(log), timer_(log.world()) {}
+    explicit log_watch(Log& log) : log_(log), timer_(log.world()), retry_(log.world()) {}
 
     /// On any thread, under the log's lock. The timer is the loop's.
     void set_soon()
@@ -30,7 +32,25 @@ public:
     {
         log_.post([this] { set(); });
     }
-    void cancel() { timer_.cancel(); }
+    void cancel()
+    {
+        timer_.cancel();
+        retry_.cancel();
+    }
+
+    /// On the executor, under the log's lock. An opening on a full disk can leave recovered records
+    /// that only the next write makes durable. No append may come, so seals are tried while a
+    /// reader waits.
+    void retry_for_readers()
+    {
+        if (!readers_need_seal() || std::exchange(is_retrying_, true))
+            return;
+        retry_.expires_after(retry_pause);
+        retry_.wait([this, weak = log_.weak_from_this()](error_code ec) {
+            if (auto const alive = weak.lock(); alive && !ec)
+                retry();
+        });
+    }
 
     /// Under the log's lock: whether set() would change the timer.
     bool is_outdated() const
@@ -57,6 +77,24 @@ public:
     }
 
 private:
+    static constexpr std::chrono::seconds retry_pause{1}; // Each try recovers the log again.
+
+    bool readers_need_seal() const
+    {
+        auto const& writing = log_.core.writing();
+        return !writing.is_begun() && writing.durable() < writing.written() &&
+               !log_.core.refusal() && !log_.readers().empty();
+    }
+
+    void retry()
+    {
+        std::lock_guard lock(log_.mutex);
+        is_retrying_ = false;
+        if (readers_need_seal() && !log_.core.is_working() && !log_.pump.is_full())
+            log_.pump.want_seal();
+        retry_for_readers();
+    }
+
     void timed_out(time_point when)
     {
         {
@@ -73,9 +111,10 @@ private:
     }
 
     Log& log_;
-    any_world::timer timer_;
-    std::optional<time_point> due_; // These two under the log's lock.
+    any_world::timer timer_, retry_;
+    std::optional<time_point> due_; // These three under the log's lock.
     bool posted_ = false;
+    bool is_retrying_ = false;
 };
 
 } // namespace perdure::detail
