@@ -196,7 +196,8 @@ private:
     void verify()
     {
         machine_.kill();
-        auto const before = machine_.files();
+        // Only the log's disks count: the file that fill_disk made may go at any time.
+        auto const before = machine_.files("disk");
         if (machine_.paths(perdure::wal_format::segment_suffix).empty())
             return machine_.start();
         auto const usual = options_;
@@ -204,7 +205,7 @@ private:
         start_and_wait();
         machine_.kill();
         // Pages whose write failed change when they leave the cache.
-        require(disk_.page_evicted != 0 || machine_.files() == before,
+        require(disk_.page_evicted != 0 || machine_.files("disk") == before,
                 "an opening for reading has changed files");
         options_ = usual;
         machine_.start();
