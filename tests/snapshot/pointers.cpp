@@ -198,6 +198,23 @@ TEST_CASE("portable_archive: a tree with raw pointers to parents keeps its shape
     CHECK(zoo::node::alive == 0);
 }
 
+TEST_CASE("portable_archive: a raw pointer into a tree may come before the tree's owner",
+          "[snapshot][core]")
+{
+    {
+        using document = std::pair<zoo::node*, std::unique_ptr<zoo::node>>; // Cursor and root.
+        document d(nullptr, std::make_unique<zoo::node>());
+        d.first = d.second->children.emplace_back(std::make_unique<zoo::node>()).get();
+        d.first->parent = d.second.get();
+        d.first->value = 7;
+        auto const loaded = from_bytes<document>(to_bytes(d));
+        CHECK(loaded.first == loaded.second->children.at(0).get());
+        CHECK(loaded.first->parent == loaded.second.get());
+        CHECK(loaded.first->value == 7);
+    }
+    CHECK(zoo::node::alive == 0);
+}
+
 TEST_CASE("portable_archive: cycles of shared and weak pointers come back", "[snapshot][core]")
 {
     {

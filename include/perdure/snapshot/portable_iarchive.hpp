@@ -623,7 +623,7 @@ private:
             p = static_cast<object*>(part(*serializer, get_number<std::uint64_t>(), type_of<object>()));
             return;
         }
-        auto const id = get_object<object>(kind);
+        auto const id = get_object<object>(kind, true);
         p = id ? as<object>(*id) : nullptr;
     }
 
@@ -699,13 +699,13 @@ private:
 
     // The number of the object that a pointer of this kind names, or nothing for a null pointer.
     template <class T>
-    std::optional<std::uint32_t> get_object(std::uint8_t kind)
+    std::optional<std::uint32_t> get_object(std::uint8_t kind, bool is_raw = false)
     {
         switch (kind) {
         case 0:
             return std::nullopt;
         case 1: {
-            auto const id = get_new_object(own_serializer<T>());
+            auto const id = get_new_object(own_serializer<T>(), is_raw);
             try {
                 as<T>(id);
             } catch (...) {
@@ -726,7 +726,7 @@ private:
         }
     }
 
-    std::uint32_t get_new_object(pointer_serializer const* own);
+    std::uint32_t get_new_object(pointer_serializer const* own, bool is_raw);
     std::pair<pointer_serializer const*, std::uint32_t> get_class(pointer_serializer const* own);
     void register_class(pointer_serializer const& serializer);
 
@@ -801,13 +801,13 @@ PERDURE_DECL void portable_iarchive::register_class(pointer_serializer const& se
         registered_.push_back(&serializer);
 }
 
-PERDURE_DECL std::uint32_t portable_iarchive::get_new_object(pointer_serializer const* own)
+PERDURE_DECL std::uint32_t portable_iarchive::get_new_object(pointer_serializer const* own, bool is_raw)
 {
     deeper const guard(*this);
     auto const [serializer, version] = get_class(own);
     void* const address = serializer->heap_allocation();
     auto& known = objects();
-    auto const id = known.add(address, *serializer);
+    auto const id = known.add(address, *serializer, is_raw);
     void const* const outer = std::exchange(constructing_, address);
     auto const expected_before = known.expect({address, serializer});
     try {

@@ -35,19 +35,26 @@ class loaded_objects {
 public:
     std::uint32_t size() const noexcept { return static_cast<std::uint32_t>(objects_.size()); }
 
-    std::uint32_t add(void* address, serializer const& s)
+    // `is_raw`: a raw pointer names it first, so its owner comes later.
+    std::uint32_t add(void* address, serializer const& s, bool is_raw)
     {
-        objects_.push_back({address, &s, owner::none, true, nullptr});
+        objects_.push_back({address, &s, owner::none, true, is_raw, nullptr});
         return size() - 1;
     }
 
-    void loaded(std::uint32_t id) { objects_[id].loading = false; }
+    void loaded(std::uint32_t id)
+    {
+        objects_[id].loading = false;
+        if (objects_[id].owned == owner::alone)
+            --owned_while_loading_;
+    }
 
     // Loading it failed. Memory whose constructor did not run is leaked: only its class knows how to free it.
     void abandon(std::uint32_t id, bool constructed)
     {
         object& o = objects_[id];
-        if (constructed && o.owned == owner::none) {
+        // It may own an object whose `serialize` is still running. Then it is leaked too.
+        if (constructed && o.owned == owner::none && owned_while_loading_ == 0) {
             o.owned = owner::gone;
             o.from->get_basic_serializer().destroy(o.address);
         }
@@ -116,9 +123,11 @@ public:
     void own_alone(std::uint32_t id)
     {
         object& o = objects_[id];
-        if (o.owned != owner::none || o.loading)
+        if (o.owned != owner::none || (o.loading && !o.is_raw))
             throw_archive_error(errc::malformed, "an object has two owners");
         o.owned = owner::alone;
+        if (o.loading) // It has led to its owner, for example through a pointer to its parent.
+            ++owned_while_loading_;
     }
 
     // Who shares the object already; null if it is to get its first owner, which keep() is told.
@@ -158,11 +167,13 @@ private:
         serializer const* from;
         owner owned;
         bool loading;
+        bool is_raw;
         std::shared_ptr<void>
             shared; // Kept until the archive goes, so that weak pointers read first find it.
     };
 
     std::vector<object> objects_;
+    std::size_t owned_while_loading_ = 0;
     std::vector<void*> parts_; // in the order in which they begin
     std::vector<bool> named_;  // the parts that pointers name
     std::map<serializer const*, std::vector<std::size_t>> numbers_; // of the parts of each class
