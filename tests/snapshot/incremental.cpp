@@ -564,3 +564,23 @@ TEST_CASE("incremental snapshots: every power cut, also while packs are removed,
     std::size_t ignored = 0;
     CHECK(search_power_cuts<no_pack_sync>(ignored) != "");
 }
+
+TEST_CASE("incremental snapshots: a new one needs no earlier compression", "[snapshot][core]")
+{
+    auto const objects = std::make_shared<perdure::memory_objects>();
+    bytes const zeros(20'000);
+    {
+        auto before = options();
+        before.compression.kind = perdure::chunk_compression::lz4;
+        before.compression.compress = [](std::span<std::byte const>, std::span<std::byte>, int) {
+            return std::size_t{1};
+        };
+        perdure::snapshot_catalogue c(perdure::memory_backend{objects}, before);
+        REQUIRE(save(c, zeros));
+    }
+    perdure::snapshot_catalogue c(perdure::memory_backend{objects}, options());
+    REQUIRE(save(c, zeros));
+    auto const loaded = load(c);
+    REQUIRE(loaded.ec == error_code());
+    CHECK(loaded.state == zeros);
+}

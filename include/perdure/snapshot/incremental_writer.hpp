@@ -172,6 +172,10 @@ private:
         auto const* known = next_->find(hash, size);
         if (known == nullptr && base_) {
             known = base_->find(hash, size);
+            // Otherwise all later snapshots would need a compressor that the program has given up.
+            if (known != nullptr && known->compression != chunk_compression::none &&
+                known->compression != encoder_.compression())
+                known = nullptr;
             if (known != nullptr && base_->sparse.contains(known->pack) &&
                 moved_ + size <= fresh_) {
                 moved_ += size;

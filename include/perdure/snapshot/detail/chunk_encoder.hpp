@@ -25,6 +25,8 @@ public:
     {
     }
 
+    chunk_compression compression() const noexcept { return how_.kind; }
+
     /// The value for snapshot_chunk::raw_hash.
     hash128 name(std::span<std::byte const> raw, error_code& ec) { return cipher_.name(raw, ec); }
 
