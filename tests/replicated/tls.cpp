@@ -241,6 +241,9 @@ TEST_CASE("tls: who has no certificate of the authority is kept out", "[replicat
         stranger.key = theirs.key;
         pair_of_peers both(member, perdure::tls(stranger));
         CHECK_FALSE(both.run_until([&] { return both.connected(); }, 500ms));
+        CHECK(both.run_until([&] {
+            return both.said.find("refused (certificate verify failed") != std::string::npos;
+        }));
         INFO(both.said);
         CHECK(both.said.find("peer 1 at 127.0.0.1") != std::string::npos);
         CHECK(both.said.find("unreachable") != std::string::npos);

@@ -35,6 +35,7 @@
 #include <span>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -552,13 +553,22 @@ private:
                 if (c->stage == stage::closed)
                     return;
                 if (ec)
-                    return self->drop(c, ec);
+                    return self->on_read_error(c, ec);
                 c->end += n;
                 c->holds_messages = c->is_busy || c->held != 0;
                 if (c->stage == stage::open)
                     c->active_tick = self->tick_;
                 self->process_input(c);
             });
+    }
+
+    void on_read_error(connection_ptr const& c, error_code ec)
+    {
+        drop(c, ec);
+        // The first read of an incoming connection does the TLS handshake. The category is
+        // compared by name, because its header needs OpenSSL.
+        if (c->peer == 0 && ec.category().name() == std::string_view("asio.ssl"))
+            report_refusal({}, c->address, ec);
     }
 
     /// Processes the bytes that were read, and continues reading.
