@@ -512,6 +512,35 @@ TEST_CASE("client: it waits for a group that is not founded yet", "[replicated][
     CHECK(s.wait(hasty.async_execute(2)) == result(1));
 }
 
+TEST_CASE("client: the failure of a member does not reach its callers", "[replicated][sim]")
+{
+    served s(1);
+    client c(s.outside(), s.options());
+    REQUIRE(!s.wait(c.async_execute(1L)).first);
+    auto const leader = s.at(1).status().leader;
+    s.machines.run_for(1s);
+    // The followers are frozen, so that calls stay in flight, and only the leader uses its disk.
+    auto const followers = {served::name(leader % 3 + 1), served::name((leader + 1) % 3 + 1)};
+    for (auto const& follower : followers)
+        s.machines.freeze(follower);
+    auto& disks = const_cast<simulation::options&>(s.machines.options()).disk;
+    disks.sync_error = 1;
+    std::vector<error_code> ends;
+    auto const done = [&](error_code ec, std::uint64_t) { ends.push_back(ec); };
+    c.async_query (&ledger::size)(done);
+    c.async_execute(2L)(done);
+    s.machines.run_for(100ms);
+    c.async_query (&ledger::size)(done);
+    c.async_execute(3L)(done);
+    disks.sync_error = 0;
+    for (auto const& follower : followers)
+        s.machines.thaw(follower);
+    REQUIRE(s.machines.run_until([&] { return ends.size() == 4; }, 1min));
+    CHECK(ends == std::vector<error_code>(4));
+    CHECK(s.wait(c.async_query(&ledger::size)).second == 3);
+    CHECK(s.wait(s.at(leader).async_execute(1L)).first.failed());
+}
+
 TEST_CASE("client: large answers that come together all arrive", "[replicated][sim]")
 {
     served s(1);
