@@ -460,10 +460,11 @@ TEST_CASE("coordination: a lock without a name is refused", "[replicated][sim]")
 
 TEST_CASE("coordination: whoever holds a lock stops, freezes or is cut off", "[replicated][sim]")
 {
-    group crashing(3), cutting(4), sleeping(5);
+    group crashing(3), cutting(4), sleeping(5), returning(6);
     a_dead_holder_is_followed(crashing);
     who_is_cut_off_knows_it_first(cutting);
     a_lease_ends_while_its_machine_sleeps(sleeping);
+    renewals_and_releases_outlast_outages(returning);
 }
 
 TEST_CASE("coordination: watches end if the opening fails", "[replicated][sim]")

@@ -112,6 +112,30 @@ inline void a_lease_ends_while_its_machine_sleeps(machines_of_clients& g)
     CHECK(g.run_until([&] { return lost; }, 2s));
 }
 
+/// Each outage is longer than the timeout of a call, and much shorter than the lease.
+inline void renewals_and_releases_outlast_outages(machines_of_clients& g)
+{
+    auto const a = g.lock(1, "long", 150s);
+    REQUIRE(g.ends(a));
+    g.run_for(45s);
+    g.machines.isolate("a"); // Both regular renewals fall into this outage.
+    g.run_for(70s);
+    g.machines.heal();
+    g.run_for(40s);
+    CHECK(a->value.held());
+
+    auto const b = g.lock(1, "longer", 1h);
+    REQUIRE(g.ends(b));
+    g.machines.isolate("a");
+    g.run_for(5s);
+    b->value = {};
+    g.run_for(25s);
+    g.machines.heal();
+    auto const next = g.lock(2, "longer");
+    CHECK(g.ends(next));
+    CHECK(next->value.held());
+}
+
 /// How often it was taken.
 inline std::size_t a_lock_has_one_holder_whatever_happens(machines_of_clients& g,
                                                           std::uint64_t seed,

@@ -166,8 +166,14 @@ public:
         coordination_command c;
         c.what = kind::end;
         c.leases[id] = 0;
-        // If this fails, the lease expires.
-        execute(std::move(c), [](error_code, coordination_result const&) {});
+        execute(std::move(c),
+                [self = this->shared_from_this(), id](error_code ec, coordination_result const&) {
+                    if (ec != condition::transient)
+                        return;
+                    // Otherwise others would wait for the lease's whole time.
+                    self->releases_.set(id, self->now() + retry_delay_max);
+                    self->set_timer();
+                });
     }
 
     void abandon() override
@@ -178,6 +184,8 @@ public:
     }
 
 private:
+    static constexpr std::chrono::nanoseconds retry_delay_max = std::chrono::seconds(1);
+
     struct watch_entry {
         std::uint64_t after;
         waiting<coordinated_values> caller;
@@ -228,6 +236,8 @@ private:
                      requested_at](error_code ec, coordination_result const& r) mutable {
             if (!ec && c.what == kind::renew)
                 self->on_renewed(c, requested_at, r);
+            if (ec == condition::transient && c.what == kind::renew)
+                self->renew_soon(c, requested_at);
             if (ec != errc::too_large || c.leases.size() < 2 || self->stopped_by_)
                 return; // After other errors, the timer repeats it.
             coordination_command half;
@@ -359,12 +369,15 @@ private:
         BOOST_ASSERT(stopped_by_ || renewals_.size() <= own_leases_.size());
         renew(at);
         expire(at);
+        while (auto const id = releases_.take(at))
+            end(id);
         set_timer();
     }
 
     void set_timer()
     {
-        auto const next = timer_time(world_, (std::min)(renewals_.next(), expiry_checks_.next()));
+        auto const next = timer_time(
+            world_, (std::min)({renewals_.next(), releases_.next(), expiry_checks_.next()}));
         if (stopped_by_ || next >= timer_at_)
             return;
         timer_at_ = next;
@@ -404,12 +417,29 @@ private:
             execute_in_parts(std::move(c), at);
     }
 
+    /// Repeats a failed renewal, because only two regular ones fit into a time to live.
+    void renew_soon(coordination_command const& failed, time_point requested_at)
+    {
+        for (auto const& [id, unused] : failed.leases)
+            if (auto const l = own_lease(id); l && l->requested_at == requested_at)
+                renewals_.set(id, (std::min)({(std::max)(l->expires_at, requested_at),
+                                              requested_at + l->ttl / 3,
+                                              now() + (std::min)(l->ttl / 24, retry_delay_max)}));
+        set_timer();
+    }
+
+    /// Null if the lease was released or lost.
+    std::shared_ptr<kept_lease> own_lease(std::uint64_t id) const
+    {
+        auto const kept = own_leases_.find(id);
+        return kept == own_leases_.end() ? nullptr : kept->second.lock();
+    }
+
     void on_renewed(coordination_command const& c, time_point requested_at,
                     coordination_result const& r)
     {
         for (auto const& [id, unused] : c.leases) {
-            auto const kept = own_leases_.find(id);
-            auto const l = kept == own_leases_.end() ? nullptr : kept->second.lock();
+            auto const l = own_lease(id);
             if (!l)
                 continue;
             l->expires_at = r.ended.contains(id) ? (time_point::min)()
@@ -505,7 +535,8 @@ private:
 
     std::map<std::uint64_t, std::weak_ptr<kept_lease>> own_leases_; ///< This process's, by id.
     due_times renewals_;                                            ///< When to renew them.
-    std::map<std::uint64_t, lock_waiter> lock_waiters_;             ///< By the id of the lease.
+    due_times releases_;                                ///< When to repeat failed releases.
+    std::map<std::uint64_t, lock_waiter> lock_waiters_; ///< By the id of the lease.
 
     std::uint64_t newest_lease_ = 0;                      ///< The highest id that expiry has seen.
     due_times expiry_checks_;                             ///< When to check each lease next.
