@@ -84,7 +84,8 @@ perdure_part(replicated_tls OPTIONAL PARTS replicated EXTERNAL OpenSSL::SSL Open
   HEADERS replicated/tls.hpp replicated/link/tls.hpp)
 perdure_part(replicated_etcd OPTIONAL PARTS replicated EXTERNAL Boost::json
   HEADERS replicated/etcd.hpp replicated/coordination/etcd.hpp replicated/coordination/detail/etcd_engine.hpp
-    replicated/coordination/detail/etcd_gateway.hpp replicated/coordination/detail/etcd_text.hpp)
+    replicated/coordination/detail/etcd_gateway.hpp replicated/coordination/detail/etcd_text.hpp
+    replicated/coordination/detail/request_slot.hpp)
 perdure_part(standby PARTS replicated)
 perdure_part(workflow PARTS replicated retry)
 perdure_part(transaction PARTS replicated)

@@ -165,7 +165,8 @@ TEST_CASE("etcd: object and loop may be destroyed in any order", "[replicated]")
         auto const aborted = [&](error_code ec, auto const&) {
             ended += ec == boost::asio::error::operation_aborted;
         };
-        e->async_get("a", aborted);
+        for (int i = 0; i != 40; ++i) // Some wait for a connection.
+            e->async_get("a", aborted);
         e->async_watch("a", 1, aborted);
         e->async_lock("a", 2s, aborted);
         io->run_for(100ms);
@@ -177,7 +178,7 @@ TEST_CASE("etcd: object and loop may be destroyed in any order", "[replicated]")
             e.reset();
             io->restart();
             io->run_for(1s);
-            CHECK(ended == 3);
+            CHECK(ended == 42);
             CHECK(io->stopped()); // Nothing is left to do.
         }
     }
@@ -196,10 +197,11 @@ TEST_CASE("etcd: keeps its promises while servers fail", "[replicated][sim]")
 
 TEST_CASE("etcd: whoever holds a lock stops, freezes or is cut off", "[replicated][sim]")
 {
-    group crashing(3), cutting(4), sleeping(5);
+    group crashing(3), cutting(4), sleeping(5), returning(6);
     a_dead_holder_is_followed(crashing);
     who_is_cut_off_knows_it_first(cutting);
     a_lease_ends_while_its_machine_sleeps(sleeping);
+    renewals_and_releases_outlast_outages(returning);
 }
 
 TEST_CASE("etcd: one that got older files back is found out", "[replicated][sim]")
@@ -298,6 +300,76 @@ TEST_CASE("etcd: the cost of releasing many locks does not pile up", "[replicate
         g.close(1, [&](error_code) { closed = true; });
         CHECK(g.run_until([&] { return closed; }, 2 * etcd_options().patience));
     }
+}
+
+TEST_CASE("etcd: a lock that its caller never got, or has lost, blocks nobody", "[replicated][sim]")
+{
+    group g(12);
+    g.stored.ttl_min = 3600;
+    auto const first = g.lock(1, "job", 30s);
+    REQUIRE(g.run_until(
+        [&] {
+            return std::ranges::any_of(g.stored.changes,
+                                       [](auto const& c) { return c.key.starts_with("job/"); });
+        },
+        1s));
+    SECTION("the client closes before the answer arrives")
+    {
+        g.close(1, [](error_code) {});
+    }
+    SECTION("the call times out")
+    {
+        g.machines.isolate("a");
+        REQUIRE(g.ends(first));
+        CHECK(first->ec->failed());
+    }
+    SECTION("etcd keeps the lease for longer than its holder, as after a restart")
+    {
+        REQUIRE(g.ends(first));
+        g.machines.isolate("a");
+        g.run_for(35s);
+        CHECK(!first->value.held());
+        first->value = {};
+    }
+    g.machines.heal();
+    auto const next = g.lock(2, "job");
+    CHECK(g.ends(next));
+    CHECK(next->value.held());
+}
+
+TEST_CASE("etcd: a burst of calls shares a limited number of connections", "[replicated][sim]")
+{
+    group g(13);
+    g.set(1, "a", "1");
+    std::size_t requests = 0;
+    g.draw = [&](unsigned) { return ++requests, mishap::none; };
+    std::vector<outcome_of<std::uint64_t>> all(200);
+    for (auto& one : all)
+        one = g.swap(1, "a", coordination_command::any, "2");
+    error_code expected;
+    SECTION("all succeed") {}
+    SECTION("queued calls end with the client")
+    {
+        g.machines.isolate("a");
+        g.run_for(100ms);
+        g.close(1, [](error_code) {});
+        expected = errc::closed;
+    }
+    for (auto const& one : all) {
+        REQUIRE(g.ends(one));
+        REQUIRE(*one->ec == expected);
+    }
+    CHECK(requests <= all.size() + 100); // Each new connection sends a probe.
+}
+
+TEST_CASE("etcd: a full database is reported at once", "[replicated][sim]")
+{
+    group g(14);
+    g.set(1, "a", "1");
+    g.draw = [](unsigned) { return mishap::full; };
+    auto const write = g.swap(1, "b", 0, "1");
+    REQUIRE(g.ends(write, 1s));
+    CHECK(*write->ec == errc::no_space);
 }
 
 TEST_CASE("etcd: the next member is asked where one cannot answer yet", "[replicated][sim]")

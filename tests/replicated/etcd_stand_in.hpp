@@ -47,6 +47,7 @@ enum class mishap : std::uint8_t {
     late,   ///< It answers that it failed, and takes effect afterwards.
     stale,  ///< A member that led before, and does not know better, renews leases without effect.
     learns, ///< A new member, which refuses all.
+    full,   ///< The database has reached its quota.
 };
 
 /// The state that all members agree on. They share one disk, so no leader is needed.
@@ -335,6 +336,8 @@ private:
                 a = {401, {{"message", "etcdserver: invalid auth token"}, {"code", 16}}};
                 if (request["Authorization"].empty())
                     a = {400, {{"message", "etcdserver: user name is empty"}, {"code", 3}}};
+            } else if (wrong == mishap::full) {
+                a = {429, {{"message", "etcdserver: mvcc: database space exceeded"}, {"code", 8}}};
             } else if (wrong == mishap::late) {
                 a = {503, {{"message", "etcdserver: request timed out"}, {"code", 14}}};
             } else if (wrong == mishap::stale && path == "/v3/lease/keepalive") {

@@ -70,6 +70,8 @@ class etcd_engine final : public coordination_service,
         std::uint64_t etcd_id; ///< The lease's id in etcd.
         std::string key;       ///< Its key in a lock's queue; empty: it has none.
         any_world::timer timer;
+        std::chrono::nanoseconds ttl{};
+        bool is_lost = false; ///< etcd may still have it, because a new leader extends all leases.
     };
 
     /// The mark key, as it was last seen.
@@ -117,8 +119,7 @@ public:
     {
         if (auto const found = held_.extract(epoch)) {
             found.mapped()->timer.cancel();
-            to_revoke_.insert(found.mapped()->etcd_id);
-            start(revoke({found.mapped()->etcd_id}));
+            start(release(found.mapped()->etcd_id, found.mapped()->ttl));
         }
     }
 
@@ -127,10 +128,8 @@ public:
     /// Releases this process's leases, and ends all waiting operations.
     void close(waiting<> const& caller)
     {
-        for (auto const& [epoch, h] : held_)
-            to_revoke_.insert(h->etcd_id);
         stop(errc::closed);
-        start(revoke(to_revoke_),
+        start(revoke_all(granted_),
               [caller](std::exception_ptr const&) { caller->complete_all({}); });
     }
 
@@ -184,8 +183,10 @@ private:
         if (!stopped_by_)
             stopped_by_ = ec;
         for (auto const& [epoch, h] : std::exchange(held_, {}))
-            if (auto const l = h->lease.lock())
+            if (auto const l = h->lease.lock()) {
+                l->keeper.reset();
                 mark_lost(*l);
+            }
         auto* const running = running_.get();
         if (!running)
             return;
@@ -334,7 +335,7 @@ private:
         if (c.lease == 0)
             co_return co_await write(c, 0);
         auto const held = held_.find(c.lease);
-        if (held == held_.end())
+        if (held == held_.end() || held->second->is_lost)
             co_return std::pair(error_code(errc::lease_expired), std::uint64_t(0));
         co_return co_await write(c, held->second->etcd_id);
     }
@@ -455,6 +456,8 @@ private:
             auto const granted = co_await call("/v3/lease/grant", request);
             error_code ec = granted.ec;
             auto const etcd_id = l->id = number_in(granted.body, "ID");
+            if (!ec)
+                granted_.insert(etcd_id);
             coordination_command queue_entry;
             if (!queue.empty() && !ec) {
                 queue_entry.key = etcd_queue_key(queue, etcd_id);
@@ -469,12 +472,15 @@ private:
             if (!ec) {
                 l->keeper = weak_from_this();
                 auto const held = std::make_shared<held_lease>(world_, l, etcd_id, queue_entry.key);
+                held->ttl = ttl;
                 held_[l->id] = held;
                 start(keep_alive(held));
                 if (!queue.empty())
                     ec = co_await wait_for_lock(l, caller);
+            } else if (!granted.ec && !stopped_by_) {
+                start(release(etcd_id, ttl)); // Its key may be in the queue.
             }
-            if (ec != errc::lease_expired) // Otherwise it joins the queue again.
+            if (ec != errc::lease_expired || caller->empty()) // Otherwise it joins the queue again.
                 co_return std::pair(ec, ec ? coordination_lease() : coordination_lease(l));
         }
     }
@@ -528,7 +534,7 @@ private:
             if (!l)
                 co_return;
             if (ec == errc::lease_expired || !l->held()) {
-                held_.erase(l->id);
+                h->is_lost = true;
                 mark_lost(*l);
                 co_return;
             }
@@ -570,19 +576,37 @@ private:
 
     static void mark_lost(kept_lease& l)
     {
-        l.keeper.reset();
         l.expires_at = (time_point::min)();
         l.lost.complete_all({});
     }
 
+    /// Returns whether our etcd has answered.
+    asio::awaitable<bool> revoke(std::uint64_t id)
+    {
+        json::object const lease{{"ID", std::to_string(id)}};
+        auto const reply = co_await call("/v3/lease/revoke", lease);
+        co_return reply.ec != errc::unavailable&& reply.ec != errc::wrong_cluster;
+    }
+
+    /// Tries to revoke a lease until it would have expired anyway.
+    asio::awaitable<void> release(std::uint64_t id, std::chrono::nanoseconds ttl)
+    {
+        for (auto const until = now() + ttl;;) {
+            bool const answered = co_await revoke(id);
+            if (answered || now() >= until)
+                break;
+            co_await etcd_.sleep_for(std::chrono::milliseconds(100));
+        }
+        granted_.erase(id);
+    }
+
     /// Revokes leases one after another. A lease that is not revoked expires.
-    asio::awaitable<void> revoke(std::set<std::uint64_t> ids)
+    asio::awaitable<void> revoke_all(std::set<std::uint64_t> ids)
     {
         for (auto const id : ids) {
-            json::object const lease{{"ID", std::to_string(id)}};
-            auto const reply = co_await call("/v3/lease/revoke", lease);
-            to_revoke_.erase(id);
-            if (reply.ec == errc::unavailable || reply.ec == errc::wrong_cluster)
+            bool const answered = co_await revoke(id);
+            granted_.erase(id);
+            if (!answered)
                 co_return; // Each of the others would wait for the same timeout.
         }
     }
@@ -594,7 +618,7 @@ private:
     std::uint64_t newest_revision_ = 0; ///< The highest revision seen.
     mark_state marks_;
     std::map<std::uint64_t, std::shared_ptr<held_lease>> held_; ///< By epoch.
-    std::set<std::uint64_t> to_revoke_; ///< Ids of ended leases that are not revoked yet.
+    std::set<std::uint64_t> granted_; ///< etcd's ids of the leases that are not revoked yet.
     error_code stopped_by_;
     attached<std::list<asio::cancellation_signal>> running_; ///< One for each running coroutine.
 };

@@ -9,6 +9,7 @@
 
 #include <perdure/error.hpp>
 #include <perdure/replicated/coordination/detail/etcd_text.hpp>
+#include <perdure/replicated/coordination/detail/request_slot.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/any_world.hpp>
@@ -80,6 +81,17 @@ public:
         auto const text = json::serialize(request);
         auto const last_member = settings_.members.size() - 1;
         etcd_response reply;
+        request_slot slot(slots_, deadline);
+        // A request that starts just before its deadline would only end with an unknown outcome.
+        auto const latest =
+            deadline - (std::min<std::chrono::nanoseconds>)(settings_.attempt_timeout,
+                                                            (deadline - world_.now()) / 2);
+        if (!slot.is_granted())
+            co_await slot.wait(world_, latest);
+        if (!slot.is_granted()) {
+            reply.ec = errc::unavailable;
+            co_return reply;
+        }
         bool only_other_clusters = true;
         for (std::size_t attempt = 0;; ++attempt) {
             auto const member = member_;
@@ -108,6 +120,8 @@ public:
                 fail_over(member);
                 co_return reply;
             }
+            if (reply.ec == errc::no_space) // It lasts until an operator ends etcd's alarm.
+                co_return reply;
             if (reply.ec != condition::transient &&
                 !(is_member_specific(reply.ec) && attempt < last_member))
                 co_return reply;
@@ -175,7 +189,16 @@ public:
     /// Moves to the next member, because the current one has stale information.
     void fail_over() { fail_over(member_); }
 
+    asio::awaitable<void> sleep_for(std::chrono::nanoseconds d)
+    {
+        any_world::timer pause(world_);
+        pause.expires_after(d);
+        co_await pause.async_wait(asio::use_awaitable);
+    }
+
 private:
+    /// Each request in flight needs a connection. Watches are not counted.
+    static constexpr std::size_t requests_max = 32;
     static constexpr std::size_t idle_max = 8;
     /// An empty transaction, which a member answers without a majority, and without a token.
     static constexpr std::string_view probe_path = "/v3/kv/txn", probe = "{}";
@@ -233,13 +256,6 @@ private:
                                    ec.category() == boost::system::generic_category() ||
                                    is_tls_error(ec);
         return keeps_meaning ? ec : errc::unavailable;
-    }
-
-    asio::awaitable<void> sleep_for(std::chrono::nanoseconds d)
-    {
-        any_world::timer pause(world_);
-        pause.expires_after(d);
-        co_await pause.async_wait(asio::use_awaitable);
     }
 
     /// The timeout `time` starts after name resolution, because slow DNS is not the member's fault.
@@ -413,6 +429,7 @@ private:
 
     any_world world_;
     settings settings_;
+    std::shared_ptr<request_slot::pool> slots_ = std::make_shared<request_slot::pool>(requests_max);
     std::size_t member_ = 0;           ///< The member that gets the requests.
     std::size_t next_address_ = 0;     ///< Rotates through the addresses of a name.
     std::vector<connection_ptr> idle_; ///< Idle connections to that member.
