@@ -24,7 +24,7 @@ OWN = [
     Bug("only-former-members", "group", "A new member that knows only former members never catches up.",
         [("follower.ask(peer, applied, me.log, out);", "if (!BUG) SAME")], stops=True),
     Bug("promise-after-restart", "leaders", "A member that restarts with a promise above the leader's ballot accepts nothing more.",
-        [("is_from_member(m) ? m.attempt : ballot()", "!BUG && SAME")], stops=True),
+        [("applied_.members.find(m.from) ? m.attempt : ballot()", "!BUG && SAME")], stops=True),
     Bug("restored-primary-differs", "standby", "A counter names the lives of a primary, and a restored backup sets it back.",
         [("if (e.number == 0) e.number = h.empty() ? 1 : newest.number;",
           "SAME if (BUG) { e.life = e.number == newest.number && e.primary == newest.primary ? newest.life + 1 : 1;"

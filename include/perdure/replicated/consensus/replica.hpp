@@ -194,8 +194,9 @@ public:
             return heartbeats_.diverged(m.from, detail::divergence_notice::of(m).index);
         if (contradicts_committed_entry(m))
             return report_divergence(m);
-        // The ballot of a non-member binds no quorum.
-        auto const promised = is_from_member(m) ? m.attempt : ballot();
+        // The ballot of a non-member binds no quorum. That of a disk that is about to be admitted
+        // counts, because it may have campaigned before a removal.
+        auto const promised = applied_.members.find(m.from) ? m.attempt : ballot();
         dispatch(std::move(m), now);
         step_down_if_superseded(promised);
     }
@@ -496,6 +497,9 @@ private:
         // After a slow election the timer has expired, and heartbeats have not renewed it yet.
         if (log_.accepted() != m.attempt && !election_.led(now))
             no_campaign_before_ = (std::max)(no_campaign_before_, now + options_.election_timeout);
+        if (m.kind == message_kind::sync && log_.accepted() != m.attempt &&
+            !detail::is_known_member(log_, applied_, m))
+            return; // It requests another sync once it has caught up.
         // A stalled member gets at most one sync, because the next needs its stored promise.
         if (!is_stalled() || m.kind == message_kind::sync)
             follower_.accept(m, log_);

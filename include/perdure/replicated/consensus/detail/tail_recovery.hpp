@@ -23,23 +23,35 @@
 
 namespace perdure::detail {
 
-/// The configurations that may be in force: the log's last one, and its last committed one if that
-/// differs. Empty if a hole may hide one.
+/// The last configuration up to entry `last`. Its index is 0 if a hole may hide it.
+inline configuration last_configuration(replicated_log const& log, log_point const& applied,
+                                        log_index last)
+{
+    for (auto i = last; i > applied.index; --i) {
+        if (i <= log.base() || log.at(i).kind() == entry_kind::lost)
+            return {};
+        if (error_code ignored; log.at(i).kind() == entry_kind::configuration)
+            return decode_configuration(log.at(i).bytes(), ignored);
+    }
+    return applied.members;
+}
+
+/// The configurations that may be in force: the log's last one, and its last committed one, even if
+/// they are the same. Empty if a hole may hide one.
 inline std::vector<configuration> last_configurations(replicated_log const& log,
                                                       log_point const& applied)
 {
-    std::vector<configuration> found;
-    for (auto i = log.length(); i > applied.index; --i) {
-        if (i <= log.base() || log.at(i).kind() == entry_kind::lost)
-            return {};
-        if (error_code ignored; log.at(i).kind() == entry_kind::configuration) {
-            found.push_back(decode_configuration(log.at(i).bytes(), ignored));
-            if (i <= log.chosen())
-                return found;
-        }
-    }
-    found.push_back(applied.members);
-    return found;
+    std::vector both{last_configuration(log, applied, log.length()),
+                     last_configuration(log, applied, log.chosen())};
+    if (!log.tells_all() || both.back().index == 0)
+        both.clear();
+    return both;
+}
+
+/// Whether the log proves that no committed entry has removed the sender; see tail_recovery, step 5.
+inline bool is_known_member(replicated_log const& log, log_point const& applied, message const& m)
+{
+    return last_configuration(log, applied, log.chosen()).find(m.from, m.disk) != nullptr;
 }
 
 /// Adds a configuration to a heartbeat or a response, for tail_recovery.
@@ -57,20 +69,24 @@ inline message with_configuration(message m, configuration const& list)
  *
  * The disk may have forgotten promises and acceptances. It runs Paxos phase 1 without its own vote.
  * A witness is a voter with the disk that the configuration names, and without holes. The proof
- * needs a response from every voter, and a promise from a witness in every quorum.
+ * needs a response from every member, and a promise from a witness in every quorum.
  *
  * 1. A forgotten ballot matters only if its candidate still runs, or a quorum has promised it. The
- *    candidate or a witness reports it, so it is at most `forgotten_`.
+ *    candidate or a witness reports it, so it is at most `forgotten_`. Members without a vote must
+ *    respond too, because they may have begun to campaign while they had one.
  * 2. The witnesses promise more than that. So forgotten votes commit no entry that they all lack.
  * 3. The best log among their promises therefore has every entry that those votes may commit. With
  *    that log and the highest promise, the disk keeps every promise that it may have given.
  * 4. The lost end may have changed the members. So the proof must hold for the newest committed
  *    configuration that anybody reports, and for each later one. A further change would have needed
  *    a quorum of one of these, and its witness would report that.
+ * 5. A removed member need not respond, and may still win with a forgotten promise. So no member may
+ *    adopt its log. Each intact disk must have stored the commit of the newest configuration, and
+ *    this one gets it with the best log. From then on, is_known_member() refuses that leader. A
+ *    member that has followed it before reports its ballot, and this disk promises more.
  *
- * No step depends on a time. All releases answer the heartbeat and the prepare. perdure 0.3 reports
- * no configuration, so it is no witness. 0.4 reports one, and is a witness if that is committed. A
- * damaged member that runs one of them may vote without proof, which no other member can detect.
+ * No step depends on a time. perdure 0.4 and older overlook configurations in holes, which breaks
+ * steps 4 and 5. So there is no proof while an intact member runs one of them.
  *
  * Source: Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018.
  */
@@ -91,7 +107,13 @@ public:
             forgotten_ = (std::max)(forgotten_, m.attempt);
             r.promise = {};
         }
-        r = {.disk = m.disk, .promised = m.attempt, .at = now, .promise = std::move(r.promise)};
+        r = {.disk = m.disk,
+             .promised = m.attempt,
+             .at = now,
+             .stored_commit = heartbeat_response::of(m).stored_commit,
+             // 0.3 reports no stored commit index, and 0.4 only one configuration.
+             .is_old_release = m.first == 0 || m.entries.size() == 1,
+             .promise = std::move(r.promise)};
         for (error_code ec; auto const& e : m.entries)
             if (auto list = decode_configuration(e.bytes.view(), ec);
                 !ec && (list.group == own_.group || names_disk(list)))
@@ -125,14 +147,22 @@ public:
         return all;
     }
     bool has_responded(member_id id) const { return id == self_ || reports_.contains(id); }
-    std::set<member_id> silent_voters() const
+    /// The members that are silent, lag or run an old release, and so prevent the proof.
+    std::set<member_id> awaited_members() const
     {
-        std::set<member_id> silent;
-        for (auto const* const list : lists())
-            for (auto const id : list->voters())
-                if (!has_responded(id))
-                    silent.insert(id);
-        return silent;
+        std::set<member_id> awaited;
+        auto const all = lists();
+        for (auto const* const list : all)
+            for (auto const& m : list->members)
+                if (auto const* const r = intact(*list, m.id);
+                    r ? r->is_old_release || r->stored_commit < all[0]->index
+                      : m.disk != 0 && !has_responded(m.id))
+                    awaited.insert(m.id);
+        return awaited;
+    }
+    bool needs_upgrade(member_id id) const
+    {
+        return reports_.contains(id) && reports_.at(id).is_old_release;
     }
     /// Whether the voters that respond can elect a leader and commit without this disk.
     bool is_spare() const
@@ -175,6 +205,8 @@ private:
         std::uint64_t disk = 0;
         ballot promised{};
         time_point at{};
+        log_index stored_commit = 0;
+        bool is_old_release = false;
         configuration committed{}, pending{};
         message promise{};
     };
@@ -206,7 +238,7 @@ private:
             return others < (std::min)(sizes.promises, sizes.acceptances);
         };
         auto const all = lists();
-        return names_disk(*all[0]) && silent_voters().empty() &&
+        return names_disk(*all[0]) && awaited_members().empty() &&
                std::ranges::all_of(all, is_covered);
     }
 

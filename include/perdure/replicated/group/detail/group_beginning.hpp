@@ -131,8 +131,9 @@ public:
                    " has lost its log, and no leader has called; start the others, or see "
                    "`perdure-inspect alone`, or empty all directories to found a new group";
         std::string cause;
-        for (auto const id : tail_->silent_voters())
-            cause += (cause.empty() ? "it waits for member " : ", ") + std::to_string(id);
+        for (auto const id : tail_->awaited_members())
+            cause += (cause.empty() ? "it waits for member " : ", ") + std::to_string(id) +
+                     (tail_->needs_upgrade(id) ? " (upgrade its perdure)" : "");
         if (cause.empty())
             cause = is_sole_voter(*tail_->lists()[0]) ? "no other voter has called"
                                                       : "too few intact disks vouch for it";
