@@ -237,6 +237,34 @@ TEST_CASE("lost records: an empty founder waits until the others have given up i
     CHECK(s.result(s.query(1)) == 500);
 }
 
+TEST_CASE("lost records: an empty founder remembers a call, even one during its first write")
+{
+    bool const is_slow = GENERATE(false, true);
+    site s(1);
+    s.grow(2);
+    s.grow(3);
+    s.result(s.execute(1, 500));
+    s.wipe(1);
+    s.pass(3s);
+    s.start(1);
+    if (is_slow) { // Each write waits behind one of these jobs.
+        auto const is_open = [&s] { return s.opened.contains(1); };
+        for (bool is_free = false; !is_open(); is_free = false) {
+            s.occupy_disk(1, 2500, [&is_free, is_open] { if (!is_open()) is_free = true; });
+            REQUIRE(s.machines.run_until([&] { return is_free || is_open(); }, 60s));
+        }
+    }
+    auto const& founder = s[1];
+    REQUIRE(s.machines.run_until(
+        [&] { return !founder.status().why_no_leader.starts_with("it listens"); }, 10s));
+    s.machines.isolate("1");
+    s.pass(5s);
+    REQUIRE(*s.wait(s.execute(1, 1)).ec == errc::unavailable);
+    s.machines.heal();
+    s.pass(8s);
+    CHECK(s.result(s.query(1)) == 500);
+}
+
 TEST_CASE("lost records: a founder that has lost track of the members follows the leader it knows")
 {
     site s(1);

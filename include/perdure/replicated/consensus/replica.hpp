@@ -188,7 +188,12 @@ public:
     /// Handles a message from another member.
     void receive(message m, time_point now)
     {
-        if (outbox_.silent() || m.from == options_.self || is_other_group(m.group))
+        if (m.from == options_.self || is_other_group(m.group))
+            return;
+        // A call counts even during the first write, which may outlast the wait for callers.
+        if (!me().has_group() && m.group != 0 && m.kind == message_kind::ask)
+            discovery_.called(m.group, now);
+        if (outbox_.silent())
             return;
         if (detail::divergence_notice::is(m))
             return heartbeats_.diverged(m.from, detail::divergence_notice::of(m).index);
@@ -838,8 +843,6 @@ private:
         if (request.lease.count() > 0 && m.attempt >= log_.promised())
             election_.lease(m.attempt, now + request.lease);
         heartbeats_.misses(m.from, request.unreachable_leader);
-        if (!me().has_group() && m.group != 0)
-            discovery_.called(m.group, now);
         catch_up_.on_heartbeat(me(), m, group_to_follow(now));
         detail::check_leader_reachable(me(), election_, now);
         hurry(); // The sender's reads will wait for the index in the response.

@@ -8,7 +8,6 @@
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/detail/replica_access.hpp>
 #include <perdure/replicated/consensus/detail/tail_recovery.hpp>
-#include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/replicated/consensus/message_codec.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
@@ -29,15 +28,13 @@ namespace perdure::detail {
 
 /* Decides when a replica starts to take part.
  *
- * One or two founders first listen whether a group exists that has them as members. Their disks may
- * be new, and their list of members may be that of the group's first day.
+ * One or two founders delay the founding, so that a group that has them as members can call. They
+ * may be a minority with new disks, and with the list of members of the group's first day.
  *
  * A disk that may have lost the end of its log has no vote. It writes nothing, because it may have
  * the only copy of some entries, and it responds to heartbeats as a new disk. It becomes that new
  * disk once a leader works without it, which is always safe. It regains its vote with the proof of
  * tail_recovery. Timers only choose between these two.
- *
- * Invariant: only a replica that has not started and has no history joins.
  */
 class group_beginning {
 public:
@@ -64,13 +61,9 @@ public:
             opened_at_ = unled_since_ = due_ = now;
             return regain_vote(now);
         }
-        auto const to_be_called = longest_until_called();
-        if (may_found_group_of(1)) {
-            due_ = now + to_be_called;
-            return;
-        }
-        if (may_found_group_of(2)) // Two founders are a minority of a group that has grown to five.
-            replica_access::delay_bootstrap(replica_, now + to_be_called);
+        auto const& address = options_.network.listen; // No group knows a port that is yet to be drawn.
+        if (options_.members.size() <= 2 && !address.empty() && !address.ends_with(":0"))
+            replica_access::delay_bootstrap(replica_, now + longest_until_called());
         begin(now);
     }
 
@@ -80,8 +73,6 @@ public:
         out.deadline = (std::min)(due_, now + timeout());
         if (now < due_)
             return;
-        if (!tail_)
-            return begin(now);
         out.deadline = due_ = now + timeout() / ticks_per_election_timeout;
         tail_->expire(now - 4 * timeout());
         for (auto const& m : tail_->lists().back()->members)
@@ -108,8 +99,6 @@ public:
     /// Handles a message that arrives before the replica has begun.
     void hear(message const& m, time_point now, group_effects& out)
     {
-        if (!tail_)
-            return m.group != 0 ? join(m, now) : void();
         if (auto const own = tail_->members().group; m.group != 0 && own != 0 && m.group != own)
             return;
         if (m.kind == message_kind::ask)
@@ -125,7 +114,7 @@ public:
     std::string why_it_waits() const
     {
         if (!tail_)
-            return begun_ ? "" : "it listens whether there is a group that has this member";
+            return {};
         if (tail_->lists()[0]->index == 0)
             return "member " + std::to_string(options_.self) +
                    " has lost its log, and no leader has called; start the others, or see "
@@ -236,27 +225,6 @@ private:
                options_.consensus.election_timeout;
     }
 
-    /// Whether it may found a group of this size, at an address that an earlier group may know.
-    bool may_found_group_of(std::size_t founders) const
-    {
-        return replica_.members().index == 0 && replica_.log().length() == 0 &&
-               options_.joins == 0 && options_.members.size() == founders &&
-               !options_.network.listen.empty() && !options_.network.listen.ends_with(":0");
-    }
-
-    /// A member of this group calls. It has the log, or the listed members have it.
-    void join(message const& m, time_point now)
-    {
-        BOOST_ASSERT(!begun_ && replica_.log().length() == 0 && !has_gap());
-        log_point known;
-        known.members = {
-            .group = m.group, .index = 1, .sizes = {}, .members = options_.consensus.members};
-        if (!known.members.find(m.from))
-            known.members = with_member(known.members, m.from, {}, member_role::voter);
-        replica_.restore(std::move(known));
-        begin(now);
-    }
-
     void begin(time_point now)
     {
         [[maybe_unused]] bool const has_history = has_gap();
@@ -273,7 +241,7 @@ private:
     bool has_lost_tail_ = false, is_one_write_ = false;
     std::optional<tail_recovery> tail_;
     std::set<member_id> to_ask_; ///< They get the next heartbeat.
-    time_point due_{};           ///< Of the next heartbeat, or of the end of listening.
+    time_point due_{};           ///< Of the next heartbeat.
     time_point opened_at_{};
     time_point unled_since_{}; ///< Since then the others could have elected a leader.
 };

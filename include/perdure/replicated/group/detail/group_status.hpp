@@ -23,7 +23,7 @@ inline bool is_outside_group(replica const& r)
     return r.members().index != 0 && !r.members().find(replica_access::options(r).self);
 }
 
-/// The reason why a member with an empty disk has no group yet. Empty if it will found one.
+/// The reason why a member with an empty disk has no group yet. Empty if it waits for the other founders.
 inline std::string why_not_joined(replica const& r, replica_options const& o, time_point now)
 {
     if (o.joins != 0)
@@ -44,7 +44,7 @@ inline std::string why_not_joined(replica const& r, replica_options const& o, ti
                " has lost its log, so no new group is founded; start a member that has the group, "
                "or empty all directories";
     if (group == 0)
-        return {};
+        return o.members.size() == 1 ? "it listens whether there is a group that has this member" : "";
     return "group " + std::to_string(group) +
            " has a member at an address of this list; to join it, set `joins`, and to found a new "
            "group, remove that member there";

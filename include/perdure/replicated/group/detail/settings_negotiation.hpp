@@ -323,11 +323,8 @@ private:
 inline bool negotiate(settings_negotiation& n, replica& r, replica_options const& o, time_point now)
 {
     auto const& c = r.members();
-    // A joining member has a placeholder configuration until it applies its first entry.
-    auto const index = r.point().index == 0 ? 0 : c.index;
-    if (!n.knows(c.group, index)) {
+    if (!n.knows(c.group, c.index)) {
         auto listed = c;
-        listed.index = index;
         if (c.index == 0 && r.log().length() == 0)
             n.released().on_new_disk();
         if (c.index == 0) {
@@ -336,7 +333,7 @@ inline bool negotiate(settings_negotiation& n, replica& r, replica_options const
         }
         n.on_configuration(listed);
     }
-    if (r.has_caught_up() && index != 0)
+    if (r.has_caught_up() && c.index != 0)
         n.on_caught_up(now);
     n.step(now);
     if (c.index == 0)
