@@ -1140,3 +1140,40 @@ TEST_CASE("standby: histograms show what the disk and the standby add to a comma
     CHECK(value("log_sync_duration_seconds_count") >= 6);
     CHECK(value("log_sync_duration_seconds_sum") > 0);
 }
+
+TEST_CASE("standby: both sides list the problems of their certificates", "[standby][sim]")
+{
+    struct certificate final : stream_security {
+        using streams = std::shared_ptr<detail::streams_inside const>;
+        streams over(streams plain) const override { return plain; }
+        std::optional<std::chrono::sys_seconds> expires() const override { return end; }
+        std::string renewal_error() const override { return error; }
+
+        std::chrono::sys_seconds end{7 * 24h + 10s};
+        std::string error;
+    };
+    auto const files = std::make_shared<certificate>();
+    int events = 0;
+    journals m(1, 2);
+    m.leading.network.security = m.following.network.security = files;
+    m.storage.wall_clock = [&m] { return m.cluster.now().count(); };
+    m.storage.on_health = [&events](health_event const&) { ++events; };
+    m.start();
+    REQUIRE(m.opened(0));
+    REQUIRE(m.opened(1));
+    auto const both_list = [&m](problem_kind kind) {
+        return std::ranges::all_of(std::vector{0U, 1U}, [&](unsigned i) {
+            auto const all = m.at(i)->state()->problems();
+            return all.size() == 1 && all[0].kind == kind;
+        });
+    };
+    m.cluster.run_for(5s);
+    CHECK(events == 0);
+    m.cluster.run_for(10s);
+    CHECK(events == 2);
+    CHECK(both_list(problem_kind::certificate_expires));
+    files->end += 24h;
+    files->error = "no key";
+    m.cluster.run_for(3s);
+    CHECK(both_list(problem_kind::certificate_unusable));
+}

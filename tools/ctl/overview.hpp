@@ -8,6 +8,7 @@
 #include "session.hpp"
 #include <perdure/detail/valid_text.hpp>
 #include <perdure/replicated/group/detail/group_problems.hpp>
+#include <perdure/replicated/link/detail/certificate_watch.hpp>
 #include <perdure/replicated/status.hpp>
 
 #include <algorithm>
@@ -50,7 +51,8 @@ inline std::vector<perdure::health_problem> problems_of(admin::report const& r)
     if (!r.snapshot_error.empty())
         all.emplace_back(detail::snapshot_problem({})).text += " (" + r.snapshot_error + ')';
     std::chrono::sys_seconds const expires{std::chrono::seconds(r.certificate_expires)};
-    if (auto const p = detail::expiry_problem(expires); p && r.certificate_expires != 0)
+    auto const now = std::chrono::system_clock::now().time_since_epoch();
+    if (auto const p = detail::expiry_problem(expires, now); p && r.certificate_expires != 0)
         all.push_back(*p);
     for (auto const& m : r.status.members)
         if (!m.reachable && r.status.leader != 0)

@@ -10,6 +10,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/manifest.hpp>
+#include <perdure/replicated/link/detail/certificate_watch.hpp>
 #include <perdure/replicated/link/peer_link.hpp>
 #include <perdure/standby/detail/guards.hpp>
 #include <perdure/standby/detail/primary_core.hpp>
@@ -182,6 +183,12 @@ private:
         link_->open(ec);
         if (ec)
             return close(ec);
+        state_->add_problem_source([weak = this->weak_from_this()](std::vector<health_problem>& out) {
+            auto const self = weak.lock();
+            if (self && self->link_)
+                self->certificates_.report(out);
+            return self && self->link_;
+        });
 
         primary_core::log_facts facts{wal()->id(),
                                       wal()->next_position() - 1,
@@ -247,6 +254,8 @@ private:
         for (auto const& m : todo.messages)
             send(m);
         this->run_at(todo.deadline);
+        if (options_.network.security && certificates_.update(options_.network, state_->options(), world_.now()))
+            state_->check_health();
         for (auto const& r : todo.snapshot_reads)
             read_snapshot(r);
         for (auto& r : todo.repairs)
@@ -353,6 +362,7 @@ private:
     opening opening_;
     disk_log<World>* log_ = nullptr; ///< Null unless this object is its copier.
     std::optional<basic_peer_link<World>> link_;
+    certificate_watch certificates_;
     std::map<member_id, source> sources_;
 };
 

@@ -12,6 +12,7 @@
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/replicated/link/detail/certificate_watch.hpp>
 #include <perdure/replicated/link/peer_link.hpp>
 #include <perdure/standby/detail/damaged_log.hpp>
 #include <perdure/standby/detail/standby_core.hpp>
@@ -187,6 +188,10 @@ private:
         }
         for (auto& effect : core_.step(at))
             std::visit([this](auto& e) { this->perform(std::move(e)); }, effect);
+        if (!link_)
+            *certificates_ = {};
+        else if (certificates_->update(options_.network, options_.storage, at))
+            state_->check_health();
         complete_reached();
         tell_watchers();
         if (auto const next = core_.deadline(); next == (time_point::max)())
@@ -253,6 +258,10 @@ private:
         auto const old =
             std::exchange(state_, make_durable_engine(world_, storage, types_, nullptr));
         state_->follow(true);
+        state_->add_problem_source([watch = certificates_](std::vector<health_problem>& out) {
+            watch->report(out);
+            return true;
+        });
         is_state_used_ = false;
         if (number_ != 0)
             numbered_.reset(); // The next copy may have other commands at the same positions.
@@ -589,6 +598,8 @@ private:
     std::uint64_t copies_ = 0; ///< Identifies the present copy.
     std::optional<basic_wal<World>> copy_log_;
     std::optional<basic_peer_link<World>> link_;
+    /// Each copy reports its problems. It is cleared when the link ends.
+    std::shared_ptr<certificate_watch> certificates_ = std::make_shared<certificate_watch>();
 
     waiting<standby_report> opening_;
     waiting<primary_epoch> promoting_;

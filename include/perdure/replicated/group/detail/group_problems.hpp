@@ -9,8 +9,6 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/status.hpp>
 
-#include <chrono>
-#include <optional>
 #include <string>
 
 // The problems of a member that perdure-ctl also derives, for releases that report no list.
@@ -24,17 +22,6 @@ inline health_problem unreachable_problem(member_status const& m, error_code con
                           "check that it runs, and the network between them", cause);
     p.member = m.id;
     return p;
-}
-
-/// @param expires  see stream_security::expires
-inline std::optional<health_problem> expiry_problem(std::chrono::sys_seconds expires)
-{
-    using namespace std::chrono;
-    if (expires >= floor<seconds>(system_clock::now()) + days(7))
-        return std::nullopt;
-    return make_problem(problem_kind::certificate_expires,
-                        "has a certificate with less than 7 days left, its own or an authority's",
-                        "replace its files");
 }
 
 } // namespace perdure::detail

@@ -10,6 +10,7 @@
 #include <perdure/replicated/group/detail/group_status.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
 #include <perdure/replicated/group/status.hpp>
+#include <perdure/replicated/link/detail/certificate_watch.hpp>
 #include <perdure/time.hpp>
 
 #include <chrono>
@@ -72,27 +73,13 @@ private:
         health_findings found{.leader = s.leader};
         if (trouble)
             found.problems.push_back(disk_problem(*trouble));
-        examine_certificates(now, found.problems);
+        else if (core_.takes_part() && core_.consensus().is_stalled()) // The log may be more patient.
+            found.problems.push_back(disk_problem({.kind = wal_event_kind::disk_stalled}));
+        certificates_.update(parts_.options.network, parts_.options.storage, now);
+        certificates_.report(found.problems);
         if (core_.takes_part())
             examine_group(s, now, found.problems);
         return {std::move(s), std::move(found)};
-    }
-
-    /// This looks at files, and programs may ask for the status with each command.
-    void examine_certificates(time_point now, std::vector<health_problem>& out)
-    {
-        auto const& security = parts_.options.network.security;
-        if (security && now >= next_look_at_files_) {
-            next_look_at_files_ = now + std::chrono::seconds(1);
-            expires_ = security->expires();
-            renewal_error_ = security->renewal_error();
-        }
-        if (auto p = expires_ ? expiry_problem(*expires_) : std::nullopt)
-            out.push_back(std::move(*p));
-        if (!renewal_error_.empty())
-            out.push_back(make_problem(problem_kind::certificate_unusable,
-                                       "cannot load its new TLS files (" + renewal_error_ + ')',
-                                       "correct them before its next restart"));
     }
 
     void examine_group(replicated_status const& s, time_point now,
@@ -137,9 +124,7 @@ private:
     group_core& core_ = parts_.core;
     member_id leader_ = 0; ///< At the last step.
     time_point next_check_ = (time_point::min)();
-    time_point next_look_at_files_ = (time_point::min)();
-    std::optional<std::chrono::sys_seconds> expires_;
-    std::string renewal_error_;
+    certificate_watch certificates_;
 };
 
 } // namespace perdure::detail
