@@ -7,6 +7,7 @@
 #include "search/group_operator.hpp"
 #include "search/group_programs.hpp"
 #include "search/group_workload.hpp"
+#include "search/heap.hpp"
 #include "search/search.hpp"
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/standby/restore_backup.hpp>
@@ -70,6 +71,7 @@ public:
 private:
     using target = group_workload::target;
     using use_function = std::function<void(target const&, random_stream&)>;
+    enum class lasting_fault : std::uint8_t { down, full, stalled, cut_off };
     static constexpr command_id foreign_command = 1'000'000;
 
     // -- programs
@@ -525,16 +527,17 @@ private:
     std::function<void()> disable(member& m)
     {
         auto& host = m.host;
-        switch (random_.below(4)) {
-        case 0:
+        fault_ = static_cast<lasting_fault>(random_.below(4));
+        switch (fault_) {
+        case lasting_fault::down:
             note(now(), ' ', host.name, " is down");
             host.cut_power();
             return [&host] { host.start(); };
-        case 1:
+        case lasting_fault::full:
             note(now(), ' ', host.name, " has a full disk");
             host.faults.lacks_space = [] { return true; };
             return [&host] { host.faults.lacks_space = nullptr; };
-        case 2:
+        case lasting_fault::stalled:
             note(now(), ' ', host.name, " has a stalled disk");
             host.stall_disk(40s);
             return [&host] {
@@ -744,7 +747,7 @@ private:
     }
 
     /// The others commit, the faulty member collects no entries, and the statuses say so.
-    void check_progress_without(member const& faulty)
+    void check_progress_without(member& faulty)
     {
         auto healthy = group();
         std::erase(healthy, &faulty);
@@ -783,8 +786,52 @@ private:
                     fail("a member that the group needs can stop; on ", m->host.name, statuses());
         }
 #endif
+        check_level_memory(faulty);
+#if __has_include(<perdure/durable/health.hpp>)
+        for (auto const* const m : group())
+            if (!poll([&] { return !m->is_open || has_true_problems(*m, faulty); }, 3s))
+                fail("a list of problems is not true to the facts; on ", m->host.name, statuses());
+#endif
         reached("lasting faults");
     }
+    /// Calls wait at the faulty member, and no new ones come. All machines share one heap, so it
+    /// shows any queue that collects heartbeats or repetitions.
+    void check_level_memory(member& faulty)
+    {
+        when_open(faulty, [this, &faulty] {
+            workload_.execute_small({faulty.host, ledger_of(faulty)}, random_, [](error_code) {});
+            read_on(faulty);
+        });
+        auto const timeout = options_.consensus.election_timeout;
+        std::string sizes;
+        pass(timeout);
+        for (int tries = 0; tries != 6; ++tries) {
+            auto const before = heap_bytes();
+            pass(4 * timeout);
+            if (heap_bytes() <= before + 1024)
+                return reached(text("level memory ", tries));
+            sizes += text(' ', heap_bytes() - before);
+        }
+        fail("memory grows while a fault lasts; by", sizes, " bytes", statuses());
+    }
+#if __has_include(<perdure/durable/health.hpp>)
+    /// The faulty member names its fault. The others name a silent member, and blame nobody else.
+    bool has_true_problems(member const& m, member const& faulty) const
+    {
+        using kind = perdure::problem_kind;
+        auto all = m.status().problems;
+        auto const take = [&all](kind k, perdure::member_id of = 0) {
+            return std::erase_if(all, [&](auto const& p) { return p.kind == k && p.member == of; }) != 0;
+        };
+        if (&m == &faulty)
+            return take(fault_ == lasting_fault::full      ? kind::disk_full
+                        : fault_ == lasting_fault::stalled ? kind::disk_stalled
+                                                           : kind::no_leader);
+        take(kind::snapshot_failed); // It outlasts an earlier fault, until the next snapshot.
+        auto const is_silent = !faulty.is_open || fault_ == lasting_fault::cut_off;
+        return take(kind::member_unreachable, faulty.id) == is_silent && all.empty();
+    }
+#endif
     /// The default if `by` is not open.
     static perdure::member_status seen_by(member const& by, member const& of)
     {
@@ -829,6 +876,7 @@ private:
     bool client_has_identity_ = false; ///< In the options of its process.
     std::vector<perdure::member_address> client_list_;
     bool is_loaded_ = false;
+    lasting_fault fault_{}; ///< The last one that disable() has begun.
     std::shared_ptr<perdure::memory_objects> stored_; ///< The continuous backup, if there is one.
     perdure::backup_options backup_options_;
     backup_promises promises_;
