@@ -29,8 +29,12 @@ struct inquiry {
     static message intact(member_id id, configuration const& members, log_index length = 10,
                           configuration const& pending = {})
     {
-        auto const m = detail::heartbeat_response{.stored_commit = length}.into(
-            {.from = id, .disk = id, .group = 7, .attempt = {3, 1}, .length = length, .chosen = length});
+        auto const m = detail::heartbeat_response{.stored_commit = length}.into({.from = id,
+                                                                                 .disk = id,
+                                                                                 .group = 7,
+                                                                                 .attempt = {3, 1},
+                                                                                 .length = length,
+                                                                                 .chosen = length});
         return detail::with_configuration(
             detail::with_configuration(m, pending.index != 0 ? pending : members), members);
     }
@@ -83,8 +87,7 @@ TEST_CASE("damaged tail: the proof needs all voters, and an intact disk in every
 TEST_CASE("damaged tail: the proof covers every configuration that may be in force")
 {
     auto const two = inquiry::list(2), three = inquiry::list(3);
-    auto const grown = GENERATE_COPY(inquiry::intact(2, three),
-                                     inquiry::intact(2, two, 2, three));
+    auto const grown = GENERATE_COPY(inquiry::intact(2, three), inquiry::intact(2, two, 2, three));
     inquiry first(two);
     CHECK(!first.ask({grown}));
     CHECK(first.tail.awaited_members().contains(3));
@@ -118,7 +121,8 @@ TEST_CASE("damaged tail: the proof waits until a former voter cannot use a forgo
 {
     auto const before = inquiry::list(5);
     bool const observes = GENERATE(false, true);
-    auto after = observes ? with_member(before, 5, {}, member_role::observer) : without_member(before, 5);
+    auto after =
+        observes ? with_member(before, 5, {}, member_role::observer) : without_member(before, 5);
     after.index = 9;
     // Members 1, 4 and 5 are a quorum for member 5, which has not heard of the change.
     std::vector all{inquiry::intact(2, after), inquiry::intact(3, after),
@@ -167,14 +171,33 @@ TEST_CASE("damaged tail: a leader whose removal lies in a hole erases no entry")
         r.stored(on_disk(r.step({}).change));
         r.receive(m, {});
     };
-    receive({.kind = message_kind::sync, .from = 3, .disk = 3, .group = 7, .attempt = {9, 3},
-             .length = 2, .chosen = 1, .first = 2, .entries = entry_of(after)});
+    receive({.kind = message_kind::sync,
+             .from = 3,
+             .disk = 3,
+             .group = 7,
+             .attempt = {9, 3},
+             .length = 2,
+             .chosen = 1,
+             .first = 2,
+             .entries = entry_of(after)});
     REQUIRE(r.members() == before);
     CHECK(r.log().length() == 3);
     CHECK(r.log().accepted() == ballot{4, 2});
 
-    receive({.kind = message_kind::learned, .from = 2, .disk = 2, .group = 7, .first = 2, .entries = entry_of(after)});
-    receive({.kind = message_kind::sync, .from = 2, .disk = 2, .group = 7, .attempt = {10, 2},
-             .length = 3, .chosen = 3, .first = 3, .entries = disk.entries(3, 3)});
+    receive({.kind = message_kind::learned,
+             .from = 2,
+             .disk = 2,
+             .group = 7,
+             .first = 2,
+             .entries = entry_of(after)});
+    receive({.kind = message_kind::sync,
+             .from = 2,
+             .disk = 2,
+             .group = 7,
+             .attempt = {10, 2},
+             .length = 3,
+             .chosen = 3,
+             .first = 3,
+             .entries = disk.entries(3, 3)});
     CHECK(r.log().chosen() == 3);
 }

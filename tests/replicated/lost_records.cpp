@@ -250,7 +250,10 @@ TEST_CASE("lost records: an empty founder remembers a call, even one during its 
     if (is_slow) { // Each write waits behind one of these jobs.
         auto const is_open = [&s] { return s.opened.contains(1); };
         for (bool is_free = false; !is_open(); is_free = false) {
-            s.occupy_disk(1, 2500, [&is_free, is_open] { if (!is_open()) is_free = true; });
+            s.occupy_disk(1, 2500, [&is_free, is_open] {
+                if (!is_open())
+                    is_free = true;
+            });
             REQUIRE(s.machines.run_until([&] { return is_free || is_open(); }, 60s));
         }
     }

@@ -821,7 +821,8 @@ private:
         using kind = perdure::problem_kind;
         auto all = m.status().problems;
         auto const take = [&all](kind k, perdure::member_id of = 0) {
-            return std::erase_if(all, [&](auto const& p) { return p.kind == k && p.member == of; }) != 0;
+            return std::erase_if(all,
+                                 [&](auto const& p) { return p.kind == k && p.member == of; }) != 0;
         };
         if (&m == &faulty)
             return take(fault_ == lasting_fault::full      ? kind::disk_full
@@ -876,7 +877,7 @@ private:
     bool client_has_identity_ = false; ///< In the options of its process.
     std::vector<perdure::member_address> client_list_;
     bool is_loaded_ = false;
-    lasting_fault fault_{}; ///< The last one that disable() has begun.
+    lasting_fault fault_{};                           ///< The last one that disable() has begun.
     std::shared_ptr<perdure::memory_objects> stored_; ///< The continuous backup, if there is one.
     perdure::backup_options backup_options_;
     backup_promises promises_;

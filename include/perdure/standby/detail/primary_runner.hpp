@@ -183,12 +183,13 @@ private:
         link_->open(ec);
         if (ec)
             return close(ec);
-        state_->add_problem_source([weak = this->weak_from_this()](std::vector<health_problem>& out) {
-            auto const self = weak.lock();
-            if (self && self->link_)
-                self->certificates_.report(out);
-            return self && self->link_;
-        });
+        state_->add_problem_source(
+            [weak = this->weak_from_this()](std::vector<health_problem>& out) {
+                auto const self = weak.lock();
+                if (self && self->link_)
+                    self->certificates_.report(out);
+                return self && self->link_;
+            });
 
         primary_core::log_facts facts{wal()->id(),
                                       wal()->next_position() - 1,
@@ -254,7 +255,8 @@ private:
         for (auto const& m : todo.messages)
             send(m);
         this->run_at(todo.deadline);
-        if (options_.network.security && certificates_.update(options_.network, state_->options(), world_.now()))
+        if (options_.network.security &&
+            certificates_.update(options_.network, state_->options(), world_.now()))
             state_->check_health();
         for (auto const& r : todo.snapshot_reads)
             read_snapshot(r);

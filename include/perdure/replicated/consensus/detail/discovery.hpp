@@ -69,7 +69,8 @@ public:
     bool may_found(pulse const& listed, time_point now) const
     {
         // A lone founder has nobody else to ask, so it never forgets a call.
-        return now >= founds_from_ && (listed.reports().empty() ? calls_.empty() : caller(now) == 0) &&
+        return now >= founds_from_ &&
+               (listed.reports().empty() ? calls_.empty() : caller(now) == 0) &&
                std::ranges::all_of(listed.reports(),
                                    [](member_report const& r) { return r.called_by == 0; });
     }

@@ -61,7 +61,8 @@ public:
             opened_at_ = unled_since_ = due_ = now;
             return regain_vote(now);
         }
-        auto const& address = options_.network.listen; // No group knows a port that is yet to be drawn.
+        auto const& address =
+            options_.network.listen; // No group knows a port that is yet to be drawn.
         if (options_.members.size() <= 2 && !address.empty() && !address.ends_with(":0"))
             replica_access::delay_bootstrap(replica_, now + longest_until_called());
         begin(now);

@@ -44,7 +44,8 @@ inline std::string why_not_joined(replica const& r, replica_options const& o, ti
                " has lost its log, so no new group is founded; start a member that has the group, "
                "or empty all directories";
     if (group == 0)
-        return o.members.size() == 1 ? "it listens whether there is a group that has this member" : "";
+        return o.members.size() == 1 ? "it listens whether there is a group that has this member"
+                                     : "";
     return "group " + std::to_string(group) +
            " has a member at an address of this list; to join it, set `joins`, and to found a new "
            "group, remove that member there";

@@ -73,7 +73,8 @@ private:
         health_findings found{.leader = s.leader};
         if (trouble)
             found.problems.push_back(disk_problem(*trouble));
-        else if (core_.takes_part() && core_.consensus().is_stalled()) // The log may be more patient.
+        else if (core_.takes_part() &&
+                 core_.consensus().is_stalled()) // The log may be more patient.
             found.problems.push_back(disk_problem({.kind = wal_event_kind::disk_stalled}));
         certificates_.update(parts_.options.network, parts_.options.storage, now);
         certificates_.report(found.problems);
