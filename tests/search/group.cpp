@@ -809,7 +809,7 @@ private:
             auto const before = heap_bytes();
             pass(4 * timeout);
             if (heap_bytes() <= before + 1024)
-                return reached(text("level memory ", tries));
+                return before != 0 ? reached("level memory") : void();
             sizes += text(' ', heap_bytes() - before);
         }
         fail("memory grows while a fault lasts; by", sizes, " bytes", statuses());
@@ -829,6 +829,7 @@ private:
                         : fault_ == lasting_fault::stalled ? kind::disk_stalled
                                                            : kind::no_leader);
         take(kind::snapshot_failed); // It outlasts an earlier fault, until the next snapshot.
+        take(kind::backup_failed);   // The faulty member may still hold the lock of the storage.
         auto const is_silent = !faulty.is_open || fault_ == lasting_fault::cut_off;
         return take(kind::member_unreachable, faulty.id) == is_silent && all.empty();
     }
