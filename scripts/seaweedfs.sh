@@ -6,9 +6,10 @@
 seaweedfs_version=v0.0.0-20261109003541-7506e5f91cd6 # 4.53
 seaweedfs=${XDG_CACHE_HOME:-$HOME/.cache}/perdure/seaweedfs-4.53/weed
 
-# seaweedfs_start PORT: on this machine only, also at the seven ports behind it; returns when it stores objects. That takes half a minute after it was killed.
+# seaweedfs_start PORT [OPTION...]: on this machine only, also at the seven ports behind it; returns when it stores objects. That takes half a minute after it was killed.
 seaweedfs_start() {
-    local port=$1 i
+    local port=$1 i options=("${@:2}")
+    if [[ $("$seaweedfs" server -h 2>&1) == *s3.port.lance* ]]; then options+=(-s3.port.lance=0); fi # Older versions lack it.
     seaweedfs_port=$port
     mkdir -p data
     cat >seaweedfs.json <<'KEYS'
@@ -17,7 +18,7 @@ KEYS
     AWS_EC2_METADATA_DISABLED=true "$seaweedfs" server -dir=data -ip=127.0.0.1 -ip.bind=127.0.0.1 -filer -s3 -s3.config=seaweedfs.json \
         -s3.port="$port" -filer.port=$((port + 1)) -master.port=$((port + 2)) -volume.port=$((port + 3)) \
         -s3.port.grpc=$((port + 4)) -filer.port.grpc=$((port + 5)) -master.port.grpc=$((port + 6)) -volume.port.grpc=$((port + 7)) \
-        -master.volumeSizeLimitMB=64 -master.telemetry=false -s3.port.iceberg=0 -s3.port.lance=0 >>seaweedfs.log 2>&1 </dev/null &
+        -master.volumeSizeLimitMB=64 -master.telemetry=false -s3.port.iceberg=0 "${options[@]}" >>seaweedfs.log 2>&1 </dev/null &
     seaweedfs_pid=$!
     disown # Or the shell tells of each that is killed.
     for (( i = 0; i != 600; ++i )); do

@@ -41,6 +41,8 @@ large | large test files, with all their seeds | PERDURE_THOROUGH=1 tests/run.sh
 examples | all examples that need no server | tests/run.sh --label example --without services
 examples replicated | a gRPC service, whose leader is killed | examples/3_advanced/grpc/run.sh
 examples | the order service's files for Kubernetes and systemd | tests/system/orders/validate.sh
+drills examples replicated standby | the order service's alerts and drills, with 500 MB or PERDURE_MEGABYTES | tests/system/orders/drills.sh
+fuzzers | each fuzzer for ten seconds | tests/fuzz.sh --quick
 examples system | system tests that need no server | tests/run.sh --label system --without services
 examples system | failover simulation, 2 000 seeds | tests/run.sh failover_simulation && build/dev/tests/system/failover/failover_simulation --seeds 2000
 examples system | failover, random faults, 5 minutes | examples/run.sh --minutes 5

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: BSL-1.0
 """prometheus.py PROGRAM: has a real Prometheus scrape PROGRAM (service.cpp) on 127.0.0.1.
 
-It checks the text with promtool, the values, every query of the dashboard, docs/formats/metrics.md, and the alerts of docs/monitoring.md.
+It checks the text with promtool, the values, every query of the dashboard, docs/formats/metrics.md, and the order service's alerts.
 """
 
 import contextlib
@@ -21,7 +21,7 @@ import urllib.request
 from collections.abc import Callable, Iterator
 
 root = pathlib.Path(__file__).resolve().parents[2]
-page = (root / "docs/monitoring.md").read_text()
+rules = root / "examples/3_advanced/orders/alerts.yaml"
 table = (root / "docs/formats/metrics.md").read_text()
 direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -133,15 +133,13 @@ def check_text(text: str) -> None:
         sys.exit(f"FAILED: promtool check metrics:\n{complaint}")
 
 
-def check_page(text: str, directory: pathlib.Path) -> None:
+def check_page(text: str) -> None:
     written = set(re.findall(r"^# TYPE (\w+)", text, re.M))
     listed = set(re.findall(r"`(perdure_\w+)", "\n".join(line for line in table.split("\n") if line.startswith("|"))))
     if written != listed:
         sys.exit(f"FAILED: only in the text: {written - listed}; only in docs/formats/metrics.md: {listed - written}")
-    rules = re.findall(r"```yaml\n(groups:.*?)```", page, re.S)[0]
-    (directory / "rules.yml").write_text(rules)
-    promtool("check", "rules", str(directory / "rules.yml"))
-    if unknown := set(re.findall(r"perdure_\w+", rules)) - written:
+    promtool("check", "rules", str(rules))
+    if unknown := set(re.findall(r"perdure_\w+", rules.read_text())) - written:
         sys.exit(f"FAILED: the alerts use {unknown}")
     print(f"docs/formats/metrics.md lists all {len(written)} metrics, and the alerts are valid")
 
@@ -178,7 +176,7 @@ def main() -> int:
             service = "127.0.0.1:" + printed(process, directory / "service.log", r"^(\d+)\n")
             text = get(service, "/metrics")
             check_text(text)
-            check_page(text, directory)
+            check_page(text)
             check_scrapes(service, directory)
             check_text(get(service, "/close"))
             return process.wait()

@@ -2,10 +2,11 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // An order service on three machines: replicated stock, workflows that take payments, heartbeats, metrics, and a job for one member.
-// docs/operations.md shows how to run it.
+// settings.cpp adds TLS and a backup. docs/operations.md shows how to run it.
 
 #include "fulfil.hpp"
 #include "http.hpp"
+#include "settings.hpp"
 #include "shop.hpp"
 #include "systemd.hpp"
 #include <perdure/detector/heartbeats.hpp>
@@ -28,6 +29,8 @@
 #include <exception>
 #include <iostream>
 #include <map>
+#include <memory>
+#include <span>
 #include <sstream>
 #include <stdexcept>
 #include <string>
@@ -46,18 +49,26 @@ unsigned number(std::string const& text)
     return std::from_chars(text.data(), end, n).ptr == end && n <= 1'000'000 ? n : 0;
 }
 
+void log_failure(perdure::workflow_event const& e)
+{
+    if (!e.error.empty())
+        log_event(e);
+}
+
 class service {
 public:
     service(asio::io_context& io, perdure::replicated_options const& group, std::string const& http,
             std::string const& bank_address)
         : io_(io),
           shop_(io, group),
-          flows_(shop_, "orders"),
+          flows_(shop_, "orders", {.on_event = log_failure}),
           locks_(shop_, "locks"),
+          backup_(make_backup(io, shop_)),
           bank_{bank_address, {io, {.deadline = 5s, .attempt_longest = 1s, .idempotent = true}}},
           nodes_(io, heartbeats_for(group)),
           systemd_(io.get_executor()),
-          http_(io.get_executor(), http, [this](request r) { return answer(std::move(r)); })
+          http_(io.get_executor(), http, [this](request r) { return answer(std::move(r)); }),
+          has_tls_(static_cast<bool>(group.network.security))
     {
         flows_.add("fulfil", fulfil_version, fulfil);
         flows_.provide(shop_);
@@ -71,6 +82,8 @@ public:
         asio::co_spawn(io_, tell_systemd(), asio::detached);
         std::cout << co_await flows_.async_open() << std::endl; // Opens the whole group.
         co_await locks_.async_open();
+        if (backup_)
+            co_await backup_->async_open();
         nodes_.open();
         opened_ = true;
         asio::co_spawn(io_, take_stock(), asio::detached);
@@ -87,7 +100,7 @@ private:
         for (auto const& m : group.members)
             o.peers.push_back({.node = m.id, .host = m.address});
         o.progress = [this] { return perdure::progress_of(shop_); };
-        o.on_work = [](perdure::work_event const& e) { std::cout << e << std::endl; };
+        o.on_work = log_event;
         return o;
     }
 
@@ -125,15 +138,17 @@ private:
             result.text = co_await shop_.async_execute_once<restock>(r.key, name, count);
         } else if (is("GET", "stock", 1)) {
             result.text = std::to_string(co_await shop_.async_query(&shop::left, name));
-        } else if (is("POST", "orders", 2)) { // The key is the order's id, so it starts once.
-            co_await flows_.async_start(r.key, fulfil, name, count);
-            result.status = 202;
+        } else if (is("POST", "orders", 2)) {
+            result = co_await place_order(r.key, name, count);
         } else if (is("GET", "orders", 1)) {
-            result.text = co_await shop_.async_query(&shop::status, name);
+            auto const found = co_await shop_.async_query(&shop::find, name);
+            result.text = found.status;
             result.status = result.text.empty() ? 404 : 200;
         } else if (is("DELETE", "orders", 1)) {
             bool const lives = co_await flows_.async_signal(name, "cancel", std::string());
             result.status = lives ? 202 : 404;
+        } else if (r.path[0] == "members" && has_tls_) { // HTTP must not bypass the certificates.
+            result = {403, "use perdure-ctl with an operator's certificate"};
         } else if (is("PUT", "members", 2)) {
             co_await flows_.async_add_member(number(name), r.path[2]);
         } else if (is("DELETE", "members", 1)) {
@@ -142,6 +157,21 @@ private:
             result.status = result.methods.empty() ? 404 : 405;
         }
         co_return result;
+    }
+
+    /// The key is the workflow's id, so it starts once. A second start ignores its arguments, and
+    /// must not confirm another order than the first one.
+    asio::awaitable<response> place_order(std::string key, std::string item, long count)
+    {
+        bool const is_new = co_await flows_.async_start(key, fulfil, item, count);
+        if (!is_new) {
+            auto const first = co_await shop_.async_query(&shop::find, key);
+            if (first.status.empty())
+                co_return response{503, "the order with this Idempotency-Key is starting"};
+            if (first.count != 0 && (first.item != item || first.count != count))
+                co_return response{422, "another order has this Idempotency-Key"};
+        }
+        co_return response{202, ""};
     }
 
     /// A rolling update stops the next member when this one is ready. An open disk is not enough for
@@ -164,6 +194,8 @@ private:
     {
         std::ostringstream text;
         text << flows_.status();
+        if (backup_)
+            text << '\n' << backup_->status();
         for (auto const node : nodes_.peers())
             text << "\nnode " << node << ": " << *nodes_.status(node);
         for (auto const& flow : flows_.list())
@@ -176,8 +208,10 @@ private:
         //[ metrics
         perdure::metric_set m;
         m.add(shop_).add(flows_).add(bank_.calls, "bank").add(nodes_);
-        for (auto const& [item, count] : shop_.state().stock)
-            m.gauge("orders_stock", "Items on the shelves.", count, {{"item", item}});
+        if (backup_)
+            m.add(*backup_);
+        // No label for each item, because clients could then create any number of series.
+        m.gauge("orders_items", "Kinds of items in the shop.", shop_.state().stock.size());
         std::ostringstream text;
         text << m;
         //]
@@ -187,22 +221,25 @@ private:
     /// A job that one member does at a time: the one with the lock.
     asio::awaitable<void> take_stock()
     {
-        for (; !stopping_; co_await sleep_for(1s)) {
+        while (!stopping_) {
             try {
                 auto const lock = co_await locks_.async_lock("stocktaking", 5s);
-                for (; lock.held(); co_await sleep_for(10s))
+                while (lock.held()) {
                     std::cout << "stocktaking: " << shop_.state().orders.size() << " orders"
                               << std::endl;
+                    co_await sleep_for(10s);
+                }
             } catch (std::exception const& e) {
                 std::cout << "stocktaking: " << e.what() << std::endl;
             }
+            co_await sleep_for(1s);
         }
     }
 
     /// On the loop that serves, so that systemd restarts a process whose loop hangs. It also keeps the heartbeats' peers current.
     asio::awaitable<void> tell_systemd()
     {
-        for (;; co_await sleep_for(supervisor::period())) {
+        for (;;) {
             auto const group = shop_.status();
             failed_ = opened_ && !stopping_ && group.why_no_leader.starts_with("stopped");
             if (!opened_)
@@ -211,6 +248,7 @@ private:
                 systemd_.notify(stopping_ ? "WATCHDOG=1" : "READY=1\nWATCHDOG=1");
             if (opened_)
                 follow_members(group);
+            co_await sleep_for(supervisor::period());
         }
     }
 
@@ -233,6 +271,14 @@ private:
         addresses_ = std::move(now);
     }
 
+    /// If all members stop, no later leader sends the last commands.
+    asio::awaitable<void> finish_backup()
+    {
+        auto const group = shop_.status();
+        if (backup_ && group.leader == group.self)
+            co_await backup_->async_reach(group.applied);
+    }
+
     //[ graceful_stop
     asio::awaitable<void> stop()
     {
@@ -245,6 +291,7 @@ private:
             .then("telling the peers", [this] { nodes_.leave(); })
             .then("finishing requests", asio::co_spawn(io_, http_.drain(), asio::deferred), 3s)
             .then("stopping the workflows", flows_.async_close(), 5s)
+            .then("finishing the backup", asio::co_spawn(io_, finish_backup(), asio::deferred), 3s)
             .then("handing over, and closing the log", shop_.async_close());
         std::cout << co_await perdure::async_shutdown(io_, std::move(steps), 20s,
                                                       asio::use_awaitable)
@@ -256,11 +303,13 @@ private:
     replicated_shop shop_;
     perdure::replicated_workflows flows_;
     perdure::coordination locks_;
+    std::unique_ptr<perdure::backup> backup_;
     bank bank_;
     perdure::heartbeats nodes_;
     std::map<perdure::node_id, std::string> addresses_;
     supervisor systemd_;
     http_server http_;
+    bool has_tls_;
     bool opened_ = false, stopping_ = false, failed_ = false;
 };
 
@@ -270,14 +319,12 @@ int main(int argc, char** argv)
 try {
     std::vector<std::string> const args(argv + 1, argv + argc);
     if (args.size() < 5) {
-        std::cerr << "usage: orders ID DIRECTORY HTTP_ADDRESS BANK_ADDRESS ID=ADDRESS...\n";
+        std::cerr << "usage: orders ID DIRECTORY HTTP_ADDRESS BANK_ADDRESS ID=ADDRESS...\n"
+                     "environment: ORDERS_GROUP, ORDERS_JOINS, ORDERS_TLS, ORDERS_BACKUP, "
+                     "ORDERS_HISTORY\n";
         return 2;
     }
-    perdure::replicated_options group{.directory = args[1], .self = number(args[0])};
-    group.remote_admin = group.remote_backup =
-        true; // For perdure-ctl. Keep the members' port private.
-    for (auto m = args.begin() + 4; m != args.end(); ++m)
-        group.members.push_back({number(m->substr(0, m->find('='))), m->substr(m->find('=') + 1)});
+    auto const group = group_options(args[0], args[1], std::span(args).subspan(4));
 
     asio::io_context io;
     service orders(io, group, args[2], args[3]);

@@ -6,7 +6,7 @@
 
 // What the members agree on: stock and orders.
 
-#include <perdure/replicated/replicated.hpp>
+#include <perdure/replicated.hpp>
 
 #include <map>
 #include <string>
@@ -68,9 +68,9 @@ struct shop {
     }
 
     long left(std::string const& item) const { return stock.contains(item) ? stock.at(item) : 0; }
-    std::string status(std::string const& id) const
+    order find(std::string const& id) const
     {
-        return orders.contains(id) ? orders.at(id).status : "";
+        return orders.contains(id) ? orders.at(id) : order();
     }
     void serialize(auto& archive, unsigned) { archive& stock& orders; }
 };

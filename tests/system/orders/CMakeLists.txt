@@ -1,5 +1,5 @@
 # The order example. The tests upgrade from orders_before, which differs only in its workflow.
-perdure_program(orders_before PARTS detector workflow
+perdure_program(orders_before PARTS detector replicated_tls snapshot_s3 standby workflow
   SOURCES ${PROJECT_SOURCE_DIR}/examples/3_advanced/orders/fulfil.cpp $<FILTER:$<TARGET_OBJECTS:orders>,EXCLUDE,fulfil>)
 target_compile_definitions(orders_before PRIVATE FULFIL_VERSION=1)
 

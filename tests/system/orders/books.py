@@ -51,6 +51,8 @@ def ask(node: int, method: str, path: str, key: str = "", timeout: float = 3) ->
 
 
 class Shop:
+    seconds_between_orders = 0.1
+
     def __init__(self, work: pathlib.Path) -> None:
         self.work = work
         self.members = [1, 2, 3]
@@ -115,7 +117,7 @@ def customer(shop: Shop, number: int, stop: threading.Event, orders: dict[str, i
     The keys that the bank sees are opaque, so no two orders have the same count, and the amount of a charge names its order.
     """
     for i in itertools.count():
-        if stop.wait(0.1):
+        if stop.wait(shop.seconds_between_orders):
             break
         key, count = f"{number}-{i}", 1 + number + i * CUSTOMERS
         for _ in range(2):

@@ -85,6 +85,8 @@ def check_order(shop: Shop) -> None:
             assert request.readline() == b"POST /charge/100 HTTP/1.1\r\n"
             fields = http.client.parse_headers(request)
     assert (fields["Host"], fields["Connection"], fields["Content-Length"]) == (f"{HOST}:9000", "close", "0"), fields
+    for path, status in ("gr%fcn/1", 202), ("gr%fcn/2", 422), ("lamp/1", 422):
+        assert shop.call("POST", f"/orders/{path}", '"a/b+\\""')[0] == status, path
     assert shop.call("GET", "/orders/a%2Fb%2b%22")[0] == 200
     assert ask(1, "DELETE", "/orders/a%2Fb%2b%22/more")[0] != 202 and ask(1, "DELETE", "/orders/a%2Fb%2b%22/")[0] != 202
 
@@ -127,6 +129,16 @@ def check_systemd(shop: Shop) -> None:
         assert shop.processes[1].wait(120) == 0
 
 
+def check_wrong_settings(shop: Shop, program: str) -> None:
+    for name, value, message in [("ORDERS_JOINS", "12x", "ORDERS_JOINS is '12x'"), ("ORDERS_JOINS", "9" * 20, "from 1 to"),
+                                 ("ORDERS_HISTORY", "0", "ORDERS_HISTORY is '0'"), ("ORDERS_TLS", f"{shop.work}/none", "/none/"),
+                                 ("ORDERS_BACKUP", "s3:/b/p", "s3://BUCKET/PREFIX"), ("ORDERS_BACKUP", "s3://", "bucket")]:
+        s3 = {"ORDERS_BACKUP": "s3://b/p", "AWS_ENDPOINT_URL": f"http://{HOST}:9000", "AWS_ACCESS_KEY_ID": "a",
+              "AWS_SECRET_ACCESS_KEY": "b"}
+        shop.start(1, program, **s3 | {name: value})
+        assert shop.processes[1].wait(120) == 1 and message in (shop.work / "1.log").read_text().splitlines()[-1], (name, value)
+
+
 def main(program: str) -> None:
     with tempfile.TemporaryDirectory() as work, cleaned_up(shop := Shop(pathlib.Path(work))):
         shop.members = [1]
@@ -138,6 +150,7 @@ def main(program: str) -> None:
         check_fields()
         check_order(shop)
         check_systemd(shop)
+        check_wrong_settings(shop, program)
 
 
 if __name__ == "__main__":
