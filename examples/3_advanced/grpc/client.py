@@ -1,12 +1,14 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""client.py SERVER: starts three members, and writes from eight threads. Meanwhile it kills the leader, and shuts the next one down.
+"""client.py SERVER PERDURE_CTL: starts three members, and writes from eight threads. Meanwhile it kills the leader, and shuts the next
+one down. Then it takes a backup, deletes all directories, and restores the group.
 
 Exits with 1 unless every member has counted each acknowledged delivery exactly once.
 """
 
 import itertools
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -66,7 +68,7 @@ def check(receipts: list[int]) -> None:
     print(f"all members have counted each of {len(receipts)} deliveries once")
 
 
-def main(server: str, directory: str) -> None:
+def main(server: str, ctl: str, directory: str) -> None:
     def start(member: int) -> subprocess.Popen[bytes]:
         return subprocess.Popen([server, str(member)], cwd=directory)
 
@@ -92,6 +94,15 @@ def main(server: str, directory: str) -> None:
         for writer in writers:
             writer.result()
         check(receipts)
+
+        subprocess.run([ctl, "--at", "127.0.0.1:26401", "backup", "monday"], cwd=directory, check=True)
+        for member, process in processes.items():
+            process.kill()
+            process.wait()
+            shutil.rmtree(f"{directory}/stock-{member}")
+        subprocess.run([ctl, "restore", "monday", "stock-1"], cwd=directory, check=True)
+        processes = {member: start(member) for member in MEMBERS}
+        check(receipts)
     finally:
         stop.set()
         for process in processes.values():
@@ -102,7 +113,7 @@ def main(server: str, directory: str) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2:
+    if len(sys.argv) != 3:
         sys.exit(__doc__)
     with tempfile.TemporaryDirectory() as temporary:
-        main(os.path.abspath(sys.argv[1]), temporary)
+        main(os.path.abspath(sys.argv[1]), os.path.abspath(sys.argv[2]), temporary)

@@ -121,7 +121,9 @@ int main(int argc, char** argv)
         loop.get_executor(),
         {.directory = "stock-" + id,
          .self = static_cast<perdure::member_id>(std::stoi(id)),
-         .members = {{1, "127.0.0.1:26401"}, {2, "127.0.0.1:26402"}, {3, "127.0.0.1:26403"}}});
+         .members = {{1, "127.0.0.1:26401"}, {2, "127.0.0.1:26402"}, {3, "127.0.0.1:26403"}},
+         .remote_admin = true, // For perdure-ctl. On other addresses than these, also use TLS.
+         .remote_backup = true});
     int status = 0;
     try {
         serve(state, "127.0.0.1:2641" + id, stop_signals);
