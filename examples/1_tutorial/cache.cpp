@@ -123,8 +123,10 @@ struct server {
     }
     asio::awaitable<void> save_checkpoints()
     {
-        for (;; co_await asio::steady_timer(io, 1500ms).async_wait(use_awaitable))
+        while (true) {
             co_await checkpoints.async_save(data, data.applied);
+            co_await asio::steady_timer(io, 1500ms).async_wait(use_awaitable);
+        }
     }
     //]
     asio::awaitable<std::string> get(std::string key)

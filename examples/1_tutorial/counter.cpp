@@ -28,8 +28,12 @@ boost::asio::awaitable<void> count(boost::asio::io_context& io)
 {
     perdure::durable<counter, long> total(io, {.directory = "counter.state"});
     co_await total.async_open();
-    for (;; co_await boost::asio::steady_timer(io, 200ms).async_wait(boost::asio::deferred))
-        std::cout << "count " << co_await total.async_execute(1) << std::endl; // on disk by now
+    while (true) {
+        long const value = co_await total.async_execute(1); // on disk by now
+        std::cout << "count " << value << std::endl;
+        boost::asio::steady_timer pause(io, 200ms);
+        co_await pause.async_wait(boost::asio::deferred);
+    }
 }
 //]
 

@@ -69,7 +69,7 @@ perdure::workflow<std::string> buy(perdure::steps& run, order o)
 
 asio::awaitable<void> serve(asio::io_context& io, int process)
 {
-    perdure::workflows orders(io, {.directory = "orders"});
+    perdure::workflows orders(io, {.directory = "workflow_example"});
     orders.add("buy", 1, buy);
     auto const report = co_await orders.async_open();
     std::cout << "process " << process << ": " << report << std::endl;
@@ -83,9 +83,11 @@ asio::awaitable<void> serve(asio::io_context& io, int process)
 
 int main()
 {
-    std::filesystem::remove_all("orders");
+    std::filesystem::remove_all("workflow_example");
     for (int process = 1; process != 3; ++process) {
         pid_t const child = ::fork();
+        if (child < 0) // kill(-1) would hit all your processes.
+            return 1;
         if (child == 0) {
             asio::io_context io;
             asio::co_spawn(io, serve(io, process), [](std::exception_ptr const& e) {

@@ -23,6 +23,7 @@
 #include <fstream>
 #include <iostream>
 #include <set>
+#include <stdexcept>
 #include <string>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -76,7 +77,9 @@ asio::awaitable<void> serve(asio::io_context& io, bank& b)
     orders.add("buy", 1, buy);
     co_await orders.async_open();
     co_await orders.async_start("order-17", buy, 1999L); // Only the first time.
-    co_await orders.async_result("order-17");
+    auto const result = co_await orders.async_result("order-17");
+    if (result.failed())
+        throw std::runtime_error(result.error());
     std::cout << "order-17 is paid, and the bank has booked " << b.payments() << " payment\n";
 }
 
@@ -84,7 +87,8 @@ int main()
 {
     std::filesystem::remove_all("orders-paid-once");
     std::filesystem::remove("bank");
-    for (int status = 1; status != 0; ::wait(&status)) // Restarts it when it dies.
+    int status = 1;
+    for (int start = 0; start != 2; ++start) { // The first process dies.
         if (::fork() == 0) {
             asio::io_context io;
             bank b;
@@ -95,4 +99,7 @@ int main()
             io.run();
             return 0;
         }
+        ::wait(&status);
+    }
+    return status == 0 ? 0 : 1;
 }
