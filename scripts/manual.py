@@ -71,13 +71,33 @@ def names_by_header() -> dict[str, dict[str, Name]]:
     return headers
 
 
-def page_of_all_names(headers: dict[str, dict[str, Name]]) -> str:
+def short_includes() -> dict[str, str]:
+    """The path that programs include, for each header in the folders of `replicated`."""
+    short = {}
+    for header in (root / "include/perdure/replicated").glob("*.hpp"):
+        if len(included := re.findall(r"#include <(perdure/replicated/\w+/\w+\.hpp)>", header.read_text())) == 1:
+            short[included[0]] = f"perdure/replicated/{header.name}"
+    return short | {"perdure/replicated/group/replicated.hpp": "perdure/replicated.hpp"}
+
+
+def copy_reference(short: dict[str, str]) -> None:
+    """Doxygen tells readers to include the file that declares a class, even if a shorter path forwards to it, or it is private."""
+    def public(include: re.Match[str]) -> str:
+        return include[1] + re.sub(r"^(perdure/\w+)/.*detail/.*", r"\1.hpp", short.get(include[2], include[2]))
+
+    shutil.copytree(doxygen / "html", source / "api")
+    for kind in "class", "struct", "concept":
+        for page in (source / "api").glob(f"{kind}*.html"):
+            page.write_text(re.sub(r"(<code>#include &lt;<a [^>]*>)([^<]+)", public, page.read_text()))
+
+
+def page_of_all_names(headers: dict[str, dict[str, Name]], short: dict[str, str]) -> str:
     """The second level of the reference. It lists members too, so that the site's search finds every option."""
     parts: dict[str, list[str]] = collections.defaultdict(list)
     for header, names in sorted(headers.items()):
         path = pathlib.PurePosixPath(header).relative_to("include/perdure")
         lines = parts[path.parts[0] if len(path.parts) > 1 else "common"]
-        lines += ["", f"### {path}", ""]
+        lines += ["", "### " + short.get(f"perdure/{path}", str(path)).removeprefix("perdure/"), ""]
         for n in names.values():
             summary = re.sub(r"([\\`*_\[\]])", r"\\\1", html.escape(n.summary, quote=False))
             members = f"<br><small>{', '.join(f'`{m}`' for m in n.members)}</small>" if n.members else ""
@@ -136,9 +156,10 @@ class Site:
 
 def main() -> int:
     shutil.rmtree(source, ignore_errors=True)
-    shutil.copytree(doxygen / "html", source / "api")
+    short = short_includes()
+    copy_reference(short)
     headers = names_by_header()
-    write("names.md", page_of_all_names(headers))
+    write("names.md", page_of_all_names(headers, short))
     site = Site(headers)
     for path in [root / "README.md", root / "docs/site/manual.css", *sorted(root.glob("docs/**/*.md"))]:
         site.add(path.relative_to(root).as_posix())

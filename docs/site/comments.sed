@@ -6,3 +6,17 @@ s/(@par [^ ]+( [^ ]+){0,4})  +/\1 \\ilinebr /
 
 # A comment that names a page of the manual links to it.
 s,docs/([a-z_/]+)\.md(#[a-z0-9-]+)?,<a href="../docs/\1.html\2">&</a>,g
+
+# Protected members serve the library's own classes, and so do friends, except for operators. Line numbers stay.
+s/^protected:/private:/
+/^ +friend /{
+    /operator|hash_value/b
+    :more
+    /^[^{]*;( *\/\/.*)?$|^[^\n]*\}$/b hide
+    /^( +)friend .*\n\1\}$/b hide
+    N
+    b more
+    :hide
+    s/[^\n]//g
+    s/^/friend class hidden;/
+}

@@ -13,7 +13,7 @@ validation:
 theme:
   name: material
   font: false # The theme's own fonts would come from another server.
-  features: [navigation.sections, navigation.footer, content.code.copy, search.highlight]
+  features: [navigation.sections, navigation.footer, toc.integrate, content.code.copy, search.highlight]
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default, primary: blue grey, accent: indigo}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: blue grey, accent: indigo}
