@@ -11,6 +11,7 @@ tests/fuzz.sh: builds the fuzzers with Clang, runs them, and keeps the inputs th
 
   tests/fuzz.sh [FUZZER...]            each until 10 minutes bring no new coverage and 10 000 000 inputs were run; hours
   tests/fuzz.sh --seconds 60 [...]     each for that long
+  tests/fuzz.sh --quick [...]          only the program with AddressSanitizer, unoptimised, for 10 s or --seconds; keeps no inputs
   tests/fuzz.sh --record [...]         add what was run to tests/fuzz/RESULTS.md
   tests/fuzz.sh --list                 the fuzzers; several may run side by side
 
@@ -21,11 +22,12 @@ Exit status: 0 nothing found, 1 something was found, 2 wrong usage.
 USAGE
 }
 
-seconds=0 record=0 fuzzers=()
+seconds=0 record=0 quick=0 fuzzers=()
 mapfile -t all < <(sed -n 's/^perdure_fuzzer(\([a-z_0-9]*\).*/\1/p' tests/fuzz/CMakeLists.txt)
 while (( $# )); do
     case $1 in
         --seconds) seconds=${2:-}; shift 2 || { usage >&2; exit 2; } ;;
+        --quick) quick=1; shift ;;
         --record) record=1; shift ;;
         --list) printf '%s\n' "${all[@]}"; exit 0 ;;
         --help|-h) usage; exit 0 ;;
@@ -34,6 +36,7 @@ while (( $# )); do
     esac
 done
 [[ $seconds =~ ^[0-9]+$ ]] || { echo "--seconds is '$seconds'; a number of seconds" >&2; exit 2; }
+if (( quick && ! seconds )); then seconds=10; fi
 (( ${#fuzzers[@]} )) || fuzzers=("${all[@]}")
 
 refresh_package_lists
@@ -43,7 +46,7 @@ if ! compgen -G '/usr/lib/llvm-16/lib/clang/16/lib/linux/libclang_rt.fuzzer-*' >
 install_needed
 
 build=build/fuzz found=$PWD/build/fuzz/found status=0
-cmake --preset fuzz -B "$build" >/dev/null
+cmake --preset fuzz -B "$build" -DPERDURE_FUZZ_QUICKLY=$quick >/dev/null
 mkdir -p "$found"
 # Of allocations only the newest are remembered, and none with where it was made: the input that breaks something is kept, and shows
 # it under the defaults.
@@ -68,15 +71,20 @@ run() {
 }
 
 for f in "${fuzzers[@]}"; do
-    cmake --build "$build" --target "fuzz_$f" "fuzz_${f}_address" | tail -1
+    targets=("fuzz_${f}_address")
+    (( quick )) || targets+=("fuzz_$f")
+    cmake --build "$build" --target "${targets[@]}" | tail -1
     kept=tests/fuzz/corpus/$f work=$build/work/$f log=$build/$f.log
     mkdir -p "$kept" "$work"
     runs=0 address=0 cpu=0 before=-1 begin=$SECONDS
     while :; do
         slice=$((seconds ? seconds : 600))
-        if ! run "$f" "$slice"; then status=1; break; fi
-        runs=$((runs + ran)) now=$(coverage)
-        if ! run "${f}_address" $((slice / 10 + 1)); then status=1; break; fi
+        if (( ! quick )); then
+            if ! run "$f" "$slice"; then status=1; break; fi
+            runs=$((runs + ran)) now=$(coverage)
+        fi
+        if ! run "${f}_address" $((quick ? slice : slice / 10 + 1)); then status=1; break; fi
+        if (( quick )); then now="$(coverage) unoptimised"; fi
         runs=$((runs + ran)) address=$((address + ran))
         line="$runs inputs, $address of them with AddressSanitizer, $((SECONDS - begin)) s, $((cpu / $(getconf CLK_TCK))) s of processor, coverage $now edges"
         echo "$f: $line"
@@ -88,6 +96,7 @@ for f in "${fuzzers[@]}"; do
         echo "| $(date -u +%F) | $f | $(sed 's/, coverage/ |&/; s/ |, coverage/ | coverage/' <<<"$line") | $(sed -n 's/^model name[^:]*: *//p' /proc/cpuinfo | head -1) |" \
             >>tests/fuzz/RESULTS.md
     fi
+    if (( quick )); then continue; fi
     # The smallest set of inputs with the same coverage.
     merged=$build/merged/$f
     rm -rf "$merged" && mkdir -p "$merged"

@@ -18,7 +18,8 @@ function(perdure_fuzzer name)
     target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
     # Stacks that outlive their function cost a quarter of the time where exceptions are thrown.
     perdure_program(fuzz_${name}_address SOURCES ${name}.cpp PARTS ${arg_PARTS} LINK ${arg_LINK} HEADER_ONLY)
-    target_compile_options(fuzz_${name}_address PRIVATE -O2 -g1 -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all
+    target_compile_options(fuzz_${name}_address PRIVATE $<IF:$<BOOL:${PERDURE_FUZZ_QUICKLY}>,-O0,-O2> -g1
+      -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all
       -fsanitize-address-use-after-return=never)
     target_link_options(fuzz_${name}_address PRIVATE -fsanitize=fuzzer,address,undefined)
     target_include_directories(fuzz_${name}_address PRIVATE ${PROJECT_SOURCE_DIR}/tests)
@@ -35,6 +36,9 @@ perdure_fuzzer(wal_segment PARTS wal snapshot)
 perdure_fuzzer(snapshot_file PARTS snapshot wal)
 perdure_fuzzer(archive PARTS snapshot)
 perdure_fuzzer(heartbeat PARTS detector)
+perdure_fuzzer(open_psa PARTS availability_open_psa)
+perdure_fuzzer(text PARTS availability detector)
+perdure_fuzzer(state_record PARTS durable)
 perdure_fuzzer(placement PARTS placement)
 perdure_fuzzer(peer_frame PARTS replicated)
 perdure_fuzzer(group_message PARTS replicated)

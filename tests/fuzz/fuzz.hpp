@@ -9,6 +9,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <span>
+#include <string_view>
 
 /// The entry of a fuzzer: libFuzzer calls it, or replay.cpp with the kept corpus.
 extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size);
@@ -27,6 +28,11 @@ inline void require(bool holds, char const* what)
 inline std::span<std::byte const> bytes(std::uint8_t const* data, std::size_t size) noexcept
 {
     return {reinterpret_cast<std::byte const*>(data), size};
+}
+
+inline std::string_view text(std::uint8_t const* data, std::size_t size) noexcept
+{
+    return {reinterpret_cast<char const*>(data), size};
 }
 
 } // namespace fuzz
