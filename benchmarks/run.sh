@@ -76,9 +76,7 @@ for name in "${names[@]}"; do
         popd >/dev/null
         export PERDURE_S3=http://127.0.0.1:24071
     fi
-    picture=()
-    if [[ $name == engines && -z $print ]]; then picture=(--svg docs/engines.svg); fi
-    "$build/benchmarks/benchmark_$name" "${picture[@]}" | tee "$out"
+    "$build/benchmarks/benchmark_$name" | tee "$out"
     if [[ $name == replicated ]]; then benchmarks/replicated/compare.sh | tee -a "$out"; fi
     if [[ $name == heartbeats ]]; then benchmarks/membership/compare.sh | tee -a "$out"; fi
     if [[ $name == engines && -n ${PERDURE_S3:-} ]]; then
@@ -92,9 +90,8 @@ for name in "${names[@]}"; do
             echo "\`benchmarks/run.sh $name\`, $(date -u +%Y-%m-%d), $(nproc) cores of $(sed -n 's/^model name\s*: //p' /proc/cpuinfo | head -1) (shared),"
             echo "$(. /etc/os-release; echo "$PRETTY_NAME"), $(g++ --version | head -1), -O3."
             echo
-            echo '```'
-            cat "$out"
-            echo '```'
+            # Markdown shows a table only between blank lines.
+            awk '{ is_row = /^\|/ } NR > 1 && is_row != was_row { print "" } { print; was_row = is_row }' "$out" | cat -s
             echo
         } >"$sections/$name"
     fi
