@@ -77,7 +77,7 @@ std::unique_ptr<perdure::backup> make_backup(boost::asio::io_context& io,
     if (url.empty())
         return nullptr;
     std::string const scheme = "s3://";
-    if (!url.starts_with(scheme))
+    if (!url.starts_with(scheme) || url == scheme || url[scheme.size()] == '/')
         throw std::invalid_argument("ORDERS_BACKUP is '" + url + "'; write s3://BUCKET/PREFIX");
     if (!url.ends_with('/'))
         url += '/';

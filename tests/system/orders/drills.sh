@@ -15,7 +15,7 @@ takes three members through these drills, beside Prometheus and an S3 server, wh
 
   ${all[*]}
 
-  --megabytes N   the size of the state: \$PERDURE_MEGABYTES, or else 500. Allow 12 times as much memory, and 30 times as much disk
+  --megabytes N   the size of the state: \$PERDURE_MEGABYTES, or else 500, which needs several GB of memory and disk
   --build DIR     takes the programs from this build, relative to the checkout, and compiles nothing
 USAGE
 }

@@ -132,7 +132,7 @@ def check_systemd(shop: Shop) -> None:
 def check_wrong_settings(shop: Shop, program: str) -> None:
     for name, value, message in [("ORDERS_JOINS", "12x", "ORDERS_JOINS is '12x'"), ("ORDERS_JOINS", "9" * 20, "from 1 to"),
                                  ("ORDERS_HISTORY", "0", "ORDERS_HISTORY is '0'"), ("ORDERS_TLS", f"{shop.work}/none", "/none/"),
-                                 ("ORDERS_BACKUP", "s3:/b/p", "s3://BUCKET/PREFIX"), ("ORDERS_BACKUP", "s3://", "bucket")]:
+                                 ("ORDERS_BACKUP", "s3:/b/p", "s3://BUCKET/PREFIX"), ("ORDERS_BACKUP", "s3://", "BUCKET")]:
         s3 = {"ORDERS_BACKUP": "s3://b/p", "AWS_ENDPOINT_URL": f"http://{HOST}:9000", "AWS_ACCESS_KEY_ID": "a",
               "AWS_SECRET_ACCESS_KEY": "b"}
         shop.start(1, program, **s3 | {name: value})
