@@ -72,6 +72,7 @@ private:
     using target = group_workload::target;
     using use_function = std::function<void(target const&, random_stream&)>;
     enum class lasting_fault : std::uint8_t { down, full, stalled, cut_off };
+    static constexpr duration stall_time = 40s;
     static constexpr command_id foreign_command = 1'000'000;
 
     // -- programs
@@ -528,6 +529,7 @@ private:
     {
         auto& host = m.host;
         fault_ = static_cast<lasting_fault>(random_.below(4));
+        fault_began_ = now();
         switch (fault_) {
         case lasting_fault::down:
             note(now(), ' ', host.name, " is down");
@@ -539,7 +541,7 @@ private:
             return [&host] { host.faults.lacks_space = nullptr; };
         case lasting_fault::stalled:
             note(now(), ' ', host.name, " has a stalled disk");
-            host.stall_disk(40s);
+            host.stall_disk(stall_time);
             return [&host] {
                 host.cut_power();
                 host.start();
@@ -786,33 +788,51 @@ private:
                     fail("a member that the group needs can stop; on ", m->host.name, statuses());
         }
 #endif
-        check_level_memory(faulty);
+        when_open(faulty, [this, &faulty] {
+            workload_.execute_small({faulty.host, ledger_of(faulty)}, random_, [](error_code) {});
+            read_on(faulty);
+        });
 #if __has_include(<perdure/durable/health.hpp>)
         for (auto const* const m : group())
             if (!poll([&] { return !m->is_open || has_true_problems(*m, faulty); }, 3s))
                 fail("a list of problems is not true to the facts; on ", m->host.name, statuses());
 #endif
+        check_level_memory(faulty);
         reached("lasting faults");
     }
     /// Calls wait at the faulty member, and no new ones come. All machines share one heap, so it
     /// shows any queue that collects heartbeats or repetitions.
-    void check_level_memory(member& faulty)
+    void check_level_memory(member const& faulty)
     {
-        when_open(faulty, [this, &faulty] {
-            workload_.execute_small({faulty.host, ledger_of(faulty)}, random_, [](error_code) {});
-            read_on(faulty);
-        });
-        auto const timeout = options_.consensus.election_timeout;
-        std::string sizes;
-        pass(timeout);
-        for (int tries = 0; tries != 6; ++tries) {
-            auto const before = heap_bytes();
-            pass(4 * timeout);
-            if (heap_bytes() <= before + 1024)
-                return before != 0 ? reached("level memory") : void();
-            sizes += text(' ', heap_bytes() - before);
+        // Attempts to connect take memory for seconds.
+        auto const dials =
+            !faulty.is_open || fault_ == lasting_fault::cut_off || !neighbours_.empty();
+        std::size_t allowed = dials ? 128'000 : 10'000;
+        for (int rises = 0; heap_bytes() != 0; allowed *= 2) {
+            // A vector that has grown since the fault began doubles within this time.
+            auto const end = now() + (now() - fault_began_);
+            if (end + 2s > fault_began_ + stall_time)
+                return;
+            auto last = resting_heap(), lowest = last;
+            while (now() < end) {
+                last = resting_heap();
+                lowest = std::min(lowest, last);
+            }
+            note("  the heap has risen by ", last - lowest);
+            if (last - lowest <= allowed)
+                return reached("level memory");
+            require(++rises != 2, "memory grows while a fault lasts;", statuses());
         }
-        fail("memory grows while a fault lasts; by", sizes, " bytes", statuses());
+    }
+    /// The lowest of a few samples, which leaves out the messages in flight.
+    std::size_t resting_heap()
+    {
+        auto lowest = heap_bytes();
+        for (int i = 0; i != 8; ++i) {
+            pass(37ms);
+            lowest = std::min(lowest, heap_bytes());
+        }
+        return lowest;
     }
 #if __has_include(<perdure/durable/health.hpp>)
     /// The faulty member names its fault. The others name a silent member, and blame nobody else.
@@ -878,7 +898,8 @@ private:
     bool client_has_identity_ = false; ///< In the options of its process.
     std::vector<perdure::member_address> client_list_;
     bool is_loaded_ = false;
-    lasting_fault fault_{};                           ///< The last one that disable() has begun.
+    lasting_fault fault_{}; ///< The last one that disable() has begun.
+    duration fault_began_{};
     std::shared_ptr<perdure::memory_objects> stored_; ///< The continuous backup, if there is one.
     perdure::backup_options backup_options_;
     backup_promises promises_;
