@@ -9,6 +9,7 @@
 #include <perdure/workflow/options.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 #include <perdure/workflow/result.hpp>
+#include <perdure/workflow/step_info.hpp>
 #include <perdure/workflow/steps.hpp>
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/work_pool_options.hpp>

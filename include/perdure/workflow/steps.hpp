@@ -4,27 +4,14 @@
 #ifndef PERDURE_WORKFLOW_STEPS_HPP
 #define PERDURE_WORKFLOW_STEPS_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
-#include <perdure/durable/archive_command_codec.hpp>
-#include <perdure/retry/backoff.hpp>
-#include <perdure/workflow/detail/own_state.hpp>
+#include <perdure/workflow/detail/asked_step.hpp>
+#include <perdure/workflow/detail/step_attempt.hpp>
 #include <perdure/workflow/detail/step_calls.hpp>
-#include <perdure/workflow/detail/task_messages.hpp>
 #include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/step_info.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
-#include <perdure/world/detail/run_on.hpp>
-
-#include <boost/asio/any_io_executor.hpp>
-#include <boost/asio/awaitable.hpp>
-#include <boost/asio/bind_cancellation_slot.hpp>
-#include <boost/asio/cancellation_signal.hpp>
-#include <boost/asio/co_spawn.hpp>
-#include <boost/core/demangle.hpp>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
 #include <concepts>
 #include <coroutine>
@@ -39,12 +26,9 @@
 #include <optional>
 #include <set>
 #include <span>
-#include <stdexcept>
 #include <string>
 #include <tuple>
 #include <type_traits>
-#include <typeindex>
-#include <typeinfo>
 #include <utility>
 #include <vector>
 
@@ -52,352 +36,13 @@ namespace perdure {
 
 namespace detail {
 
-/// The resources that a process offers to its steps.
-struct step_home {
-    asio::any_io_executor executor;
-    std::map<std::type_index, void*> services;
-    std::vector<own_state_type> own_states;
-};
-
-struct step_attempt;
-/// Parks the workflow because this program cannot run a step, even if the step catches the
-/// exception.
-void park(std::weak_ptr<step_attempt> const& running, std::string const& why);
-
-} // namespace detail
-
-/// The retry policy of a step.
-struct step_retry {
-    /// The most attempts in all. The largest number means until it succeeds.
-    std::uint32_t attempts = 3;
-    /// The pauses between attempts. A restart of the process does not shorten them.
-    /// If you leave `longest` at its default, a longer `first` raises it.
-    backoff_options backoff{.first = std::chrono::seconds(1), .longest = std::chrono::minutes(5)};
-    /// The heartbeat timeout. An attempt that shows no sign of life for this long is stopped, and
-    /// has failed: see step_info::alive. 0: no limit.
-    std::chrono::nanoseconds silence_max{};
-};
-
-/// Information about a running step. A step's function gets it if it takes it as its first
-/// parameter.
-struct step_info {
-    /// The idempotency key, which is unique to the step and the same in every attempt. Pass it to a
-    /// service that must not act twice.
-    std::string key;
-    /// The fencing token, which grows when another process takes the workflows over. A service that
-    /// has seen a higher one may refuse the call.
-    std::uint64_t epoch = 0;
-    /// For service().
-    std::shared_ptr<detail::step_home const> home{};
-    /// For alive() and attempt().
-    std::weak_ptr<detail::step_attempt> running{};
-    /// In an undo: the `key` of the step that it undoes. Empty in other steps.
-    std::string undoes{};
-    /// The text of steps::set_context when this attempt started.
-    std::string context{};
-
-    /// The attempt's number, from 1: one more than have failed.
-    std::uint32_t attempt() const noexcept;
-    /// Sends a heartbeat, for step_retry::silence_max.
-    void alive() const noexcept;
-
-    /// The service that the program gave to basic_workflows::provide. @throws std::logic_error if
-    /// it gave none of this type. The workflow is then parked. In a once() step, use require().
-    template <class T>
-    T& service() const
-    {
-        return find<T>("");
-    }
-    /// As service(), for the start of a once() step. If the service is missing, the step counts as
-    /// not begun, and the right program runs it. So the step must have no effect before this call,
-    /// or after it has thrown.
-    template <class T>
-    T& require() const
-    {
-        return find<T>(detail::not_begun_remark);
-    }
-
-private:
-    template <class T>
-    T& find(char const* remark) const
-    {
-        auto const at = home->services.find(typeid(T));
-        if (at == home->services.end()) {
-            auto const why = "no service of type " + boost::core::demangle(typeid(T).name()) +
-                             " was provided to the workflows; call provide() before opening" +
-                             remark;
-            detail::park(running, why);
-            throw std::logic_error(why);
-        }
-        return *static_cast<T*>(at->second);
-    }
-};
-
-/// Thrown by `co_await` of a step that failed.
-struct step_failed : std::runtime_error {
-    using std::runtime_error::runtime_error;
-};
-/// Thrown by the next `co_await` of a workflow that was cancelled. After that, the workflow can
-/// wait again, to clean up.
-struct workflow_cancelled : std::runtime_error {
-    workflow_cancelled() : runtime_error("the workflow was cancelled") {}
-};
-
-namespace detail {
-
-using attempt_ptr = std::shared_ptr<step_attempt>;
-
-/// A limit that the program has not set must not cut a first pause that it has set.
-inline backoff_options pauses_of(step_retry const& how)
-{
-    auto o = how.backoff;
-    if (o.longest == backoff_options().longest || o.longest == step_retry().backoff.longest)
-        o.longest = (std::max)(o.longest, o.first);
-    return o;
-}
-
-/// A step's action and options.
-struct step_work {
-    std::function<void(attempt_ptr const&)> begin;
-    std::optional<workflow_change> change{}; ///< In place of begin.
-    step_retry retry{.attempts = 1};
-    bool once = false;
-    std::string undoes{}; ///< See step_info.
-    /// It starts when all attempts of the step that it undoes have returned.
-    bool comes_last = false;
-    /// The time of that step's result, if the epoch that wrote it had no attempt left.
-    std::optional<std::int64_t> settled_at{};
-    bool has_retry = false;              ///< The program has set `retry`.
-    bool is_task = false;                ///< Its attempts run on workers.
-    std::uint64_t type = any_type;       ///< The fingerprint of its result.
-    std::set<std::uint32_t> failed_on{}; ///< The workers on which attempts have failed.
-    /// For a task: whether a worker's result has the step's type. Null if it has no result.
-    bool (*reads)(std::vector<std::byte> const&) = nullptr;
-};
-
-/// The error of a task whose attempts have all failed.
-inline std::string last_failure(std::uint32_t attempts, std::string const& error)
-{
-    return "failed " + std::to_string(attempts) + " times, at last: " + error;
-}
-
-/// The side of an attempt that a work pool holds.
-class remote_attempt {
-public:
-    virtual ~remote_attempt() = default;
-    /// Ends the attempt if no worker has had it.
-    virtual void withdraw() = 0;
-    /// Withdraws the attempt, or tells its workers to stop.
-    virtual void stop() = 0;
-    /// The answer to step_attempt::ready.
-    virtual void proceed() = 0;
-    /// Whether it waits for a worker.
-    virtual bool is_queued() const = 0;
-    /// For people: why the attempt is stuck; else empty.
-    virtual std::string obstacle() const = 0;
-};
-
-/// One attempt of a step. It lives as long as its function runs, which may refer to its members.
-struct step_attempt {
-    std::shared_ptr<step_work> work;
-    step_info info;
-    std::uint32_t number = 1;
-    std::function<void(workflow_entry&&)> ended; ///< Empty once it has been called.
-    std::function<void()> returned{}; ///< Called after `ended`, when its function has returned.
-    /// If it is set, the pool calls it when a worker is free, and waits for remote_attempt::proceed.
-    std::function<void()> ready{};
-    std::function<void()> requeued{}; ///< For a once() task: that worker has not begun it.
-    asio::cancellation_signal stop{};
-    std::unique_ptr<remote_attempt> remote{}; ///< Null if it runs in this process.
-    std::atomic<std::uint64_t> signs = 0;     ///< Counts heartbeats, which any thread may send.
-    std::shared_ptr<void> watcher{};          ///< The timer that checks them.
-    std::string parked{};  ///< Why this program cannot do the step; empty if it can.
-    bool is_final = false; ///< Another attempt would fail in the same way.
-    bool is_noted = false; ///< The journal lists it as queued: see task_note.
-
-    /// Reports its outcome, although its function may still run.
-    void settle(workflow_entry&& e)
-    {
-        watcher.reset();
-        if (auto const f = std::exchange(ended, nullptr))
-            f(std::move(e));
-    }
-    /// Its function has returned.
-    void end(workflow_entry&& e)
-    {
-        settle(std::move(e));
-        if (auto const f = std::exchange(returned, nullptr))
-            f();
-    }
-};
-
-/// Tells an attempt to stop, wherever it runs.
-inline void signal_stop(attempt_ptr const& a)
-{
-    if (a->remote)
-        return a->remote->stop();
-    a->stop.emit(asio::cancellation_type::terminal);
-    // co_spawn may pass the signal on in a later turn, through a plain pointer into the attempt.
-    run_on(a->info.home->executor, [a] {});
-}
-
-inline void park(std::weak_ptr<step_attempt> const& running, std::string const& why)
-{
-    if (auto const a = running.lock())
-        a->parked = why;
-}
-
-/// The engine's progress with a step that has not ended.
-enum class step_phase : std::uint8_t {
-    idle,
-    held,      ///< It waits for attempts of a former epoch, or of the step that it undoes.
-    pausing,   ///< It waits for the time of its next attempt.
-    running,   ///< It has an attempt.
-    recording, ///< An entry is on its way to the journal.
-};
-
-/// A step, sleep or signal that a workflow asked for.
-struct asked_step {
-    std::string const* name = nullptr;
-    std::uint32_t number = 0; ///< Of those with this name.
-    std::uint32_t place = 0;  ///< Of its entry, from 1; 0: it has not ended.
-    /// Null for sleeps and signals, and once the step has ended.
-    std::shared_ptr<step_work> work{};
-    /// Whether a signal has the type that is waited for; null for all but signals.
-    bool (*reads)(workflow_entry const&) = nullptr;
-    /// The longest pause of its retries. It outlives `work`, because the undo needs it.
-    std::chrono::nanoseconds pause_max = (std::chrono::nanoseconds::max)();
-    std::uint64_t attempt = 0; ///< The serial number of the attempt that it waits for; 0: none.
-    step_phase phase = step_phase::idle;
-    bool is_raced = false;     ///< The workflow has passed it to steps::first.
-    bool is_unwanted = false;  ///< Its attempt must stop, and no other one follows.
-    bool is_inherited = false; ///< A process of a former epoch may have begun it.
-    bool may_overlap = false;  ///< One attempt may succeed while another one still runs.
-    bool is_change = false;    ///< It has no attempts that could outlive it: see steps::apply.
-};
-
-/// A sleep's end in nanoseconds since 1970, and its length.
-struct sleep_time {
-    std::int64_t until = 0, length = 0;
-};
-
-/// A step's compensation.
-struct step_undo {
-    std::function<void()> ask; ///< Asks for the undo as a step.
-    bool even_if_failed = false;
-};
-
-/// The value of a step without a result.
-struct no_value {};
-
-/// Which `co_await` of a workflow throws workflow_cancelled.
-enum class cancelled {
-    none,
-    next,  ///< And then those of `waits`, or in format 2 of `done`.
-    done,  ///< Only that of steps::again.
-    waits, ///< Those for sleeps and signals alone, as in journals of format 1.
-    all,   ///< Every one, as in the oldest journals.
-};
-
-/// The entry of a step that ended with an exception.
-inline workflow_entry failed_entry(std::exception_ptr const& e)
-{
-    workflow_entry failed{.failed = true, .error = "an exception"};
-    try {
-        std::rethrow_exception(e);
-    } catch (std::exception const& x) {
-        failed.error = x.what();
-    } catch (...) {
-    }
-    return failed;
-}
-
-/// A step threw.
-inline void end_failed(attempt_ptr const& a, std::exception_ptr const& e)
-{
-    try {
-        std::rethrow_exception(e);
-    } catch (workflow_diverged const& d) {
-        a->parked = d.what();
-    } catch (...) { // The user's.
-    }
-    a->end(failed_entry(e));
-}
-
-/// Runs a step that is a coroutine.
-template <class Result, class Made>
-void spawn_step(asio::any_io_executor const& on, Made made, attempt_ptr const& a)
-{
-    auto const end = [a](std::exception_ptr const& e, auto const&... r) {
-        if (e)
-            return end_failed(a, e);
-        workflow_entry done;
-        if constexpr (sizeof...(r) != 0) {
-            try {
-                done.result = to_archive(r...);
-            } catch (...) { // The user's `serialize` may throw.
-                return end_failed(a, std::current_exception());
-            }
-        }
-        a->end(std::move(done));
-    };
-    asio::co_spawn(on, std::move(made), asio::bind_cancellation_slot(a->stop.slot(), end));
-}
-
 /// A step that another process does: see work_pool.hpp.
 template <class Result>
 struct on_worker;
 
 class workflow_run;
 
-/// Adds a name to a key, in which '/' stands between parts.
-inline void add_part(std::string& key, std::string const& name)
-{
-    if (name.find('/') == std::string::npos && name.find('%') == std::string::npos) {
-        key += name;
-        return;
-    }
-    for (char const c : name)
-        if (c == '/' || c == '%')
-            key += c == '/' ? "%2F" : "%25";
-        else
-            key += c;
-}
-
-/// The function and arguments of a continue-as-new.
-struct next_round {
-    void (*function)() = nullptr;
-    std::vector<std::byte> arguments{};
-    std::uint64_t type = any_type; ///< The fingerprint of the arguments.
-};
-
-/// @throws workflow_diverged if the program does not keep such a state, or has no such commands for it.
-template <class State, class Command>
-workflow_change change_of(step_home const& home, Command const& c)
-{
-    for (auto const& own : home.own_states)
-        if (own.type == typeid(State))
-            for (std::size_t i = 0; i != own.commands.size(); ++i)
-                if (own.commands[i].type == typeid(Command))
-                    return {own.name, static_cast<std::uint32_t>(i),
-                            archive_command_codec<Command>::version(), to_archive(c)};
-    throw workflow_diverged("this program keeps no state of type " +
-                            std::string(typeid(State).name()) + " with commands of type " +
-                            typeid(Command).name());
-}
-
 } // namespace detail
-
-inline std::uint32_t step_info::attempt() const noexcept
-{
-    auto const a = running.lock();
-    return a ? a->number : 1;
-}
-inline void step_info::alive() const noexcept
-{
-    if (auto const a = running.lock())
-        ++a->signs;
-}
 
 /// A step, sleep or signal that a workflow can `co_await`. It has already begun.
 /// @par Thread safety  as steps.
@@ -1032,7 +677,5 @@ step<T> step<T>::undo_by(Command const& c) const
 }
 
 } // namespace perdure
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif
