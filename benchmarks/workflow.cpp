@@ -5,6 +5,7 @@
  *
  *   one step at a time:  beside a command of a durable state of as many bytes, which needs the same sync
  *   1 024 workflows:     steps a second; beside DBOS, if PERDURE_DBOS names benchmarks/dbos.sh
+ *   a backlog:           processor time of a round that takes one of 1 000 or 100 000 signals
  *   memory:              of each of 100 000 workflows that sleep
  *   a restart:           until 100 000 workflows of 10 steps each go on
  *   a new leader:        with 1 000 000 workflows that wait, or PERDURE_WAITING: further elections, and the slowest new
@@ -25,6 +26,7 @@
 #include <cstddef>
 #include <cstdio>
 #include <cstdlib>
+#include <ctime>
 #include <filesystem>
 #include <malloc.h>
 #include <map>
@@ -75,6 +77,14 @@ perdure::workflow<void> carry(perdure::steps& run, std::string)
     co_await run("count", one, 1);
 }
 
+perdure::workflow<void> take_one(perdure::steps& run, int left, bool waits)
+{
+    auto const next = run.signal<int>(waits ? "go" : "item");
+    co_await next;
+    if (left != 0)
+        co_await run.again(take_one, left - 1, false);
+}
+
 struct bytes {
     std::size_t all = 0;
     std::size_t apply(std::string const& s) { return all += s.size(); }
@@ -108,6 +118,7 @@ struct flows {
         all.add("count", 1, count);
         all.add("wait", 1, count_and_wait);
         all.add("sleep", 1, sleep_long);
+        all.add("take one", 1, take_one);
         auto const from = steady::now();
         bool open = false;
         all.async_open([&](error_code ec, perdure::workflow_report const& r) {
@@ -135,6 +146,27 @@ struct flows {
         }
         benchmark::run_until(io, [&] { return ended == workflows; });
         return seconds_since(from);
+    }
+
+    /// Processor microseconds for each of so many rounds, while a backlog of signals waits.
+    double work_off(int backlog, int rounds)
+    {
+        auto const id = std::to_string(++last);
+        int done = 0;
+        auto const count_it = [&](error_code ec, auto const&) {
+            check(ec, "a backlog");
+            ++done;
+        };
+        all.async_start(id, take_one, rounds, true)(count_it);
+        for (int i = 0; i != backlog; ++i)
+            all.async_signal(id, "item", i, count_it);
+        benchmark::run_until(io, [&] { return done == backlog + 1; });
+        auto const from = std::clock();
+        all.async_signal(id, "go", 0, count_it);
+        all.async_result(id, count_it);
+        while (done != backlog + 3)
+            io.run_one();
+        return 1e6 * static_cast<double>(std::clock() - from) / CLOCKS_PER_SEC / rounds;
     }
 
     /// Begins workflows, until each of them waits for `what`.
@@ -381,6 +413,11 @@ int main(int argc, char** argv)
             static_cast<double>(workflows) * many / f.finish(workflows, many), "",
             benchmark::ask_peer("PERDURE_DBOS", s.smoke ? "run 10 10" : "run 1024 20"), "DBOS");
     }
+    for (int const backlog : {1000, s.smoke ? 2000 : 100'000})
+        benchmark::print_row("a round that takes one of " + std::to_string(backlog) + " signals",
+                             flows(directory + "/backlog-" + std::to_string(backlog))
+                                 .work_off(backlog, s.smoke ? 10 : std::min(backlog, 10'000)),
+                             "us");
     std::size_t const sleepers = s.smoke ? 100 : 100'000;
     {
         flows f(directory + "/3");

@@ -10,6 +10,7 @@
 #include <perdure/error.hpp>
 #include <perdure/workflow/detail/format_rules.hpp>
 #include <perdure/workflow/detail/recent_hashes.hpp>
+#include <perdure/workflow/detail/signal_backlog.hpp>
 #include <perdure/workflow/detail/signal_index.hpp>
 
 #include <algorithm>
@@ -19,6 +20,7 @@
 #include <iterator>
 #include <limits>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
@@ -29,6 +31,8 @@
 namespace perdure {
 
 namespace detail {
+class workflow_state;
+
 /// In format 1, the signals of this journal hold the hashes of ids whose results are forgotten.
 inline constexpr std::string_view ended_ids_journal{"\0ended", 6};
 } // namespace detail
@@ -86,7 +90,7 @@ struct workflow_applied {
     std::uint64_t taken = 0;
     std::vector<std::byte> result{}; ///< The encoded result, if the command is a change.
     std::uint64_t seed = 0;          ///< For a signal: the seed of the journal that has it.
-    /// For a signal: its place in that journal, from 1. 0 if an earlier round has taken it.
+    /// For a signal: its place in that journal, from 1. 0 if an earlier round has had it.
     std::uint32_t place = 0;
     error_code refusal{}; ///< For a change: a strong `apply` threw, so it had no effect.
     std::string reason{}; ///< The text of that exception.
@@ -129,6 +133,12 @@ struct workflow_journal {
     bool unique_keys = false; ///< The keys of its steps contain `identity`.
     /// The epoch in which it began, or in which one of its steps last ended. 0 in format 1.
     std::uint64_t last_progress = 0;
+    /// @cond
+    // Only inside the engine: signals of earlier rounds, which precede `entries`. Null if there
+    // are none. They are saved and loaded as entries.
+    std::shared_ptr<detail::signal_backlog<workflow_entry>> backlog{};
+    std::uint32_t backlog_size() const noexcept { return backlog ? backlog->size() : 0; }
+    /// @endcond
 
     /// The attempts of a step. Null if none were recorded, as for most steps.
     workflow_attempts const* attempts_of(std::string const& name, std::uint32_t number) const
@@ -143,13 +153,18 @@ struct workflow_journal {
     /// Saves or loads the fields of format 1.
     void serialize(auto& archive, unsigned)
     {
-        archive& function& version& seed& begun& arguments& entries& round& fruitless& deaths&
+        auto all = backlog ? backlog->followed_by(entries) : std::vector<workflow_entry>();
+        auto& stored = backlog ? all : entries;
+        archive& function& version& seed& begun& arguments& stored& round& fruitless& deaths&
             last_death& attempts;
     }
     /// Saves or loads the fields that format 2 adds, after those of format 1.
     void serialize_format_2(auto& archive)
     {
         archive& arguments_type& identity& epoch& format& unique_keys& last_progress;
+        if (backlog)
+            for (auto& e : backlog->followed_by({}))
+                archive& e.type;
         for (auto& e : entries)
             archive& e.type;
     }
@@ -401,6 +416,8 @@ public:
     }
 
 private:
+    friend class detail::workflow_state;
+
     // After a restore, later epochs must exceed those that the lost group gave out.
     friend void raise_fencing_tokens(workflow_journals& j, std::uint64_t floor)
     {
@@ -566,7 +583,8 @@ private:
         signal_indexes_.erase(c.id);
         if (c.what == kind::again)
             return again(journal, c);
-        if (c.what == kind::end && is_extended(c) && c.received < journal.entries.size()) {
+        if (c.what == kind::end && is_extended(c) &&
+            c.received < journal.backlog_size() + journal.entries.size()) {
             last_ends_.emplace_back(journal.seed, c.received);
             if (last_ends_.size() > changes_kept)
                 last_ends_.pop_front();
@@ -589,15 +607,40 @@ private:
     void again(workflow_journal& journal, workflow_command const& c)
     {
         auto const identity = journal.identity != 0 ? journal.identity : journal.seed;
-        auto const old =
+        auto old =
             std::exchange(journal, new_round(c, identity, journal.epoch, journal.unique_keys));
         journal.round = old.round + 1;
-        for (auto const& e : old.entries) {
-            if (e.what != workflow_entry::kind::step && !has_heard(c, e))
-                add(c.id, journal, workflow_entry(e));
-            else if (rules().remembers_signal_keys && has_key(e))
-                signal_keys_.add(hash_of_key(journal, e), signal_keys_kept);
+        if (keeps_backlogs_ && rules().orders_signals)
+            pass_backlog_on(old, journal, c);
+        for (auto& e : old.entries) {
+            if (e.what == workflow_entry::kind::step || has_heard(c, e))
+                remember_key(journal, e);
+            else if (journal.backlog && journal.entries.empty() &&
+                     e.what == workflow_entry::kind::signal)
+                journal.backlog->push_back(std::move(e));
+            else
+                add(c.id, journal, std::move(e));
         }
+        if (journal.backlog_size() == 0)
+            journal.backlog.reset();
+    }
+
+    /// The entries of the command are signals that the last round has skipped.
+    void pass_backlog_on(workflow_journal& from, workflow_journal& to, workflow_command const& c)
+    {
+        to.backlog = from.backlog ? std::move(from.backlog)
+                                  : std::make_shared<detail::signal_backlog<workflow_entry>>();
+        BOOST_ASSERT(to.backlog.use_count() == 1);
+        for (auto const& [place, e] : to.backlog->begin_round(to.begun, c.heard))
+            remember_key(to, e);
+        for (; !to.entries.empty(); to.entries.pop_back())
+            to.backlog->push_front(std::move(to.entries.back()));
+    }
+
+    void remember_key(workflow_journal const& journal, workflow_entry const& e)
+    {
+        if (rules().remembers_signal_keys && has_key(e))
+            signal_keys_.add(hash_of_key(journal, e), signal_keys_kept);
     }
 
     void end(workflow_command const& c)
@@ -635,7 +678,7 @@ private:
         all.push_back(std::move(a));
     }
 
-    /// Returns the entry's place, from 1. A repeated signal has the place of the first one.
+    /// Returns workflow_applied::place. A repeated signal has the place of the first one.
     std::uint32_t add(std::string const& id, workflow_journal& journal, workflow_entry&& e)
     {
         if (e.what == workflow_entry::kind::step && !journal.attempts.empty())
@@ -644,15 +687,19 @@ private:
             });
         e.time = (std::max)(e.time, journal.begun);
         if (e.what == workflow_entry::kind::signal) {
+            if (journal.backlog && journal.backlog->has_key_of(e))
+                return 0;
             detail::signal_index temporary;
             auto& index = journal.entries.size() < indexed_min ? temporary : signal_indexes_[id];
             index.update(journal.entries);
             if (auto const first_place = index.place_of(e.name, e.error); first_place != 0)
-                return first_place;
+                return journal.backlog_size() + first_place;
             e.number = index.next_number(e.name);
+            if (e.number == 0 && journal.backlog)
+                e.number = journal.backlog->count(e.name);
         }
         journal.entries.push_back(std::move(e));
-        return static_cast<std::uint32_t>(journal.entries.size());
+        return journal.backlog_size() + static_cast<std::uint32_t>(journal.entries.size());
     }
 
     static bool has_heard(workflow_command const& c, workflow_entry const& e)
@@ -693,6 +740,8 @@ private:
     /// The seeds and workflow_command::received of the last ends that left entries; not stored.
     std::deque<std::pair<std::uint64_t, std::uint32_t>> last_ends_;
     std::map<std::string, detail::signal_index> signal_indexes_; ///< By id; not stored.
+    /// The engine sets it. Other users find all signals in workflow_journal::entries.
+    bool keeps_backlogs_ = false;
 
     std::uint8_t format_ = 1;
     bool probed_ = false;

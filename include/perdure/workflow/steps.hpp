@@ -5,6 +5,7 @@
 #define PERDURE_WORKFLOW_STEPS_HPP
 
 #include <perdure/workflow/detail/asked_step.hpp>
+#include <perdure/workflow/detail/journal_reader.hpp>
 #include <perdure/workflow/detail/step_attempt.hpp>
 #include <perdure/workflow/detail/step_calls.hpp>
 #include <perdure/workflow/journal.hpp>
@@ -24,7 +25,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <tuple>
@@ -203,6 +203,7 @@ public:
           std::shared_ptr<detail::step_home const> home)
         : id_(std::move(id)),
           journal_(&journal),
+          reader_(journal),
           home_(std::move(home)),
           now_(journal.begun),
           random_(journal.seed | 1),
@@ -336,7 +337,8 @@ public:
     template <class T>
     step<T> signal(std::string const& name)
     {
-        return {*this, ask("signal " + name, []([[maybe_unused]] workflow_entry const& e) {
+        auto waits_as = detail::journal_reader::wait_for(name);
+        return {*this, ask(std::move(waits_as), []([[maybe_unused]] workflow_entry const& e) {
                     if constexpr (std::is_void_v<T>)
                         return true;
                     else
@@ -467,31 +469,28 @@ private:
     }
 
     /// The place of the entry that ended a step, or of the signal that a wait would take; 0: none.
-    std::uint32_t place_of(detail::asked_step const& s) const
+    detail::entry_place place_of(detail::asked_step const& s)
     {
         if (s.place != 0 || !s.reads || !in_order_)
             return s.place;
-        if (auto const all = untaken_.find(*s.name); all != untaken_.end())
-            for (auto const place : all->second)
-                if (s.reads(entry(place)))
-                    return place;
-        return 0;
+        auto const place = reader_.find_signal(*s.name, s.reads);
+        return place <= reached_ ? place : 0;
     }
 
     /// Ends the wait that has the signal's number, if the type fits. Does nothing once signals go
     /// to the first wait that wants them.
-    void give(detail::asked_step& s, std::uint32_t place)
+    void give(detail::asked_step& s, detail::entry_place place)
     {
         if (!in_order_ && s.reads(entry(place)))
             end(s, place);
     }
-    void end(detail::asked_step& s, std::uint32_t place)
+    void end(detail::asked_step& s, detail::entry_place place)
     {
         s.place = place;
         std::erase(under_way_, &s);
     }
 
-    workflow_entry const& entry(std::uint32_t place) const { return journal_->entries[place - 1]; }
+    workflow_entry const& entry(detail::entry_place place) const { return reader_.entry(place); }
 
     detail::asked_step* find(std::string const& name, std::uint32_t number) const
     {
@@ -553,7 +552,7 @@ private:
         if (s.place == 0)
             end(s, place_of(s));
         if (s.reads)
-            untaken_[*s.name].erase(s.place);
+            reader_.take_signal(*s.name, s.place);
     }
 
     /// Whether a `co_await` of these throws workflow_cancelled.
@@ -598,6 +597,8 @@ private:
 
     std::string id_;
     workflow_journal const* journal_;
+    detail::journal_reader reader_;
+    detail::entry_place reached_ = 0; ///< The coroutine has received the entries up to here.
     std::shared_ptr<detail::step_home const> home_;
     std::int64_t now_;
     std::uint64_t random_;
@@ -605,10 +606,8 @@ private:
     std::vector<std::unique_ptr<detail::asked_step>> order_;        ///< As they were asked for.
     std::vector<detail::asked_step*> under_way_;                    ///< Those that have not ended.
     std::map<std::string, std::vector<detail::asked_step*>> asked_; ///< By name and number.
-    std::map<std::pair<std::string, std::uint32_t>, std::uint32_t>
+    std::map<std::pair<std::string, std::uint32_t>, detail::entry_place>
         early_; ///< Places of signals that came before the wait of their number.
-    /// Places of signals that no `co_await` took, by the names of their waits.
-    std::map<std::string, std::set<std::uint32_t>> untaken_;
     /// Signals go to the first wait that wants them, not to the wait of their number.
     bool in_order_;
     std::map<detail::asked_step const*, detail::sleep_time> sleeps_;

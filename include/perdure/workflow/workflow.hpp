@@ -108,7 +108,7 @@ public:
 
                 bool pick()
                 {
-                    std::uint32_t best = 0;
+                    detail::entry_place best = 0;
                     for (std::size_t i = 0; i != of.all_.size(); ++i)
                         if (auto const place = of.of_->place_of(*of.all_[i]);
                             place != 0 && (best == 0 || place < best)) {

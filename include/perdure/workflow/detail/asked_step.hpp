@@ -30,7 +30,7 @@ enum class step_phase : std::uint8_t {
 struct asked_step {
     std::string const* name = nullptr;
     std::uint32_t number = 0; ///< Of those with this name.
-    std::uint32_t place = 0;  ///< Of its entry, from 1; 0: it has not ended.
+    entry_place place = 0;    ///< Of its entry; 0: it has not ended.
     /// Null for sleeps and signals, and once the step has ended.
     std::shared_ptr<step_work> work{};
     /// Whether a signal has the type that is waited for; null for all but signals.

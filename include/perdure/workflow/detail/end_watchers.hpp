@@ -56,7 +56,7 @@ struct accepted_signal {
             return applied.place;
         for (std::uint32_t i = 0; is_cancellation && i != j.entries.size(); ++i)
             if (j.entries[i].what == workflow_entry::kind::cancel)
-                return i + 1;
+                return j.backlog_size() + i + 1;
         return 0;
     }
 };

@@ -476,9 +476,10 @@ private:
             attempts_.abandon({id, attempt}, now_.steady);
         if (run.parked().empty() && !is_halted_)
             act(w, timer);
-        if (run.rests() && j->entries.size() < replayed_max)
+        auto const length = run.length();
+        if (run.rests() && length < replayed_max)
             loaded_.erase(at);
-        return cost_of_visit + static_cast<std::ptrdiff_t>(j->entries.size());
+        return cost_of_visit + static_cast<std::ptrdiff_t>(length);
     }
 
     void load(loaded_workflow& w, std::string const& id, workflow_journal const& j, bool has_waited)
@@ -590,7 +591,7 @@ private:
             return run.park("it begins again as a function that was not added");
         auto& c = out_.write(kind::again, {.why = purpose::next_round, .of = ref(run)});
         c.journal = std::move(*journal);
-        c.journal.entries = run.untaken(c.heard);
+        c.journal.entries = run.skipped(c.heard);
         for (auto& e : c.journal.entries)
             e.time = (std::max)(e.time, c.journal.begun);
     }

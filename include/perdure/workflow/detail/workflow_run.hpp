@@ -16,7 +16,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -63,6 +62,12 @@ public:
             std::tie(main_, end_) = make(steps_, *steps_.journal_);
             resume(main_);
         });
+        // No other signal of the backlog can resume the coroutine.
+        while (auto const place = journal().backlog && parked_.empty() ? next_awaited() : 0)
+            guarded([&] {
+                reach(place);
+                resume_if_ready();
+            });
     }
 
     /// Receives the new entries of the journal.
@@ -71,7 +76,7 @@ public:
         auto const& all = steps_.journal_->entries;
         BOOST_ASSERT(heard_ <= all.size());
         while (heard_ != all.size() && parked_.empty())
-            guarded([&] { hear(all[heard_++]); });
+            guarded([&] { hear(steps_.reader_.place_of(heard_++)); });
         if (std::exchange(has_caught_up_, true))
             return;
         for (auto const& tried : journal().attempts)
@@ -183,30 +188,17 @@ public:
     std::optional<workflow_outcome> const& outcome() const noexcept { return outcome_; }
     /// Its next round, if it has called steps::again.
     std::optional<next_round> const& next() const noexcept { return steps_.next_; }
-    /** The signals that no `co_await` took, which pass to the next round (continue-as-new). Signals
-     * after the last taken one stay in the journal, if `heard` counts how many of each name came
-     * before them. The others are returned.
-     */
-    std::vector<workflow_entry> untaken(std::map<std::string, std::uint32_t>& heard) const
+    /// See journal_reader::skipped.
+    std::vector<workflow_entry> skipped(std::map<std::string, std::uint32_t>& heard) const
     {
-        std::set<std::uint32_t> places;
-        for (auto const& [name, some] : steps_.untaken_)
-            places.insert(some.begin(), some.end());
-        for (std::uint32_t place = 1; place <= heard_; ++place)
-            if (auto const& e = steps_.entry(place);
-                e.what == workflow_entry::kind::signal && !places.contains(place))
-                heard[e.name] = e.number + 1;
-        std::vector<workflow_entry> others;
-        std::map<std::string, std::uint32_t> numbers;
-        for (auto const place : places) {
-            auto e = steps_.entry(place);
-            if (auto const h = heard.find(e.name); h == heard.end() || e.number >= h->second)
-                continue;
-            e.number = numbers[e.name]++;
-            others.push_back(std::move(e));
-        }
-        return others;
+        BOOST_ASSERT(heard_ == journal().entries.size());
+        std::string const notes(task_note::signal_name); // Those of earlier rounds mean nothing.
+        if (auto const count = journal().backlog ? journal().backlog->count(notes) : 0)
+            heard[notes] = count;
+        return steps_.reader_.skipped(heard);
     }
+    /// The number of entries that a replay reads.
+    std::size_t length() const noexcept { return steps_.reader_.length(); }
 
     /** Format 1: the entry that ends a wait by a signal that went to another one: to that of its number, which the workflow may have given up. From this entry on
      *  signals go to whoever wants them first; journals without one keep to the numbers, as older programs do, which take the entry for the signal.
@@ -217,8 +209,8 @@ public:
         if (!steps_.waiting_ || !parked_.empty() || steps_.in_order_)
             return std::nullopt;
         for (auto* const s : steps_.awaited_) {
-            auto const all = steps_.untaken_.find(*s->name);
-            if (!s->reads || s->phase != step_phase::idle || all == steps_.untaken_.end())
+            auto const all = steps_.reader_.untaken().find(*s->name);
+            if (!s->reads || s->phase != step_phase::idle || all == steps_.reader_.untaken().end())
                 continue;
             for (auto const place : all->second)
                 if (auto const& e = steps_.entry(place); s->reads(e)) {
@@ -235,8 +227,8 @@ public:
         std::map<std::string, std::uint32_t> found;
         if (steps_.waiting_)
             for (auto const* const s : steps_.awaited_)
-                if (auto const all = steps_.untaken_.find(*s->name);
-                    s->reads && all != steps_.untaken_.end())
+                if (auto const all = steps_.reader_.untaken().find(*s->name);
+                    s->reads && all != steps_.reader_.untaken().end())
                     for (auto const place : all->second)
                         if (!s->reads(steps_.entry(place)))
                             ++found[*s->name];
@@ -283,13 +275,33 @@ private:
                (has_left_ ? "it fails with: " + error_ : "it waits for " + waiting_text());
     }
 
-    /// The name of a wait for signals of this name.
-    static std::string wait_for(std::string const& signal) { return "signal " + signal; }
-
-    void hear(workflow_entry const& e)
+    /// The first signal that the coroutine waits for and has not received, or 0.
+    entry_place next_awaited()
     {
-        auto const place = static_cast<std::uint32_t>(heard_); // From 1.
-        steps_.now_ = e.time;
+        entry_place first = 0;
+        for (auto const* const s : steps_.awaited_)
+            if (auto const place = s->reads ? steps_.reader_.find_signal(*s->name, s->reads) : 0;
+                place > steps_.reached_ && (first == 0 || place < first))
+                first = place;
+        return first;
+    }
+
+    /// As workflow_command::received. The whole backlog counts.
+    std::uint32_t entries_heard() const noexcept
+    {
+        return journal().backlog_size() + static_cast<std::uint32_t>(heard_);
+    }
+
+    void reach(entry_place place)
+    {
+        steps_.reached_ = place;
+        steps_.now_ = steps_.entry(place).time;
+    }
+
+    void hear(entry_place place)
+    {
+        reach(place);
+        auto const& e = steps_.entry(place);
         if (is_failure(e)) {
             if (!has_left_)
                 throw workflow_diverged("it had ended, and the program waits for " +
@@ -308,6 +320,11 @@ private:
             hear_end(e, place, *s);
         if (failing_)
             return undo_next();
+        resume_if_ready();
+    }
+
+    void resume_if_ready()
+    {
         if (steps_.waiting_ && steps_.until_()) {
             steps_.awaited_ = {};
             resume(std::exchange(steps_.waiting_, nullptr));
@@ -342,7 +359,7 @@ private:
                 unwanted_.push_back(s);
     }
 
-    void hear_end(workflow_entry const& e, std::uint32_t place, asked_step& s)
+    void hear_end(workflow_entry const& e, entry_place place, asked_step& s)
     {
         if (s.work)
             s.may_overlap = s.work->is_task || s.work->retry.silence_max.count() != 0;
@@ -364,12 +381,12 @@ private:
                (undo->second.even_if_failed || !steps_.entry(s.place).failed);
     }
 
-    void hear_signal(workflow_entry const& e, std::uint32_t place)
+    void hear_signal(workflow_entry const& e, entry_place place)
     {
         if (e.name == task_note::signal_name)
             return notes_.read(e, seed_);
-        auto const name = wait_for(e.name);
-        steps_.untaken_[name].insert(place);
+        auto const name = journal_reader::wait_for(e.name);
+        steps_.reader_.add_signal(name, place);
         if (steps_.in_order_)
             return;
         if (auto* const s = steps_.find(name, e.number); !s)
@@ -384,7 +401,7 @@ private:
         to.phase = step_phase::idle;
         if (std::exchange(steps_.in_order_, true))
             return;
-        for (auto const& [name, places] : steps_.untaken_)
+        for (auto const& [name, places] : steps_.reader_.untaken())
             for (auto const place : places)
                 if (auto* const s = steps_.find(name, steps_.entry(place).number);
                     s && s->place == place) {
@@ -417,14 +434,14 @@ private:
         stop_steps(true);
         if (steps_.next_) // The next round gets later signals.
             return;
-        received_ = static_cast<std::uint32_t>(heard_);
+        received_ = entries_heard();
         outcome_ = workflow_outcome{.result = std::move(end_->result), .type = end_->type};
     }
 
     void fail(std::string error)
     {
         BOOST_ASSERT(has_left_ && !failing_);
-        received_ = (std::min)(received_, static_cast<std::uint32_t>(heard_));
+        received_ = (std::min)(received_, entries_heard());
         stop_steps(false);
         outcome_.reset();
         steps_.next_.reset();
@@ -477,7 +494,7 @@ private:
     bool failing_ = false;
     bool was_cancelled_ = false;
     bool told_ = false;
-    std::map<std::uint32_t, asked_step const*> to_undo_; ///< By the places of their results.
+    std::map<entry_place, asked_step const*> to_undo_; ///< By the places of their results.
     asked_step const* undoing_ = nullptr;
     std::vector<asked_step*> unwanted_;
     std::vector<std::uint64_t> overtaken_;

@@ -35,7 +35,10 @@ using journal_command = command_of<workflow_journals, workflow_command, workflow
  */
 class workflow_state final : public any_state {
 public:
-    explicit workflow_state(std::shared_ptr<workflow_program const> p) : program_(std::move(p)) {}
+    explicit workflow_state(std::shared_ptr<workflow_program const> p) : program_(std::move(p))
+    {
+        reset_journals();
+    }
 
     workflow_journals journals;
     mutable end_watchers ends; ///< Of this process; not stored.
@@ -103,7 +106,7 @@ public:
     {
         std::uint32_t count = 0;
         own_.clear();
-        journals = {};
+        reset_journals();
         ++replacements_;
         ar >> journals >> count;
         for (std::string name; count != 0; --count) {
@@ -158,6 +161,12 @@ private:
     /// A snapshot has the fields of format 2 under this name, among the program's own states. So
     /// older releases refuse it as too new, and do not take it for damaged.
     static constexpr char const* format_2 = "perdure workflows/2";
+
+    void reset_journals()
+    {
+        journals = {};
+        journals.keeps_backlogs_ = true;
+    }
 
     /// Whether other workflows of the group may have had this id. All states of a group apply one
     /// log, so all members give the same answer.
