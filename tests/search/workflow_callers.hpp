@@ -81,19 +81,14 @@ public:
     {
         j.may_be_cancelled = true;
         s.serve(j.set, [this, &s, &j](flows& f) {
-            auto const done = [this, &j, sent = out_.next_moment(),
-                               version = s.version()](error_code ec, bool found) {
-                if (ec)
-                    return;
-                if (!found) {
-                    outside::hears_of_none(j, sent);
-                    return;
-                }
-                j.canceller_version = std::max(j.canceller_version, version);
-                if (j.cancelled == 0)
-                    j.cancelled = out_.next_moment();
-            };
-            f.async_cancel(j.id, s.handler<bool>("cancel " + j.id, done));
+            f.async_cancel(j.id,
+                           s.handler<bool>("cancel " + j.id, [this, &j, sent = out_.next_moment()](
+                                                                 error_code ec, bool found) {
+                               if (!ec && !found)
+                                   outside::hears_of_none(j, sent);
+                               else if (!ec && j.cancelled == 0)
+                                   j.cancelled = out_.next_moment();
+                           }));
         });
     }
 
@@ -197,7 +192,6 @@ private:
             auto const sent = out_.next_moment();
             if (message.sent == 0)
                 message.sent = sent;
-            message.server_version = s.version();
             auto const what = text("signal ", message.name, '=', value, " to ", j.id);
             auto const done =
                 s.handler<bool>(what, [this, &j, &message, sent, what](error_code ec, bool found) {

@@ -33,7 +33,6 @@ struct signal {
     moment sent = 0, acknowledged = 0;
     bool is_refused = false;
     std::optional<long> heard_in_round{};
-    std::uint32_t server_version = 0; ///< Of the program that was last asked to send it.
 };
 
 /// The mistake of a new program, at a place that the journal has passed.
@@ -89,14 +88,12 @@ struct job {
     std::map<long, signal> signals{};     ///< By their values.
     int next_call = 0, next_signal = 0;   ///< After the faults: when callers try again.
     bool is_over = false;                 ///< async_result has answered.
-    std::uint32_t canceller_version = 0;  ///< The newest that has acknowledged a cancellation.
 
     // -- its coroutine
     std::map<long, std::uint64_t> seeds{}; ///< The first random number of each round.
     std::map<std::tuple<long, std::size_t, int>, long> requests{}; ///< By round, place and turn.
     long round = 0;
-    std::uint32_t version = 0; ///< Of that round.
-    bool is_reborn = false;    ///< Its id was forgotten, and has started another workflow.
+    bool is_reborn = false; ///< Its id was forgotten, and has started another workflow.
     bool saw_cancellation = false;
     std::optional<duration> woken{}; ///< When a signal ended a wait in which it had nothing to do.
     bool has_failed_late = false;    ///< It was cancelled while it waited for its last steps.
@@ -109,11 +106,6 @@ struct job {
     std::string failing_step{};
 
     bool has_ended() const { return result || error; }
-    /// Only a server that can replay the workflow knows that a call comes after its coroutine's end.
-    bool is_replayable_by(std::uint32_t server_version) const
-    {
-        return !change && server_version >= version;
-    }
     /// A signal that was acknowledged before `limit`, and that no wait has taken. 0 if there is none.
     long unheard(std::string const& name, moment limit = ~moment()) const
     {

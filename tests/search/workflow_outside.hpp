@@ -312,8 +312,7 @@ public:
             require(result->error() == error_if_left_alone(j), depends_on_process, j.id, ": ",
                     result->error());
         // A cancellation that passes to the next round may find that one ended.
-        if (result && j.cancelled != 0 && j.program.rounds == 1 &&
-            j.is_replayable_by(j.canceller_version) && !may_start_again(j))
+        if (result && j.cancelled != 0 && j.program.rounds == 1 && !j.change && !may_start_again(j))
             require(j.saw_cancellation || j.has_failed_late,
                     "an acknowledged cancellation has no effect; ", j.id);
         if (!result)
@@ -345,8 +344,7 @@ public:
                 continue;
             }
             for (auto const& [value, s] : j.signals)
-                require(s.has_key || !precedes(j.ended, s.sent) || s.acknowledged == 0 ||
-                            !j.is_replayable_by(s.server_version),
+                require(s.has_key || !precedes(j.ended, s.sent) || s.acknowledged == 0 || j.change,
                         "a signal is acknowledged after the end of its coroutine; ", j.id, " gets ",
                         value);
             auto const lost = j.result ? j.unheard(j.idle_signal) : 0;

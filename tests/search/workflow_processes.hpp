@@ -65,7 +65,6 @@ public:
 
     machine& host() const { return *site_.host; }
     bool has_changed_program() const { return site_.has_changed_program; }
-    std::uint32_t version() const { return version_; }
     auto program() const { return has_changed_program() ? changed_program : right_program; }
     bool is_open(std::size_t set) const { return sets_[set].is_open; }
     bool has_left() const { return has_left_; }

@@ -194,8 +194,6 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
             co_await flow(all.front().name, reborn_work, seed);
         co_return -1;
     }
-    if (round == j.round)
-        j.version = flow.version();
 
     std::deque<std::pair<perdure::step<long>, long>> due, postponed;
     std::string idle_signal, error;

@@ -115,6 +115,12 @@ workflow<void> renewing(steps& run, int round, bool waits)
         co_await run.again(renewing, round + 1, waits);
 }
 
+workflow<void> regretting(steps& run)
+{
+    auto const asked = run("ask", no_cars).undo_even_if_failed("rent", rent, 7);
+    co_await asked;
+}
+
 /// One machine with workflows and a pool, and others with workers.
 struct agency {
     struct office {
@@ -142,6 +148,7 @@ struct agency {
                 p->flows.provide(p->here);
             p->flows.add("renting", 1, renting);
             p->flows.add("renewing", 1, renewing);
+            p->flows.add("regretting", 1, regretting);
             p->flows.async_open([](error_code ec, workflow_report const&) { CHECK(!ec); });
             process = p;
             return p;
@@ -294,6 +301,22 @@ TEST_CASE("workflow: the answer to a cancellation follows it into later rounds",
         a.restart(true);
     CHECK(a.result().failed() == waits);
     CHECK(answer == (closes ? "unknown" : waits ? "cancelled" : "too late"));
+}
+
+TEST_CASE("workflow: a failed workflow refuses calls while its undo is parked", "[workflow][sim]")
+{
+    agency a;
+    a.has_service = false;
+    a.restart(true);
+    a.flows().async_start("1", regretting)(ignore);
+    a.machines.run_for(1s);
+    REQUIRE(!a.flows().list().at(0).parked.empty());
+    int refused = 0;
+    auto const count = [&](error_code ec, bool is_in_time) { refused += !ec && !is_in_time; };
+    a.flows().async_signal("1", "renew", 0, count);
+    a.flows().async_cancel("1", count);
+    a.machines.run_for(1s);
+    CHECK(refused == 2);
 }
 
 TEST_CASE("workflow: a note of queued tasks holds for its round and epoch", "[workflow]")

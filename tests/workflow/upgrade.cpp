@@ -17,6 +17,7 @@
 #include <memory>
 #include <optional>
 #include <sstream>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -68,6 +69,21 @@ workflow<long> pay_back(steps& run, long cents)
     co_return co_await run.apply<books, refund>(cents);
 }
 
+void keep_failing(int)
+{
+    throw std::runtime_error("not now");
+}
+
+/// After its signal it returns, or fails and waits for its undo for ever.
+workflow<void> await_verdict(steps& run)
+{
+    auto const checked = run("check", count_run).undo("uncheck", keep_failing);
+    co_await checked;
+    auto const fails = co_await run.signal<bool>("verdict");
+    if (fails)
+        throw std::runtime_error("refused");
+}
+
 /// Three machines, of which some have the newer program.
 struct upgraded_shops {
     using member = basic_replicated_workflows<simulation::world>;
@@ -83,6 +99,7 @@ struct upgraded_shops {
                 workflow_options o;
                 o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
                 auto p = std::make_shared<process>(w, std::move(group), std::move(o));
+                p->flows.add("verdict", newer[id] ? 2 : 1, await_verdict);
                 if (newer[id]) {
                     p->flows.keep<books, payment, refund>("books");
                     p->flows.add("pay back", 1, pay_back);
@@ -162,6 +179,46 @@ TEST_CASE("workflow: changes of its states are written as all members read them"
         CHECK(s.at(id).state<books>().notes == "second");
     }
     CHECK(s.events.empty());
+}
+
+TEST_CASE("workflow: a member with an older version refuses late calls too", "[workflow][sim]")
+{
+    upgraded_shops s;
+    s.upgrade(1);
+    s.at(1).async_hand_over(1, [](error_code) {});
+    s.machines.run_for(2s);
+    s.at(1).async_start("1", await_verdict)([](error_code ec, bool) { CHECK(!ec); });
+    s.machines.run_for(1s);
+    std::string expected = "yes no no";
+    bool fails = true;
+    SECTION("the workflow waits for its undo") {}
+    SECTION("the workflow ends at once")
+    {
+        fails = false;
+    }
+    SECTION("the only newer member is silent")
+    {
+        s.machines.kill("a");
+        expected = "unknown unknown unknown";
+    }
+    SECTION("no member has the version any more")
+    {
+        s.newer[1] = false;
+        s.machines.restart("a");
+        expected = "yes yes yes";
+    }
+    s.machines.run_for(3s);
+    std::array<std::string, 3> answers;
+    auto const into = [](std::string& answer) {
+        return [&answer](error_code ec, bool is_in_time) {
+            answer = ec == errc::timed_out ? "unknown" : ec ? "error" : is_in_time ? "yes" : "no";
+        };
+    };
+    s.at(2).async_signal("1", "verdict", fails, into(answers[0]));
+    s.at(2).async_signal("1", "verdict", fails, into(answers[1]));
+    s.at(2).async_cancel("1", into(answers[2]));
+    s.machines.run_for(expected.starts_with("unknown") ? 11s : 1s);
+    CHECK(answers[0] + ' ' + answers[1] + ' ' + answers[2] == expected);
 }
 
 TEST_CASE("workflow: members compare what changes of its states come to", "[workflow][sim]")

@@ -273,6 +273,9 @@ public:
      *
      *  @par Completion signature        void(error_code, bool): false: there is no such workflow,
      *                                   or its coroutine had ended
+     *  @par Errors                      timed_out, operation_aborted: the outcome is unknown, for
+     *                                   example because only a silent member has the workflow's
+     *                                   version. As basic_durable::async_execute.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the signal may still be delivered.
      *  @warning  GCC 12 corrupts memory if you build a struct that owns memory inside the
@@ -319,7 +322,7 @@ public:
      *  @par Completion signature        void(error_code, bool): false: there is no such workflow,
      *                                   or it was too late to cancel it
      *  @par Errors                      operation_aborted: the workflows stopped before that was
-     *                                   known. As basic_durable::async_execute.
+     *                                   known. As async_signal.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the workflow may still be
      *                                   cancelled.

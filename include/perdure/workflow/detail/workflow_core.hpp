@@ -10,6 +10,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
+#include <perdure/workflow/detail/delivery_checks.hpp>
 #include <perdure/workflow/detail/step_scheduler.hpp>
 #include <perdure/workflow/detail/suspects.hpp>
 #include <perdure/workflow/detail/workflow_state.hpp>
@@ -46,8 +47,7 @@ inline bool is_too_large(error_code const& ec) noexcept
  * Invariants:
  *   1. epochs grow, and workflows are loaded only while this process has the newest one;
  *   2. a loaded workflow belongs to the present journal of its id;
- *   3. only a workflow whose coroutine and steps have ended gets an end in its journal;
- *   4. each checked signal gets one answer, and only a cancellation waits for the next round.
+ *   3. only a workflow whose coroutine and steps have ended gets an end in its journal.
  */
 class workflow_core : private step_scheduler {
 public:
@@ -87,7 +87,7 @@ public:
         awaits_former_epochs_ = true;
         unvisited_ = "";
         recent_ = is_alone ? 0 : journals_.revision();
-        shadows_.clear();
+        deliveries_.forget_replays();
     }
 
     /// Stops running the workflows. is_drained() says when their attempts are over.
@@ -121,7 +121,7 @@ public:
     /// Asks whether a signal or a cancellation has come in time.
     void check_signal(std::string const& id, accepted_signal signal)
     {
-        signals_.emplace(id, std::move(signal));
+        deliveries_.add(id, std::move(signal));
         changed_.push_back(id);
     }
 
@@ -245,6 +245,7 @@ public:
             on_ended(*key, {.failed = true, .error = "it was told to stop, and did not"});
         if (epoch_ != 0)
             step_epoch();
+        deliveries_.step(changed_);
         if (!changed_.empty())
             visit_changed();
         step_backlog();
@@ -255,7 +256,8 @@ public:
 
     time_point next_deadline() const
     {
-        auto next = (std::min)({attempts_.next_deadline(), timers_.next_deadline(), turn_ends_});
+        auto next = (std::min)({attempts_.next_deadline(), timers_.next_deadline(),
+                                deliveries_.next_deadline(), turn_ends_});
         if (awaits_former_epochs_)
             next = (std::min)(next, former_epochs_end_);
         return revisits_.empty() ? next : (std::min)(next, revisits_.begin()->first);
@@ -268,15 +270,7 @@ public:
     bool has_recovered() const noexcept { return !unvisited_; }
     bool is_drained() const noexcept { return epoch_ == 0 && attempts_.is_drained(); }
 
-    /// The numbers of the cancellations that have no answer yet.
-    std::vector<std::uint64_t> unanswered_cancellations() const
-    {
-        std::vector<std::uint64_t> numbers;
-        for (auto const& [id, s] : signals_)
-            if (s.is_cancellation)
-                numbers.push_back(s.number);
-        return numbers;
-    }
+    delivery_checks& deliveries() noexcept { return deliveries_; }
 
     /// The workflows that are in memory, which include all that were found to be parked.
     loaded_map const& loaded() const noexcept { return loaded_; }
@@ -285,8 +279,6 @@ public:
 private:
     /// The work of one slice, in entries. It takes a few milliseconds.
     static constexpr std::ptrdiff_t slice = 4096, cost_of_visit = 8;
-    /// A journal below this length is replayed in microseconds, so its coroutine need not stay.
-    static constexpr std::size_t replayed_max = 100;
 
     std::set<std::string> loaded_ids() const
     {
@@ -354,12 +346,10 @@ private:
     {
         seen_ = journals_.revision();
         out_.any_may_have_ended = true;
-        shadows_.clear();
+        deliveries_.on_missed_changes(changed_);
         visited_early_.clear();
         for (auto const& id : loaded_ids())
             read_change(id, journal_of(journals_, id));
-        for (auto const& [id, s] : signals_)
-            changed_.push_back(id);
         if (epoch_ != 0)
             unvisited_ = "";
     }
@@ -367,8 +357,7 @@ private:
     /// `j` is null if the workflow has ended.
     void read_change(std::string const& id, workflow_journal const* j)
     {
-        if (auto const at = shadows_.find(id); at != shadows_.end() && !at->second->is_of(j))
-            shadows_.erase(at);
+        deliveries_.on_change(id, j);
         // A round that is in memory has no attempts or timers of another one.
         if (auto const at = loaded_.find(id); at == loaded_.end() || !at->second.run->is_of(j)) {
             attempts_.abandon_others(id, j, now_.steady);
@@ -378,7 +367,7 @@ private:
         }
         if (!j)
             out_.ended.push_back(id);
-        if ((j && epoch_ != 0) || signals_.contains(id))
+        if ((j && epoch_ != 0) || deliveries_.has_calls(id))
             changed_.push_back(id);
     }
 
@@ -455,7 +444,7 @@ private:
                               : id == ended_ids_journal ? nullptr
                                                         : journal_of(journals_, id);
         if (!j || epoch_ == 0) {
-            answer_signals(id, j, nullptr);
+            deliveries_.check(id, j, nullptr);
             return cost_of_visit;
         }
         if (timer && timer->seed != j->seed)
@@ -471,13 +460,13 @@ private:
         run.catch_up();
         if (checks_replay_ && run.parked().empty())
             check_replay(run);
-        answer_signals(id, j, &run);
+        deliveries_.check(id, j, &run);
         for (auto const attempt : run.take_overtaken())
             attempts_.abandon({id, attempt}, now_.steady);
         if (run.parked().empty() && !is_halted_)
             act(w, timer);
         auto const length = run.length();
-        if (run.rests() && length < replayed_max)
+        if (run.rests() && run.is_short())
             loaded_.erase(at);
         return cost_of_visit + static_cast<std::ptrdiff_t>(length);
     }
@@ -539,49 +528,6 @@ private:
             again->has_ended() != run.has_ended())
             run.park("replayed from its journal it does something else: " +
                      (again->parked().empty() ? run.difference(*again) : again->parked()));
-    }
-
-    /// `run` is null if this process does not run the workflow. It then replays the journal.
-    void answer_signals(std::string const& id, workflow_journal const* j, workflow_run const* run)
-    {
-        std::shared_ptr<workflow_run> shadow;
-        if (j && !run && signals_.contains(id)) {
-            auto const kept = shadows_.find(id);
-            shadow = kept == shadows_.end() ? state_.program().replayed(id, *j) : kept->second;
-            shadow->catch_up();
-            if (j->entries.size() >= replayed_max)
-                shadows_[id] = shadow;
-            run = shadow.get();
-        }
-        for (auto at = signals_.lower_bound(id); at != signals_.end() && at->first == id;)
-            if (auto const answer = came_in_time(id, at->second, run)) {
-                out_.signals.emplace_back(at->second.number, *answer);
-                at = signals_.erase(at);
-            } else {
-                ++at;
-            }
-    }
-
-    /// Nothing if only the next round can tell. `run` is null if the workflow has ended.
-    std::optional<bool> came_in_time(std::string const& id, accepted_signal const& s,
-                                     workflow_run const* run) const
-    {
-        if (run && s.place_in(run->journal()) == 0)
-            run = nullptr;
-        std::shared_ptr<workflow_run> ended;
-        if (auto const& last = *s.last; !run && last && s.place_in(*last) != 0) {
-            ended = state_.program().replayed(id, *last);
-            run = ended.get();
-        }
-        if (!run || !run->parked().empty()) // Only the record of its end can tell.
-            return s.is_cancellation || !journals_.has_missed(s.applied);
-        if (s.is_cancellation && run->was_cancelled())
-            return true;
-        // The next round may end before it receives this. One without a function never begins.
-        if (s.is_cancellation && !ended && run->has_ended() && run->next() &&
-            state_.program().new_journal(*run->next(), 0, 0))
-            return std::nullopt;
-        return run->received() >= s.place_in(run->journal());
     }
 
     void write_next_round(workflow_run& run)
@@ -699,7 +645,7 @@ private:
         if (auto const w = loaded_.begin();
             w != loaded_.end() && !w->second.run->is_of(journal_of(journals_, w->first)))
             return 2;
-        return signals_.size() == unanswered_cancellations().size() ? 0 : 4;
+        return 0;
     }
 
     workflow_state const& state_;
@@ -708,9 +654,7 @@ private:
     std::uint64_t seen_; ///< The revision of the journals that it has read.
     std::uint64_t last_epoch_ = 0;
     loaded_map loaded_;
-    /// Replays of long journals that only answer signals, while another process runs the workflows.
-    std::map<std::string, std::shared_ptr<workflow_run>> shadows_;
-    std::multimap<std::string, accepted_signal> signals_;
+    delivery_checks deliveries_{state_, out_, now_.steady};
     std::deque<std::string> changed_; ///< The next step visits them.
     std::set<std::pair<time_point, std::string>> revisits_;
     std::optional<std::string> unvisited_; ///< This epoch has visited the journals before this id.

@@ -31,6 +31,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -354,7 +355,7 @@ private:
         is_halted_ = true;
         std::vector<std::uint64_t> epochs;
         auto running = core_->halt(epochs);
-        for (auto const number : core_->unanswered_cancellations())
+        for (auto const number : core_->deliveries().doubtful())
             if (auto const who = signals_.extract(number)) // Its outcome is unknown.
                 who.mapped()->complete_all(asio::error::operation_aborted, false);
         for (auto const& [number, who] : std::exchange(signals_, {}))
@@ -391,6 +392,11 @@ private:
             return;
         using action = runner_election::action;
         auto const group = journals_->status();
+        std::set<std::uint32_t> with_journals;
+        for (auto const& m : group.members)
+            if (m.role != member_role::witness)
+                with_journals.insert(m.id);
+        core_->deliveries().set_group(group.self, std::move(with_journals));
         auto const next = election_.step(group, state(),
                                          {.runs = core_->runs_workflows(),
                                           .is_leader_recent = journals_->is_recent(group.leader),
@@ -572,9 +578,9 @@ private:
         for (auto& w : out.writes)
             if (has_core())
                 write(std::move(w));
-        for (auto const& [number, is_taken] : out.signals)
+        for (auto const& [number, answer] : out.signals)
             if (auto const who = signals_.extract(number))
-                who.mapped()->complete_all({}, is_taken);
+                who.mapped()->complete_all(error_of(answer), answer == delivery::in_time);
         for (auto const& id : out.ended)
             results_.check(state(), id);
         if (out.any_may_have_ended)
@@ -585,6 +591,15 @@ private:
                     if (has_core())
                         call(c);
             });
+    }
+
+    static error_code error_of(delivery answer)
+    {
+        if (answer != delivery::unknown)
+            return {};
+        return explained(errc::timed_out,
+                         "the signal or cancellation is stored, but may have come too late; this "
+                         "program lacks the workflow's version, and no member with it has answered");
     }
 
     void schedule()

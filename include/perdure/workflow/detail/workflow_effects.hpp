@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/bytes/hash.hpp>
+#include <perdure/workflow/detail/delivery_message.hpp>
 #include <perdure/workflow/detail/task_notes.hpp>
 #include <perdure/workflow/detail/workflow_observer.hpp>
 #include <perdure/workflow/journal.hpp>
@@ -110,7 +111,7 @@ struct workflow_effects {
     std::vector<std::string> ended;   ///< Workflows that no longer live.
     bool any_may_have_ended = false;  ///< The core has missed changes.
     /// For each signal of workflow_core::check_signal: whether the coroutine could take it.
-    std::vector<std::pair<std::uint64_t, bool>> signals;
+    std::vector<std::pair<std::uint64_t, delivery>> signals;
 
     bool is_empty() const noexcept
     {

@@ -58,11 +58,19 @@ struct workflow_program {
                                "; call keep() for it before async_open");
     }
 
-    workflow_maker maker_for(workflow_journal const& journal) const
+    /// Null if this program lacks the function, or has an older version of it.
+    workflow_function const* function_of(workflow_journal const& journal) const
     {
         for (auto const& f : functions)
             if (f.name == journal.function && f.version >= journal.version)
-                return f.make;
+                return &f;
+        return nullptr;
+    }
+
+    workflow_maker maker_for(workflow_journal const& journal) const
+    {
+        if (auto const* const f = function_of(journal))
+            return f->make;
         return [](steps&,
                   workflow_journal const& j) -> std::pair<std::coroutine_handle<>, workflow_end*> {
             throw workflow_diverged("this program has no function '" + j.function +

@@ -197,6 +197,8 @@ public:
             heard[notes] = count;
         return steps_.reader_.skipped(heard);
     }
+    /// Whether a replay takes only microseconds, so that its coroutine need not stay in memory.
+    bool is_short() const noexcept { return length() < 100; }
     /// The number of entries that a replay reads.
     std::size_t length() const noexcept { return steps_.reader_.length(); }
 

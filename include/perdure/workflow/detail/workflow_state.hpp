@@ -8,6 +8,7 @@
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/workflow/detail/applied_own_state.hpp>
+#include <perdure/workflow/detail/delivery_message.hpp>
 #include <perdure/workflow/detail/end_watchers.hpp>
 #include <perdure/workflow/detail/workflow_program.hpp>
 #include <perdure/workflow/journal.hpp>
@@ -42,6 +43,7 @@ public:
 
     workflow_journals journals;
     mutable end_watchers ends; ///< Of this process; not stored.
+    mutable std::weak_ptr<delivery_inbox> inbox; ///< Likewise.
 
     applied_own_state const& own(std::string const& name) const
     {
@@ -72,6 +74,9 @@ public:
     workflow_applied apply(workflow_command const& c, std::uint64_t& digest)
     {
         ends.observe(journals, c);
+        if (c.epoch == delivery_message::epoch && c.entry.name == delivery_message::step_name)
+            if (auto const messages = inbox.lock())
+                messages->emplace_back(c.id, c.entry.result);
         if (c.what != workflow_command::kind::change)
             return journals.apply(c, c.what == workflow_command::kind::begin && is_shared(c.id));
         bool const by_step = !c.id.empty();
