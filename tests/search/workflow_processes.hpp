@@ -126,7 +126,6 @@ public:
     /// A coroutine of the program gives a task to the pool.
     void run_task(long n)
     {
-        tasks_.insert(n);
         perdure::asio::co_spawn(
             host().world().get_executor(), await_task(n),
             [this, n, done = host().handler<>(text("task ", n))](std::exception_ptr const&) {
@@ -208,6 +207,7 @@ private:
 
     perdure::asio::awaitable<void> await_task(long n)
     {
+        tasks_.insert(n); // Not earlier, because the pool may be replaced before this starts.
         auto const key = text("own task ", n);
         auto const argument = perdure::archive_command_codec<long>::encode(n);
         try {
