@@ -6,6 +6,7 @@
 #include "support/catch.hpp"
 #include "workflow/shop.hpp"
 #include <perdure/workflow/detail/task_notes.hpp>
+#include <perdure/workflow/metrics.hpp>
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/worker.hpp>
 
@@ -27,7 +28,7 @@ using namespace workflow_test;
 namespace {
 
 std::set<int> rented;
-int rentals_begun = 0;
+int rentals_begun = 0, renewals_begun = 0;
 bool requires_first = false;
 
 asio::awaitable<void> spend(step_info info, std::chrono::nanoseconds time)
@@ -109,6 +110,7 @@ workflow<int> renting(steps& run, rental what)
 /// Its last round returns without waiting, unless `waits` is set.
 workflow<void> renewing(steps& run, int round, bool waits)
 {
+    ++renewals_begun;
     if (round == 0 || (round == 3 && waits))
         co_await run.signal<int>("renew");
     if (round != 3)
@@ -311,12 +313,28 @@ TEST_CASE("workflow: a failed workflow refuses calls while its undo is parked", 
     a.flows().async_start("1", regretting)(ignore);
     a.machines.run_for(1s);
     REQUIRE(!a.flows().list().at(0).parked.empty());
+    CHECK(census_of(a.flows()).parked == 1);
     int refused = 0;
     auto const count = [&](error_code ec, bool is_in_time) { refused += !ec && !is_in_time; };
     a.flows().async_signal("1", "renew", 0, count);
     a.flows().async_cancel("1", count);
     a.machines.run_for(1s);
     CHECK(refused == 2);
+}
+
+TEST_CASE("workflow: metrics count workflows without replaying them", "[workflow][sim]")
+{
+    agency a;
+    for (auto const* const id : {"waits", "gets another type"})
+        a.flows().async_start(id, renewing, 0, false)(ignore);
+    a.flows().async_signal("gets another type", "renew", 0.5, ignore);
+    a.start(rental::hourly);
+    renewals_begun = 0;
+    metric_set m;
+    collect_metrics(m, a.flows(), "rentals");
+    CHECK(renewals_begun == 0);
+    CHECK(census_of(a.flows()).running == 1);
+    CHECK(census_of(a.flows()).failing == 2);
 }
 
 TEST_CASE("workflow: a note of queued tasks holds for its round and epoch", "[workflow]")

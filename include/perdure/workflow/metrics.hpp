@@ -38,21 +38,19 @@ void collect_workflows(metric_set& m, auto const& flows, std::string const& name
     attempts("step", c.steps_started, c.steps_failed);
     attempts("undo", c.undos_started, c.undos_failed);
 
-    std::size_t running = 0, failing = 0, parked = 0;
-    for (auto const& w : flows.list())
-        ++(!w.parked.empty() ? parked : !w.failing.empty() ? failing : running);
+    auto const census = census_of(flows);
     auto const live = [&](char const* state, std::size_t count) {
         m.gauge("perdure_workflows", "Workflows that have not ended, by state.", count,
                 {{"name", name}, {"state", state}});
     };
-    live("running", running);
-    live("failing", failing);
-    live("parked", parked);
+    live("running", census.running);
+    live("failing", census.failing);
+    live("parked", census.parked);
 }
 
 } // namespace detail
 
-/// Adds the metrics of workflows and of their journals, until they are closed; see write_metrics. It calls list(), which visits every live workflow.
+/// Adds the metrics of workflows and of their journals, until they are closed; see write_metrics. It does not visit workflows that only wait.
 template <class World>
 void collect_metrics(metric_set& m, basic_workflows<World> const& flows, std::string const& given)
 {

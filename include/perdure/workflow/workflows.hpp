@@ -409,7 +409,7 @@ public:
     }
 
     /// The status of all live workflows, including those that are parked. In a group, only the
-    /// member that runs them lists them.
+    /// member that runs them lists them. It replays each one that waits, and blocks the loop meanwhile.
     std::vector<workflow_status> list() const { return engine_->list(); }
 
     /// This process's counters since opening. In a group, the leader counts ends, steps and undos.
@@ -419,6 +419,11 @@ public:
     friend detail::state_engine const* engine_of(basic_workflows const& w)
     {
         return w.engine_->journals();
+    }
+    /// Gives the numbers of workflows to collect_metrics().
+    friend detail::workflow_census census_of(basic_workflows const& w)
+    {
+        return w.engine_->census();
     }
 
 protected:

@@ -272,7 +272,7 @@ public:
 
     delivery_checks& deliveries() noexcept { return deliveries_; }
 
-    /// The workflows that are in memory, which include all that were found to be parked.
+    /// The workflows that are in memory, with all that were found to be parked or failing.
     loaded_map const& loaded() const noexcept { return loaded_; }
     attempt_table const& attempts() const noexcept { return attempts_; }
 
@@ -466,7 +466,7 @@ private:
         if (run.parked().empty() && !is_halted_)
             act(w, timer);
         auto const length = run.length();
-        if (run.rests() && run.is_short())
+        if (run.rests() && run.is_short() && run.misfits().empty())
             loaded_.erase(at);
         return cost_of_visit + static_cast<std::ptrdiff_t>(length);
     }

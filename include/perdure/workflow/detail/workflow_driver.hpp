@@ -95,6 +95,11 @@ public:
         return has_core() && core_->runs_workflows() ? list_of(*core_, journals_->state())
                                                      : std::vector<workflow_status>();
     }
+    workflow_census census() const override
+    {
+        return has_core() && core_->runs_workflows() ? take_census(*core_, state())
+                                                     : workflow_census();
+    }
 
     // -- the life cycle
 

@@ -39,6 +39,11 @@ struct workflow_function {
     workflow_maker make;
 };
 
+/// The numbers of the workflows that list() would show, by their state.
+struct workflow_census {
+    std::size_t running = 0, failing = 0, parked = 0;
+};
+
 /* The engine behind basic_workflows: it keeps the journals and runs the coroutines. The functions
  *  of basic_workflows have the same names, and document these.
  */
@@ -70,6 +75,7 @@ public:
     virtual void close(waiting<>) = 0;
     virtual void abandon() = 0;
     virtual std::vector<workflow_status> list() const = 0;
+    virtual workflow_census census() const = 0;
     virtual workflow_counters counters() const noexcept = 0;
 };
 

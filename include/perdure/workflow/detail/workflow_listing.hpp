@@ -7,6 +7,7 @@
 #include <perdure/workflow/detail/workflow_core.hpp>
 #include <perdure/workflow/options.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -67,6 +68,25 @@ inline std::vector<workflow_status> list_of(workflow_core const& core, workflow_
         if (id != ended_ids_journal)
             all.push_back(status_of(core, state.program(), id, journal));
     return all;
+}
+
+/// It visits only the workflows in memory, because a million others may wait.
+inline workflow_census take_census(workflow_core const& core, workflow_journals const& all)
+{
+    workflow_census c;
+    auto const has_failed = [](workflow_attempts const& tried) { return !tried.error.empty(); };
+    for (auto const& [id, w] : core.loaded()) {
+        auto const* const j = journal_of(all, id);
+        if (!w.run->is_of(j))
+            continue;
+        if (!w.run->parked().empty())
+            ++c.parked;
+        else if (std::ranges::any_of(j->attempts, has_failed) || !w.run->misfits().empty())
+            ++c.failing;
+    }
+    auto const& living = all.living();
+    c.running = living.size() - living.count(std::string(ended_ids_journal)) - c.failing - c.parked;
+    return c;
 }
 
 inline void count_workflows(workflow_report& r, workflow_core const& core,

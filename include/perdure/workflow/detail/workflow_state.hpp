@@ -130,8 +130,8 @@ public:
     void take(any_state& other) override
     {
         auto& o = static_cast<workflow_state&>(other);
-        journals = std::move(o.journals);
-        own_ = std::move(o.own_);
+        std::swap(journals, o.journals); // The engine destroys `other` beside the loop.
+        std::swap(own_, o.own_);
         ++replacements_;
     }
     std::uint64_t digest() const override
