@@ -715,6 +715,23 @@ TEST_CASE("retry: object, calls and loop go in any order", "[retry][sim]")
     CHECK(running.use_count() == 1); // No handler stays behind.
 }
 
+TEST_CASE("retry: a handler may own the object when the loop is destroyed", "[retry][sim]")
+{
+    service s;
+    auto bank = std::make_shared<sim_retry>(
+        *s.here, retry_options{.backoff = {.first = 1000h, .longest = 1000h}});
+    auto const other = std::make_shared<int>(0);
+    bank->async_call(wait_a_little, &s)([bank](error_code, long) {});
+    bank->async_call(wait_a_little, &s)([other](error_code, long) {});
+    s.machines.run_for(1s);
+    REQUIRE(bank->status().waiting == 2);
+    std::weak_ptr<sim_retry> const weak = bank;
+    bank.reset();
+    s.machines.crash("a");
+    CHECK(weak.expired());
+    CHECK(other.use_count() == 1);
+}
+
 TEST_CASE("retry: on_event may cancel the call, or destroy the object", "[retry][sim]")
 {
     service s;

@@ -18,6 +18,7 @@
 #include <boost/asio/error.hpp>
 
 #include <algorithm>
+#include <cstddef>
 #include <deque>
 #include <utility>
 #include <vector>
@@ -107,8 +108,10 @@ public:
         if (in_on_event_)
             return run_on(executor_, [self = this->shared_from_this()] { self->abandon(); });
         options_.on_event = nullptr;
-        for (auto* const c : std::vector(calls_))
-            if (c && !c->cancelled)
+        if (!attached()) // detach() and lost() destroy the calls.
+            return;
+        for (std::size_t slot = 0; slot != calls_.size(); ++slot) // One call may end others.
+            if (auto* const c = calls_[slot]; c && !c->cancelled)
                 cancel(*c);
         set_timer();
     }
@@ -522,8 +525,10 @@ private:
     void detach() noexcept override
     {
         // Attempts that run go with the loop, see lost().
-        for (auto* const c : std::vector(calls_))
-            if (c && !runs(*c))
+        auto const self = this->shared_from_this(); // A handler may own the program's object.
+        waiting_.clear();
+        for (std::size_t slot = 0; slot != calls_.size(); ++slot)
+            if (auto* const c = calls_[slot]; c && !runs(*c))
                 destroy(*c);
     }
 
