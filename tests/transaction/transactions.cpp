@@ -500,6 +500,12 @@ TEST_CASE("transaction: decisions from a backup abort no promise that is newer",
         CHECK(deposit("order").first == errc::acknowledged_data_lost);
         CHECK(deposit(std::to_string(i)).second == "committed");
     }
+    if (is_declared) { // The holder of the lost try is silent at the next opening.
+        city.there.answers_questions = false;
+        city.crash();
+        city.there.answers_questions = true;
+        CHECK(deposit("order").first == errc::acknowledged_data_lost);
+    }
     city.there.promised.clear(); // An operator has decided.
     CHECK(city.settle().lost.empty());
 }

@@ -87,6 +87,17 @@ struct decision_notes {
         return {commit_command::kind::begin, commit_log::restored_note(), {}, 0};
     }
 
+    static bool is_restored(commit_log const& log)
+    {
+        return log.coordinators_.contains(commit_log::restored_note());
+    }
+    static bool precedes_restore(commit_log const& log, std::string_view key)
+    {
+        auto const note = log.coordinators_.find(commit_log::restored_note());
+        return note != log.coordinators_.end() &&
+               log.birth(key).first <= (std::max)(note->second.life, note->second.fence);
+    }
+
     /// As commit_log::key, with the evidence that is_lost() needs.
     static std::string key(commit_log const& log, std::string_view id, start s,
                            std::uint64_t number, bool single = false)
@@ -101,11 +112,9 @@ struct decision_notes {
     /// key's decision may then be missing, so an abort must not be presumed.
     static bool is_lost(commit_log const& log, std::string_view key)
     {
-        auto const life = log.birth(key).first;
-        if (auto const note = log.coordinators_.find(commit_log::restored_note());
-            note != log.coordinators_.end() &&
-            life <= (std::max)(note->second.life, note->second.fence))
+        if (precedes_restore(log, key))
             return true;
+        auto const life = log.birth(key).first;
         auto const dot = key.substr(0, key.find('/')).find('.');
         if (dot == key.npos) // An older release made it.
             return life > log.last_life_;

@@ -118,7 +118,8 @@ public:
     /// Whether a participant holds a try of this id whose decision may be lost.
     bool is_lost(std::string const& id) const { return lost_ids_.contains(id); }
 
-    /// Whether the log has the ids of all changes that this participant has made alone.
+    /// Whether the log has the ids of all changes that this participant has made alone, and
+    /// is_lost() knows its tries.
     bool has_heard(std::string const& name) const { return heard_.contains(name); }
     /// The participant may have made a change alone, and the log does not know.
     void lose_track(std::string const& name)
@@ -226,7 +227,7 @@ private:
     /// for too long.
     bool due(settlement const& s, std::string const& key)
     {
-        if (is_over(key))
+        if (is_over(key) || decision_notes::precedes_restore(decisions(), key))
             return true;
         auto const before = s.before.find(key);
         auto const since = before == s.before.end() ? world_.now() : before->second;

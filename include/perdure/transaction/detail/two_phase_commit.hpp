@@ -128,9 +128,11 @@ public:
         if (names.empty())
             return who->complete_all({}, {.committed = true});
         for (auto const& name : names) {
-            if (!may_decide(name) || settler_->has_heard(name))
+            if (settler_->has_heard(name) ||
+                (!may_decide(name) && !decision_notes::is_restored(decisions())))
                 continue;
-            // It may have made this change alone, before a crash or an error.
+            // It may have made this change alone, before a crash or an error. Or it may hold a try
+            // whose decision a restore has lost.
             if (settled)
                 return report_unknown(name, *settled, who);
             return settler_->settle([this, id = std::move(id), parts = std::move(parts),
