@@ -4,8 +4,9 @@
 #ifndef PERDURE_TRANSACTION_COMMIT_LOG_HPP
 #define PERDURE_TRANSACTION_COMMIT_LOG_HPP
 
+#include <perdure/bytes/hash.hpp>
 #include <perdure/detail/invariant.hpp>
-#include <perdure/transaction/detail/id_hashes.hpp>
+#include <perdure/detail/recent_hashes.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -226,7 +227,10 @@ public:
     /// Committed transactions by their keys, with the participants that may not know.
     std::map<std::string, std::vector<std::string>> const& untold() const { return untold_; }
     /// Whether a transaction with this id was committed, as far as is remembered.
-    bool committed(std::string const& id) const { return has_commit(id) || hashes_.contains(id); }
+    bool committed(std::string const& id) const
+    {
+        return has_commit(id) || hashes_.contains(hash(id));
+    }
     /// The number of decisions so far.
     std::uint64_t decisions() const { return decisions_; }
 
@@ -235,7 +239,7 @@ public:
     {
         // The hashes travel as coordinators that never lived, which older releases keep unread.
         auto coordinators = coordinators_;
-        for (std::size_t g = 0; g != detail::id_hashes::generations && !hashes_.empty(); ++g) {
+        for (std::size_t g = 0; g != detail::recent_hashes::generations && !hashes_.empty(); ++g) {
             auto name = hashes_name(g);
             hashes_.save(g, name);
             coordinators.try_emplace(std::move(name));
@@ -243,7 +247,7 @@ public:
         ar& name_& last_life_& coordinators& untold_& known_& ended_& decisions_& forgotten_;
         if constexpr (requires { requires Archive::is_loading::value; }) {
             hashes_ = {};
-            for (std::size_t g = 0; g != detail::id_hashes::generations; ++g) {
+            for (std::size_t g = 0; g != detail::recent_hashes::generations; ++g) {
                 auto const name = hashes_name(g);
                 auto const at = coordinators.lower_bound(name);
                 if (at == coordinators.end() || !at->first.starts_with(name))
@@ -298,6 +302,7 @@ private:
         return hex + '-';
     }
 
+    static std::uint64_t hash(std::string_view id) { return xxh3_64(id.data(), id.size()) | 1; }
     static std::string hashes_name(std::size_t generation)
     {
         return std::string("\0ids ", 5) + std::to_string(generation) + ' ';
@@ -335,7 +340,10 @@ private:
                 auto const& text = c.participants.front();
                 std::uint64_t limit = 0;
                 std::from_chars(text.data(), text.data() + text.size(), limit);
-                hashes_.add(oldest, limit);
+                if (limit == 0)
+                    hashes_ = {};
+                else
+                    hashes_.add(hash(oldest), limit);
             }
             known_.erase(oldest);
         }
@@ -358,8 +366,8 @@ private:
     std::map<std::string, decision> known_;      // by ids
     std::map<std::uint64_t, std::string> ended_; // ids that can be forgotten, by their decisions
     std::uint64_t decisions_ = 0;
-    std::uint64_t forgotten_ = 0; // the last of those decisions
-    detail::id_hashes hashes_;    // the ids of forgotten commits
+    std::uint64_t forgotten_ = 0;  // the last of those decisions
+    detail::recent_hashes hashes_; // the ids of forgotten commits
 };
 
 } // namespace perdure

@@ -6,10 +6,10 @@
 
 #include <perdure/bytes/hash.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/recent_hashes.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/error.hpp>
 #include <perdure/workflow/detail/format_rules.hpp>
-#include <perdure/workflow/detail/recent_hashes.hpp>
 #include <perdure/workflow/detail/signal_backlog.hpp>
 #include <perdure/workflow/detail/signal_index.hpp>
 
