@@ -21,7 +21,7 @@ struct transaction_access {
     /// The state_engine of a coordinator's decisions.
     static auto const& decisions(auto const& coordinator)
     {
-        return coordinator.inside()->store().engine();
+        return *coordinator.inside()->store().engine();
     }
     /// The basic_durable or basic_replicated of a participant.
     static auto const& store(auto const& participant) { return participant.store_; }

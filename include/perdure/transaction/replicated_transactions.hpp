@@ -67,20 +67,20 @@ public:
     /// The group itself. Leave its state to the transactions.
     group_type& group() const noexcept
     {
-        return static_cast<store&>(this->inside()->store()).store();
+        return *static_cast<group_type*>(this->inside()->store().owner());
     }
 
 private:
-    using store = detail::decisions_in<group_type, true>;
-
     static auto make(any_world const& world, replicated_options group,
                      transaction_options const& options)
     {
         auto name = std::to_string(group.self);
         if (group.storage.type.empty())
             group.storage.type = detail::decisions_type;
-        return std::make_shared<detail::transaction_engine>(
-            world, options, std::make_unique<store>(world, std::move(group)), std::move(name));
+        auto const owner = std::make_shared<group_type>(world, std::move(group));
+        auto store = std::make_unique<detail::decision_store>(group_of(*owner).state, true, owner);
+        return std::make_shared<detail::transaction_engine>(world, options, std::move(store),
+                                                            std::move(name));
     }
 };
 

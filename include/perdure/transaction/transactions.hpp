@@ -217,15 +217,16 @@ protected:
 private:
     static std::shared_ptr<engine> make(any_world const& world, transaction_options const& options)
     {
-        using store = basic_durable<commit_log, commit_command, any_world>;
         auto storage = options.storage;
         storage.directory = options.directory;
         if (storage.type.empty())
             storage.type = detail::decisions_type;
         detail::wait_for_space(storage, "transactions"); // A full disk must not lose a decision.
+        auto state = detail::make_durable_engine(
+            world, storage, detail::types_of<commit_log, commit_command, detail::decision_codec>(),
+            nullptr);
         return std::make_shared<engine>(
-            world, options,
-            std::make_unique<detail::decisions_in<store, false>>(world, std::move(storage)));
+            world, options, std::make_unique<detail::decision_store>(std::move(state), false));
     }
 
     detail::owned_engine<engine> engine_;

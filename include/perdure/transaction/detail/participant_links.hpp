@@ -176,7 +176,7 @@ private:
 
     decision_notes::disk disk_of(link const& l) const
     {
-        return decision_notes::disk_of(log_->state(), l.prefix);
+        return decision_notes::disk_of(log_->decisions(), l.prefix);
     }
 
     error_code verdict(std::string const& name, std::uint64_t identity) const
@@ -201,7 +201,7 @@ private:
         });
         if (l.claimants.size() != 1)
             return;
-        log_->execute(
+        log_->write(
             decision_notes::claim(l.prefix, {before.generation + 1, identity}, life_, ++claims_),
             [self = shared_from_this(), &l](error_code ec, commit_answer const&) {
                 if (ec == errc::result_forgotten) // It was applied, and the state has the result.
@@ -221,7 +221,7 @@ private:
                 by_id.try_emplace(id);
             for (auto const& key : keys)
                 if (auto const at = by_id.find(commit_log::id_of(key));
-                    at != by_id.end() && log_->state().owns(key))
+                    at != by_id.end() && log_->decisions().owns(key))
                     at->second.push_back(key);
             for (auto const& [id, f] : askers)
                 if (log_)

@@ -63,7 +63,7 @@ public:
     void start(decision_store& log)
     {
         log_ = &log;
-        if (log.shared())
+        if (log.is_shared())
             settle_again();
     }
     void stop(error_code why)
@@ -140,7 +140,7 @@ public:
     /// Whether the outcome of a try that does not run here is final.
     bool is_over(std::string const& key) const
     {
-        return !log_->shared() || decisions().decided_to_commit(key) ||
+        return !log_->is_shared() || decisions().decided_to_commit(key) ||
                !decisions().may_be_committed(key);
     }
 
@@ -201,13 +201,13 @@ private:
         std::vector<report_function> callers;
     };
 
-    commit_log const& decisions() const { return log_->state(); }
+    commit_log const& decisions() const { return log_->decisions(); }
 
     /// Calls `f`, which may use this object, unless it has stopped.
     void write(commit_command c, std::function<void(error_code, commit_answer const&)> f)
     {
-        log_->execute(std::move(c), [self = shared_from_this(),
-                                     f = std::move(f)](error_code ec, commit_answer const& a) {
+        log_->write(std::move(c), [self = shared_from_this(),
+                                   f = std::move(f)](error_code ec, commit_answer const& a) {
             if (self->log_)
                 f(ec, a);
         });
@@ -274,7 +274,7 @@ private:
     /// The note lets another try of the id see that this one may have caused its refusal.
     void release(std::string const& name, std::string const& key, told_function done)
     {
-        if (!log_->shared())
+        if (!log_->is_shared())
             return tell(name, key, false, std::move(done));
         write(decision_notes::release(commit_log::id_of(key), ids_kept_),
               [this, name, key, done](error_code ec, commit_answer const&) {

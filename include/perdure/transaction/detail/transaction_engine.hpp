@@ -159,7 +159,7 @@ public:
 
     std::map<std::string, std::vector<std::string>> const& untold() const
     {
-        return log_->state().untold();
+        return log_->decisions().untold();
     }
     transaction_counters counters() const noexcept { return commits_->counters(); }
 
@@ -178,7 +178,7 @@ private:
     {
         // Eight digits keep keys short enough for PostgreSQL.
         decision_notes::start const s{life, world_.entropy() % 100'000'000};
-        write_while_opening(decision_notes::started(log_->state(), s, name_),
+        write_while_opening(decision_notes::started(log_->decisions(), s, name_),
                             [this, s](std::uint64_t) {
                                 life_.opened();
                                 commits_->start(*log_, s);
@@ -187,20 +187,19 @@ private:
     }
     void write_while_opening(commit_command c, std::function<void(std::uint64_t life)> next)
     {
-        log_->execute(std::move(c),
-                      [self = shared_from_this(), who = opener_,
-                       next = std::move(next)](error_code ec, commit_answer const& a) {
-                          if (!self->log_open_ || who != self->opener_)
-                              return;
-                          if (ec == errc::unavailable || ec == errc::timed_out)
-                              return self->begin(); // Until there is a majority.
-                          // This member has caught up by a snapshot, and does not know the number of its life.
-                          if (ec == errc::result_forgotten)
-                              return self->begin();
-                          if (ec)
-                              return self->give_up_opening(ec);
-                          next(a.life);
-                      });
+        log_->write(std::move(c), [self = shared_from_this(), who = opener_,
+                                   next = std::move(next)](error_code ec, commit_answer const& a) {
+            if (!self->log_open_ || who != self->opener_)
+                return;
+            if (ec == errc::unavailable || ec == errc::timed_out)
+                return self->begin(); // Until there is a majority.
+            // This member has caught up by a snapshot, and does not know the number of its life.
+            if (ec == errc::result_forgotten)
+                return self->begin();
+            if (ec)
+                return self->give_up_opening(ec);
+            next(a.life);
+        });
     }
 
     void give_up_opening(error_code why)

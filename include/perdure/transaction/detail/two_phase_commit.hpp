@@ -145,7 +145,7 @@ public:
 
         auto const t = std::make_shared<transaction>(world_, id, std::move(names), who);
         t->parts = std::move(parts);
-        t->began = log_->shared() ? decisions().decisions() : commit_log::alone;
+        t->began = log_->is_shared() ? decisions().decisions() : commit_log::alone;
         t->called = world_.now();
         t->meets_leftovers = settler_->has_leftovers();
         running_.emplace(std::move(id), t);
@@ -204,13 +204,13 @@ private:
     };
     using transaction_ptr = std::shared_ptr<transaction>;
 
-    commit_log const& decisions() const { return log_->state(); }
+    commit_log const& decisions() const { return log_->decisions(); }
 
     /// Whether one-phase commit is allowed. In a group, another member could get the same id and
     /// not know that the change was made.
     bool may_decide(std::string const& participant) const
     {
-        return !log_->shared() && participants_->decides_alone(participant);
+        return !log_->is_shared() && participants_->decides_alone(participant);
     }
     /// One-phase commit makes the change first, so the log must not refuse its id afterwards.
     bool is_single(transaction const& t) const
@@ -328,7 +328,7 @@ private:
         // A database reports a rival's lock as errc::unavailable.
         if (ec && ec != errc::unavailable)
             return abort(t);
-        if (!log_->shared())
+        if (!log_->is_shared())
             return t->meets_leftovers ? yield(t) : abort(t);
         if (participants_->doubtful_refusals(t->names) != t->doubtful_refusals)
             return yield(t);
@@ -364,14 +364,14 @@ private:
         if (t->unanswered != 0)
             return;
         t->yields = true;
-        if (!log_->shared() || (t->votes.prepared().empty() && t->votes.complete()))
+        if (!log_->is_shared() || (t->votes.prepared().empty() && t->votes.complete()))
             return tell(t);
         t->at = transaction::being_written;
-        log_->execute(decision_notes::release(t->id, ids_kept_),
-                      [self = shared_from_this(), t](error_code ec, commit_answer const&) {
-                          if (self->log_)
-                              ec ? self->end(t, ec) : self->tell(t);
-                      });
+        log_->write(decision_notes::release(t->id, ids_kept_),
+                    [self = shared_from_this(), t](error_code ec, commit_answer const&) {
+                        if (self->log_)
+                            ec ? self->end(t, ec) : self->tell(t);
+                    });
     }
 
     void try_again(transaction& last)
@@ -464,7 +464,7 @@ private:
         if (reason)
             t->result.reason = reason;
         t->votes.give_up();
-        if (!log_->shared()) // A single coordinator presumes abort, and writes nothing.
+        if (!log_->is_shared()) // A single coordinator presumes abort, and writes nothing.
             return tell(t);
         t->has_proposed_abort = true;
         write(t, decision_notes::finishing(commit_command::kind::abort, t->key, ids_kept_));
@@ -489,8 +489,8 @@ private:
         BOOST_ASSERT(t->at != transaction::decided);
         t->at = transaction::being_written;
         bool const to_commit = c.what == commit_command::kind::commit;
-        log_->execute(std::move(c), [self = shared_from_this(), t,
-                                     to_commit](error_code ec, commit_answer const& a) {
+        log_->write(std::move(c), [self = shared_from_this(), t,
+                                   to_commit](error_code ec, commit_answer const& a) {
             if (!self->log_)
                 return;
             BOOST_ASSERT(t->at == transaction::being_written);
@@ -498,7 +498,7 @@ private:
                 return self->abort(t, ec);
             // The decision may be on disk. No participant is told until the next settlement or
             // opening finds out.
-            if (ec && !self->log_->shared())
+            if (ec && !self->log_->is_shared())
                 return self->fail_(ec);
             if (ec)
                 return self->end(t, ec);

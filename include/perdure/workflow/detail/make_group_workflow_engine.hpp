@@ -6,7 +6,6 @@
 
 #include <perdure/replicated/group/detail/make_replicated_engine.hpp>
 #include <perdure/replicated/group/options.hpp>
-#include <perdure/workflow/detail/journal_store.hpp>
 #include <perdure/workflow/detail/workflow_driver.hpp>
 
 #include <memory>
@@ -25,10 +24,8 @@ std::shared_ptr<workflow_engine> make_group_workflow_engine(World world, workflo
         group.storage.type = journal_type;
     validate(options);
     return std::make_shared<workflow_driver<World>>(
-        world, std::move(options), [&](durable_types const& types) {
-            return std::make_unique<journal_store>(make_replicated_engine(world, group, types),
-                                                   false);
-        });
+        world, std::move(options),
+        [&](durable_types const& types) { return make_replicated_engine(world, group, types); });
 }
 
 /// Journals beside another state of a group.
@@ -40,10 +37,8 @@ make_group_workflow_engine(World const& world, workflow_options options,
     options.directory = group.state->directory();
     validate(options);
     return std::make_shared<workflow_driver<World>>(
-        world, std::move(options), [&](durable_types const& types) {
-            return std::make_unique<journal_store>(make_named_state(world, group, name, types),
-                                                   true);
-        });
+        world, std::move(options),
+        [&](durable_types const& types) { return make_named_state(world, group, name, types); });
 }
 
 } // namespace perdure::detail

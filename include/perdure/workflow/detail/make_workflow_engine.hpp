@@ -6,7 +6,6 @@
 
 #include <perdure/durable/detail/make_durable_engine.hpp>
 #include <perdure/durable/detail/wait_for_space.hpp>
-#include <perdure/workflow/detail/journal_store.hpp>
 #include <perdure/workflow/detail/workflow_driver.hpp>
 
 #include <memory>
@@ -25,8 +24,7 @@ std::shared_ptr<workflow_engine> make_workflow_engine(World world, workflow_opti
     wait_for_space(storage, "workflows"); // A full disk must not lose a step's result.
     return std::make_shared<workflow_driver<World>>(
         world, std::move(options), [&](durable_types const& types) {
-            return std::make_unique<journal_store>(
-                make_durable_engine(world, storage, types, nullptr));
+            return replicated_engine{make_durable_engine(world, storage, types, nullptr), nullptr};
         });
 }
 

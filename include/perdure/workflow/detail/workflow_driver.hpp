@@ -10,8 +10,9 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/wall_time.hpp>
+#include <perdure/durable/detail/inner_state.hpp>
+#include <perdure/replicated/group/detail/replicated_engine.hpp>
 #include <perdure/workflow/detail/ended_ids.hpp>
-#include <perdure/workflow/detail/journal_store.hpp>
 #include <perdure/workflow/detail/result_waiters.hpp>
 #include <perdure/workflow/detail/runner_election.hpp>
 #include <perdure/workflow/detail/workflow_core.hpp>
@@ -47,9 +48,12 @@ class workflow_driver final : public workflow_engine, public runner<workflow_dri
     using kind = workflow_command::kind;
     using phase = life_cycle::phase;
     using write_handler = std::function<void(error_code, workflow_applied)>;
+    using journal_store = inner_state<
+        workflow_state,
+        of_workflows<waiting_command<workflow_journals, workflow_command, workflow_codec>>>;
 
 public:
-    /// `make_journals` gets the types of their state.
+    /// `make_journals` gets the types of their state, and returns a replicated_engine.
     template <class Make>
     workflow_driver(World world, workflow_options options, Make const& make_journals)
         : base(std::move(world)), options_(std::move(options))
@@ -58,7 +62,10 @@ public:
         program_->format = options_.format;
         program_->unique_keys = options_.unique_keys;
         program_->results_kept = options_.results_kept;
-        journals_ = make_journals(types_of_workflows(program_));
+        auto made = make_journals(types_of_workflows(program_));
+        group_ = std::move(made.group);
+        is_named_state_ = made.state->host() != nullptr;
+        journals_ = std::make_unique<journal_store>(std::move(made.state), group_ != nullptr);
     }
 
     bool has_ended() const noexcept { return is_abandoned_; }
@@ -73,7 +80,7 @@ public:
     void keep(own_state_type t) override { program_->keep(std::move(t)); }
     state_engine const* journals() const noexcept override
     {
-        return journals_ ? &journals_->engine() : nullptr;
+        return journals_ ? journals_->engine().get() : nullptr;
     }
     replicated_engine group() const override
     {
@@ -81,7 +88,7 @@ public:
             throw std::invalid_argument(
                 "the workflows are closed, so no state can join their group; construct all states "
                 "of a group before you open it");
-        return journals_->group();
+        return {journals_->engine(), group_};
     }
     void const* own_state(std::type_index type) const override
     {
@@ -107,11 +114,12 @@ public:
     {
         if (auto const ec = life_.begin_opening())
             return who->complete_all(ec, {});
-        if (!journals_->alone())
-            journals_->on_change(on_loop([this](error_code ec) { ec ? fail(ec) : run(); }));
+        if (journals_->is_shared())
+            journals_->engine()->on_change(
+                on_loop([this](error_code ec) { ec ? fail(ec) : run(); }));
         opening_ = std::move(who);
-        journals_->open(on_loop([this](error_code ec, workflow_report r) {
-            report_ = std::move(r);
+        journals_->open(on_loop([this](error_code ec, durable_report r) {
+            report_ = {.storage = std::move(r)};
             opened(ec);
         }));
     }
@@ -133,7 +141,7 @@ public:
 
     void abandon() override
     {
-        halt(journals_ && journals_->is_named_state());
+        halt(journals_ && is_named_state_);
         is_abandoned_ = true;
         life_.closed();
         this->cancel_alarm();
@@ -148,7 +156,7 @@ public:
     {
         if (auto const ec = refusal())
             return f(ec);
-        journals_->when_current(std::move(f));
+        journals_->engine()->when_current(std::move(f));
     }
 
     void change(workflow_change what, changed_handler f) override
@@ -212,25 +220,26 @@ public:
     {
         if (auto const ec = refusal())
             return who->complete_all(ec, false);
-        if (journals_->alone())
+        if (!journals_->is_shared())
             return give_up_now(id, step, who);
         // This member's copy may lack the failure, or the present epoch.
-        journals_->when_current([weak = this->weak_from_this(), id, step, who](error_code ec) {
-            if (auto const self = weak.lock(); !ec && self)
-                self->give_up_now(id, step, who);
-            else
-                who->complete_all(ec ? ec : errc::closed, false);
-        });
+        journals_->engine()->when_current(
+            [weak = this->weak_from_this(), id, step, who](error_code ec) {
+                if (auto const self = weak.lock(); !ec && self)
+                    self->give_up_now(id, step, who);
+                else
+                    who->complete_all(ec ? ec : errc::closed, false);
+            });
     }
 
     void result(std::string id, waiting<workflow_result> who) override
     {
         if (!journals_)
             return who->complete_all(errc::closed, {});
-        if (journals_->alone() || journal_of(state(), id) || state().ended().contains(id))
+        if (!journals_->is_shared() || journal_of(state(), id) || state().ended().contains(id))
             return wait_for_end(id, who);
         // Other members may know it already.
-        journals_->when_current([weak = this->weak_from_this(), id, who](error_code ec) {
+        journals_->engine()->when_current([weak = this->weak_from_this(), id, who](error_code ec) {
             if (auto const self = weak.lock(); !ec && self && self->journals_)
                 self->wait_for_end(id, who);
             else
@@ -252,7 +261,7 @@ public:
                 carry_out(std::exchange(out, {}));
             schedule();
         }
-        if (opening_ && core_ && life_.failure() && journals_->alone())
+        if (opening_ && core_ && life_.failure() && !journals_->is_shared())
             close_journals(); // A failed opening holds no lock.
         else if (opening_ && core_ && !is_asking_ && (!has_core() || core_->has_recovered()))
             this->call_last([this] { report_opening(refusal()); }); // After its steps have begun.
@@ -300,7 +309,7 @@ private:
         core_.emplace(journals_->state(), observer_, options_, world_.entropy());
         is_halted_ = life_.failure().failed();
         results_.check_all(state()); // Callers may have asked during the replay.
-        if (life_.is(phase::open) && journals_->alone()) {
+        if (life_.is(phase::open) && !journals_->is_shared()) {
             ask_to_lead(kind::lead);
         } else if (life_.is(phase::open)) {
             report_opening({});
@@ -382,6 +391,7 @@ private:
     {
         core_.reset();
         journals_.reset();
+        group_.reset();
         refused_.clear();
         fail_held(held_.size(), asio::error::operation_aborted);
         opening_.reset();
@@ -396,7 +406,7 @@ private:
         if (!has_core())
             return;
         using action = runner_election::action;
-        auto const group = journals_->status();
+        auto const group = group_->status();
         std::set<std::uint32_t> with_journals;
         for (auto const& m : group.members)
             if (m.role != member_role::witness)
@@ -404,7 +414,7 @@ private:
         core_->deliveries().set_group(group.self, std::move(with_journals));
         auto const next = election_.step(group, state(),
                                          {.runs = core_->runs_workflows(),
-                                          .is_leader_recent = journals_->is_recent(group.leader),
+                                          .is_leader_recent = group_->is_recent(group.leader),
                                           .replacements = journals_->state().replacements()},
                                          world_.now());
         if (next == action::resign) {
@@ -431,7 +441,7 @@ private:
                    is_asking_ = false;
                    if (a.taken != 0)
                        input([&](workflow_core& core) {
-                           core.lead(a.taken, journals_->alone());
+                           core.lead(a.taken, !journals_->is_shared());
                            if (life_.close_requested())
                                core.close();
                        });
@@ -458,7 +468,7 @@ private:
     bool awaits_format() const
     {
         return !held_.empty() || (!has_negotiated_ && life_.is(phase::open) &&
-                                  !journals_->alone() && state().format() < options_.format);
+                                  journals_->is_shared() && state().format() < options_.format);
     }
 
     /// Any command upgrades the journals once all members read format 2. This one does no more.
@@ -485,7 +495,7 @@ private:
         if (!negotiation_ends_)
             negotiation_ends_ = after(world_.now(), std::chrono::seconds(2));
         return state().format() >= options_.format || world_.now() >= *negotiation_ends_ ||
-               std::ranges::any_of(journals_->status().members, &member_status::older);
+               std::ranges::any_of(group_->status().members, &member_status::older);
     }
 
     void submit_held()
@@ -518,8 +528,8 @@ private:
         if (is_end && !rules().remembers_ids) // It may forget only results whose ids are written.
             c.kept = state().order().size() + ending_ -
                      old_ids_.updated(state()).written(state().order());
-        journals_->execute(std::move(c), [self = this->shared_from_this(), f = std::move(f),
-                                          is_end](error_code ec, workflow_applied a) mutable {
+        auto done = [self = this->shared_from_this(), f = std::move(f),
+                     is_end](error_code ec, workflow_applied a) mutable {
             self->ending_ -= is_end;
             if (self->is_fatal(ec))
                 self->fail(ec);
@@ -528,28 +538,29 @@ private:
                 self->write_old_ids();
             if (!self->has_ended())
                 self->run();
-        });
+        };
+        journals_->execute(sent_command{&c, program_.get()}, std::move(done));
     }
 
     /// A group reports its own failure, through on_change.
     bool is_fatal(error_code ec) const
     {
         return ec && !is_too_large(ec) && ec != errc::closed && ec != errc::unsupported_version &&
-               has_core() && journals_->alone();
+               has_core() && !journals_->is_shared();
     }
 
     /// The core's command. If too much waits for the group, it is submitted again later.
     void write(std::unique_ptr<journal_write> w)
     {
         std::unique_ptr<workflow_command> copy;
-        if (!journals_->alone())
+        if (journals_->is_shared())
             copy = std::make_unique<workflow_command>(w->command);
         auto& command = copy ? *copy : w->command;
         execute(std::move(command), [this, w = std::move(w)](error_code ec,
                                                              workflow_applied const& a) mutable {
             if (a.refusal)
                 return input([&](workflow_core& c) { c.on_refused(w->ticket, a.reason); });
-            if (ec != errc::overloaded || !has_core() || journals_->alone())
+            if (ec != errc::overloaded || !has_core() || !journals_->is_shared())
                 return input([&](workflow_core& c) { c.on_written(w->ticket, ec, a.taken != 0); });
             refused_.push_back(std::move(w));
             if (refused_.size() == 1)
@@ -602,9 +613,10 @@ private:
     {
         if (answer != delivery::unknown)
             return {};
-        return explained(errc::timed_out,
-                         "the signal or cancellation is stored, but may have come too late; this "
-                         "program lacks the workflow's version, and no member with it has answered");
+        return explained(
+            errc::timed_out,
+            "the signal or cancellation is stored, but may have come too late; this "
+            "program lacks the workflow's version, and no member with it has answered");
     }
 
     void schedule()
@@ -721,7 +733,9 @@ private:
     workflow_options options_;
     std::shared_ptr<workflow_program> program_ = std::make_shared<workflow_program>();
     workflow_observer observer_{options_.on_event};
+    std::shared_ptr<replicated_group> group_; ///< Null on one machine.
     std::unique_ptr<journal_store> journals_;
+    bool is_named_state_ = false;       ///< The group continues without these journals.
     std::optional<workflow_core> core_; ///< From the opening on.
     life_cycle life_;
     runner_election election_;

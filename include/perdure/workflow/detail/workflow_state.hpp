@@ -29,6 +29,9 @@ namespace perdure::detail {
 template <>
 inline constexpr bool is_plain_command<workflow_command> = true;
 
+/// Of the state that holds the journals, unless the program names another.
+inline constexpr char const* journal_type = "perdure workflows/1";
+
 using workflow_codec = archive_command_codec<workflow_command>;
 using journal_command = command_of<workflow_journals, workflow_command, workflow_codec>;
 
@@ -42,7 +45,7 @@ public:
     }
 
     workflow_journals journals;
-    mutable end_watchers ends; ///< Of this process; not stored.
+    mutable end_watchers ends;                   ///< Of this process; not stored.
     mutable std::weak_ptr<delivery_inbox> inbox; ///< Likewise.
 
     applied_own_state const& own(std::string const& name) const
@@ -222,11 +225,20 @@ private:
     std::uint64_t replacements_ = 0;
 };
 
+struct sent_command {
+    workflow_command* moved;
+    workflow_program const* sender;
+};
+
 /// Extends a command of the journals, so that it also applies to the program's own states.
 template <class Command>
 class of_workflows : public Command {
 public:
-    using Command::Command;
+    of_workflows() = default;
+    of_workflows(completion_route&& r, sent_command c)
+        : Command(std::move(r), c.moved), program(c.sender)
+    {
+    }
 
     /// Chooses the newest format that all members read.
     void append_to(std::vector<std::byte>& record, command_forms const* readers,
