@@ -24,15 +24,18 @@ TEST_CASE("deadline_heap: agrees with a sorted map", "[detector][core]")
     CAPTURE(seed);
     std::mt19937 random(seed);
     deadline_heap heap;
+    perdure::detail::sparse_deadline_heap sparse;
     std::map<deadline_heap::slot_type, time_point> all;
     for (int i = 0; i != 20000; ++i) {
         auto const slot = static_cast<deadline_heap::slot_type>(random() % 100);
         if (random() % 3 == 0) {
             heap.erase(slot);
+            sparse.erase_if([&](std::uint64_t id) { return id >> 40 == slot; });
             all.erase(slot);
         } else {
             auto const at = start + std::chrono::nanoseconds(random() % 50);
             heap.set(slot, at);
+            sparse.set(std::uint64_t{slot} << 40, at);
             all[slot] = at;
         }
         REQUIRE(heap.valid());
@@ -45,6 +48,7 @@ TEST_CASE("deadline_heap: agrees with a sorted map", "[detector][core]")
         });
         REQUIRE(heap.top().slot == least.first);
         REQUIRE(heap.top().at == least.second);
+        REQUIRE(sparse.top().slot >> 40 == least.first);
     }
 }
 

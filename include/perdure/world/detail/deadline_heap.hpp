@@ -12,21 +12,25 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <map>
+#include <optional>
+#include <type_traits>
 #include <vector>
 
 namespace perdure::detail {
 
 /* A 4-ary heap of deadlines, at most one a slot, with the place of every slot, so that one can be
  * moved. Equal deadlines come in the order of their slots, which makes every run of a monitor the
- * same.
+ * same. Slots are small indexes, unless `Sparse` is set.
  *
  * Invariants (valid):
  *   1. no entry is earlier than its parent;
  *   2. the place of a slot holds the entry of that slot.
  */
-class deadline_heap {
+template <bool Sparse>
+class basic_deadline_heap {
 public:
-    using slot_type = std::uint32_t;
+    using slot_type = std::conditional_t<Sparse, std::uint64_t, std::uint32_t>;
     struct entry {
         time_point at;
         slot_type slot;
@@ -43,8 +47,17 @@ public:
         BOOST_ASSERT(!empty());
         return entries_.front();
     }
-    bool contains(slot_type slot) const { return slot < place_.size() && place_[slot] != nowhere; }
+    /// The earliest deadline; the maximum if there is none.
+    time_point next() const { return empty() ? (time_point::max)() : top().at; }
+    bool contains(slot_type slot) const
+    {
+        if constexpr (Sparse)
+            return place_.contains(slot);
+        else
+            return slot < place_.size() && place_[slot] != nowhere;
+    }
     time_point at(slot_type slot) const
+        requires(!Sparse)
     {
         BOOST_ASSERT(contains(slot));
         return entries_[place_[slot]].at;
@@ -53,11 +66,13 @@ public:
     // Inserts or moves.
     void set(slot_type slot, time_point at)
     {
-        if (slot >= place_.size()) {
-            make_room(place_, slot + std::size_t(1));
-            place_.resize(slot + std::size_t(1), nowhere);
+        if constexpr (!Sparse) {
+            if (slot >= place_.size()) {
+                make_room(place_, slot + std::size_t(1));
+                place_.resize(slot + std::size_t(1), nowhere);
+            }
         }
-        if (place_[slot] == nowhere) {
+        if (!contains(slot)) {
             entries_.push_back({at, slot});
             sift_up(entries_.size() - 1);
             return;
@@ -75,7 +90,10 @@ public:
             return;
         auto const i = place_[slot];
         BOOST_ASSERT(entries_[i].slot == slot);
-        place_[slot] = nowhere;
+        if constexpr (Sparse)
+            place_.erase(slot);
+        else
+            place_[slot] = nowhere;
         auto const last = entries_.back();
         entries_.pop_back();
         if (i == entries_.size())
@@ -85,7 +103,26 @@ public:
         earlier ? sift_up(i) : sift_down(i);
     }
 
+    /// Removes and returns the earliest slot that is due at `by`.
+    std::optional<slot_type> take(time_point by)
+    {
+        if (empty() || top().at > by)
+            return std::nullopt;
+        auto const slot = top().slot;
+        erase(slot);
+        return slot;
+    }
+
+    template <class F>
+    void erase_if(F gone)
+    {
+        for (auto const& e : std::vector<entry>(entries_))
+            if (gone(e.slot))
+                erase(e.slot);
+    }
+
     bool valid() const
+        requires(!Sparse)
     {
         for (std::size_t i = 0; i != entries_.size(); ++i) {
             if (i != 0 && entries_[i] < entries_[(i - 1) / 4])
@@ -136,8 +173,12 @@ private:
     }
 
     std::vector<entry> entries_;
-    std::vector<std::uint32_t> place_;
+    std::conditional_t<Sparse, std::map<slot_type, std::uint32_t>, std::vector<std::uint32_t>>
+        place_;
 };
+
+using deadline_heap = basic_deadline_heap<false>;
+using sparse_deadline_heap = basic_deadline_heap<true>;
 
 } // namespace perdure::detail
 

@@ -12,8 +12,8 @@
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/replicated/coordination/coordination_state.hpp>
 #include <perdure/replicated/coordination/detail/coordination_engine.hpp>
-#include <perdure/replicated/coordination/detail/due_times.hpp>
 #include <perdure/replicated/group/detail/make_replicated_engine.hpp>
+#include <perdure/world/detail/deadline_heap.hpp>
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/waiter_queue.hpp>
@@ -369,7 +369,7 @@ private:
         BOOST_ASSERT(stopped_by_ || renewals_.size() <= own_leases_.size());
         renew(at);
         expire(at);
-        while (auto const id = releases_.take(at))
+        while (auto const id = releases_.take(at).value_or(0))
             end(id);
         set_timer();
     }
@@ -394,7 +394,7 @@ private:
         std::vector<std::shared_ptr<kept_lease>> renewed;
         // Leases that are due soon join the first that is due, so that one command renews them all.
         auto by = at;
-        for (auto id = renewals_.take(by); id != 0; id = renewals_.take(by)) {
+        while (auto const id = renewals_.take(by).value_or(0)) {
             auto const l = own_leases_.at(id).lock();
             auto const q = lock_waiters_.find(id);
             if (q != lock_waiters_.end() && q->second.caller->empty()) {
@@ -466,7 +466,7 @@ private:
         coordination_command c;
         c.what = kind::expire;
         auto const leader = group_.group->status().leader;
-        while (auto const id = expiry_checks_.take(at))
+        while (auto const id = expiry_checks_.take(at).value_or(0))
             if (auto const l = state().leases().find(id); l != state().leases().end())
                 check_expiry(id, l->second, at, leader, c);
             else
@@ -534,12 +534,12 @@ private:
     bool is_replying_ = false;
 
     std::map<std::uint64_t, std::weak_ptr<kept_lease>> own_leases_; ///< This process's, by id.
-    due_times renewals_;                                            ///< When to renew them.
-    due_times releases_;                                ///< When to repeat failed releases.
+    sparse_deadline_heap renewals_;                                 ///< When to renew them.
+    sparse_deadline_heap releases_;                     ///< When to repeat failed releases.
     std::map<std::uint64_t, lock_waiter> lock_waiters_; ///< By the id of the lease.
 
     std::uint64_t newest_lease_ = 0;                      ///< The highest id that expiry has seen.
-    due_times expiry_checks_;                             ///< When to check each lease next.
+    sparse_deadline_heap expiry_checks_;                  ///< When to check each lease next.
     std::map<std::uint64_t, observed_renewals> observed_; ///< By the id of the lease.
 };
 
