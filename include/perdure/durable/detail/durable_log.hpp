@@ -108,12 +108,6 @@ protected:
 /// Adapts a custom log that replaces basic_wal.
 template <class Log>
 class durable_log_of final : public durable_log {
-    template <class F>
-    auto on_loop(F f)
-    {
-        return asio::bind_executor(executor_, std::move(f));
-    }
-
 public:
     template <class World>
     durable_log_of(World const& world, wal_options options)
@@ -124,23 +118,30 @@ public:
     void open(std::weak_ptr<log_listener> listener, opened_function f) override
     {
         listener_ = std::move(listener);
-        log_.async_open(on_loop(std::move(f)));
+        log_.async_open(asio::bind_executor(executor_, std::move(f)));
     }
     void append(record_list records, error_code&) override
     {
         for (auto const r : records)
-            log_.async_append(std::vector(r.begin(), r.end()),
-                              on_loop([to = listener_](error_code failed, position at) {
-                                  if (auto const l = to.lock())
-                                      l->written(failed, at, 1);
-                              }));
+            log_.async_append(
+                std::vector(r.begin(), r.end()),
+                asio::bind_executor(executor_, [to = listener_](error_code failed, position at) {
+                    if (auto const l = to.lock())
+                        l->written(failed, at, 1);
+                }));
     }
     void replay(position from, visit_function visit, replayed_function f) override
     {
-        log_.async_replay(from, std::move(visit), on_loop(std::move(f)));
+        log_.async_replay(from, std::move(visit), asio::bind_executor(executor_, std::move(f)));
     }
-    void trim(position up_to) override { log_.async_trim(up_to, on_loop(trim_handler())); }
-    void close(done_function f) override { log_.async_close(on_loop(std::move(f))); }
+    void trim(position up_to) override
+    {
+        log_.async_trim(up_to, asio::bind_executor(executor_, trim_handler()));
+    }
+    void close(done_function f) override
+    {
+        log_.async_close(asio::bind_executor(executor_, std::move(f)));
+    }
 
     wal_format::log_id id() const override { return log_.id(); }
     position first_position() const override { return log_.first_position(); }

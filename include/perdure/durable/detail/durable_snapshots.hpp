@@ -85,8 +85,8 @@ public:
     void load(loaded_function f) override
     {
         store_->template async_load_newest<Image>(
-            codec_,
-            on_loop([f = std::move(f), report = report_](error_code ec, loaded_snapshot<Image> l) {
+            codec_, asio::bind_executor(executor_, [f = std::move(f), report = report_](
+                                                       error_code ec, loaded_snapshot<Image> l) {
                 *report = l.report;
                 f(ec, l.value ? &*l.value : nullptr, l.info, l.report);
             }));
@@ -106,7 +106,8 @@ public:
     {
         if constexpr (!Image::always_sliced) {
             Image const& as_known = image;
-            store_->async_save(as_known, image.complete, codec_, on_loop(std::move(f)));
+            store_->async_save(as_known, image.complete, codec_,
+                               asio::bind_executor(executor_, std::move(f)));
         }
     }
     void save(durable_slices slices, std::uint64_t position, slice_options const& options,
@@ -115,20 +116,14 @@ public:
         if constexpr (!Image::never_sliced) {
             if (elsewhere)
                 store_->async_save_view(std::move(slices), position, elsewhere,
-                                        on_loop(std::move(f)));
+                                        asio::bind_executor(executor_, std::move(f)));
             else
                 store_->async_save_in_slices(std::move(slices), position, options,
-                                             on_loop(std::move(f)));
+                                             asio::bind_executor(executor_, std::move(f)));
         }
     }
 
 private:
-    template <class F>
-    auto on_loop(F f)
-    {
-        return asio::bind_executor(executor_, std::move(f));
-    }
-
     asio::any_io_executor executor_;
     durable_codec codec_;
     std::optional<Store> store_;

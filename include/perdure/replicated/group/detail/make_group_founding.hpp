@@ -67,7 +67,7 @@ public:
         caller_ = std::move(who);
         world_.async_file_job(
             [mark = mark_](auto& files, error_code& ec) { mark.set_if_new(files, ec); },
-            on_loop([self = this->shared_from_this()](error_code ec) {
+            asio::bind_executor(executor_, [self = this->shared_from_this()](error_code ec) {
                 if (ec)
                     self->finish(ec);
                 else
@@ -81,8 +81,8 @@ private:
         auto options = options_.storage.log;
         options.directory = options_.directory + "/log";
         log_.emplace(world_, std::move(options));
-        log_->async_open(
-            on_loop([self = this->shared_from_this()](error_code ec, recovery_report const&) {
+        log_->async_open(asio::bind_executor(
+            executor_, [self = this->shared_from_this()](error_code ec, recovery_report const&) {
                 if (!ec && self->log_->next_position() != 1)
                     self->remove_mark(make_error_code(boost::system::errc::file_exists));
                 else if (ec)
@@ -95,16 +95,11 @@ private:
     /// Ends a founding whose log has its first record.
     void remove_mark(error_code result)
     {
-        world_.async_file_job([mark = mark_](auto& files, error_code&) { mark.remove(files); },
-                              on_loop([self = this->shared_from_this(), result](error_code) {
-                                  self->finish(result);
-                              }));
-    }
-
-    template <class F>
-    auto on_loop(F f)
-    {
-        return asio::bind_executor(executor_, std::move(f));
+        world_.async_file_job(
+            [mark = mark_](auto& files, error_code&) { mark.remove(files); },
+            asio::bind_executor(executor_, [self = this->shared_from_this(), result](error_code) {
+                self->finish(result);
+            }));
     }
 
     void finish(error_code ec)
@@ -157,7 +152,7 @@ private:
                 if (!ec)
                     write_small_file(files, root, std::string(state_directory::moved_name), {}, ec);
             },
-            on_loop([self = this->shared_from_this()](error_code ec) {
+            asio::bind_executor(executor_, [self = this->shared_from_this()](error_code ec) {
                 if (ec)
                     self->unmark_state(ec);
                 else
@@ -175,11 +170,12 @@ private:
                 if (!ec)
                     files.sync_directory(old.root(), ec);
             },
-            on_loop([self = this->shared_from_this(), result](error_code ec) {
-                self->resumes_on_failure_ =
-                    !ec || ec == boost::system::errc::no_such_file_or_directory;
-                self->finish(result);
-            }));
+            asio::bind_executor(executor_,
+                                [self = this->shared_from_this(), result](error_code ec) {
+                                    self->resumes_on_failure_ =
+                                        !ec || ec == boost::system::errc::no_such_file_or_directory;
+                                    self->finish(result);
+                                }));
     }
 
     void write_first_records()
@@ -191,14 +187,14 @@ private:
         records_ = first.take_records();
         std::vector<std::span<std::byte const>> const group(records_.begin(), records_.end());
         log_->async_append_group(
-            std::span(group),
-            on_loop([self = this->shared_from_this()](error_code ec, position at) {
+            std::span(group), asio::bind_executor(executor_, [self = this->shared_from_this()](
+                                                                 error_code ec, position at) {
                 if (at != 0) // The record may be on disk, so the group may exist.
                     self->resumes_on_failure_ = false;
                 if (ec)
                     return self->unmark_state(ec);
-                self->log_->async_close(
-                    self->on_loop([self](error_code) { self->remove_mark({}); }));
+                self->log_->async_close(asio::bind_executor(
+                    self->executor_, [self](error_code) { self->remove_mark({}); }));
             }));
     }
 

@@ -18,6 +18,7 @@
 #include <perdure/replicated/group/detail/stream_records.hpp>
 #include <perdure/replicated/group/shared_log.hpp>
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -81,14 +82,16 @@ struct log_user {
 template <class World>
 class shared_log_runner final : public shared_log_engine,
                                 public log_listener,
-                                public std::enable_shared_from_this<shared_log_runner<World>> {
+                                public driver<shared_log_runner<World>, World> {
+    using base = driver<shared_log_runner, World>;
+    using base::executor_, base::on_loop, base::world_;
     using request = log_user::request;
     using bytes = std::span<std::byte const>;
 
 public:
     /// @param options  of a member's log
     shared_log_runner(World world, wal_options options)
-        : world_(std::move(world)), executor_(world_.get_executor()), options_(std::move(options))
+        : base(std::move(world)), options_(std::move(options))
     {
     }
 
@@ -124,7 +127,7 @@ public:
         user.done = std::move(done);
         waiting_.push_back(&user);
         if (!std::exchange(is_posted_, true))
-            run_on(executor_, unless_gone([this] {
+            run_on(executor_, on_loop([this] {
                        is_posted_ = false;
                        step();
                    }));
@@ -188,16 +191,6 @@ public:
 
 private:
     enum class phase : std::uint8_t { closed, read, open, failed };
-
-    /// A handler that does nothing once this object is gone.
-    template <class F>
-    auto unless_gone(F f)
-    {
-        return [weak = this->weak_from_this(), f = std::move(f)](auto const&... results) {
-            if (auto const self = weak.lock())
-                f(results...);
-        };
-    }
 
     bool is_unused(stream_id id, stream_index::stream const& s) const
     {
@@ -339,12 +332,12 @@ private:
     void open_log()
     {
         auto options = options_;
-        options.on_event = unless_gone([this](wal_event const& e) { tell(e); });
+        options.on_event = on_loop([this](wal_event const& e) { tell(e); });
         wal_.emplace(world_, std::move(options));
         is_changing_ = true;
         log()->listen(this->weak_from_this());
         log()->defer_writing();
-        log()->open(unless_gone([this](error_code ec, recovery_report const& found) {
+        log()->open(on_loop([this](error_code ec, recovery_report const& found) {
                         report_ = found;
                         ec ? changed(phase::failed, ec, to_string(found)) : examine_tail();
                     }),
@@ -358,7 +351,7 @@ private:
              next = log()->next()](auto& files, error_code& ec) {
                 return shared_tail_note::find(files, in, found, next, ec);
             },
-            unless_gone([this](error_code ec, shared_tail_note const& note) {
+            on_loop([this](error_code ec, shared_tail_note const& note) {
                 tail_note_ = note;
                 ec ? changed(phase::failed, ec) : recover();
             }));
@@ -392,10 +385,10 @@ private:
             [directory = log()->directory(), note = tail_note_](auto& files, error_code& ec) {
                 note.save(files, directory, ec);
             },
-            unless_gone([this](error_code failed) {
+            on_loop([this](error_code failed) {
                 if (failed)
                     return changed(phase::failed, failed);
-                log()->begin_writing(unless_gone([this](error_code ec, recovery_report const&) {
+                log()->begin_writing(on_loop([this](error_code ec, recovery_report const&) {
                                          changed(phase::open, ec);
                                      }),
                                      executor_);
@@ -408,7 +401,7 @@ private:
             write_marks();
         auto const was_open = phase_ == phase::open;
         is_changing_ = true;
-        log()->close(unless_gone([this, was_open](error_code ec) {
+        log()->close(on_loop([this, was_open](error_code ec) {
                          for (auto* const user : waiting_)
                              if (was_open && user->wants == request::close && !user->failure)
                                  user->failure = ec;
@@ -477,7 +470,7 @@ private:
         auto v = std::make_unique<visitor>();
         v->take = std::move(take);
         v->continues = std::move(wants_more);
-        auto ended = unless_gone([this, failed = v->failed, done](error_code ec, position) {
+        auto ended = on_loop([this, failed = v->failed, done](error_code ec, position) {
             is_scanning_ = false;
             // Its checksum is right, so another program wrote it.
             done(*failed == errc::malformed ? errc::wrong_type : *failed ? *failed : ec);
@@ -591,8 +584,7 @@ private:
         if (auto const needed = index_.first_needed();
             needed > trimmed_before_ && log()->durable() + 1 >= index_.next()) {
             trimmed_before_ = needed;
-            log()->trim(needed - 1, unless_gone([this](error_code ec) { not_trimmed(ec); }),
-                        executor_);
+            log()->trim(needed - 1, on_loop([this](error_code ec) { not_trimmed(ec); }), executor_);
         }
         if (!is_scanning_ && index_.bytes() >= moves_from_ && !log()->is_full())
             if (auto const range = index_.to_move(); !range.empty())
@@ -659,8 +651,6 @@ private:
 
     static constexpr std::size_t encoded_bytes_kept = std::size_t{8} << 20;
 
-    World world_;
-    asio::any_io_executor executor_;
     wal_options options_;
     std::optional<basic_wal<World>> wal_;
     phase phase_ = phase::closed;

@@ -17,8 +17,7 @@
 #include <perdure/snapshot/detail/exchanged_snapshots.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/time.hpp>
-
-#include <boost/asio/bind_executor.hpp>
+#include <perdure/world/detail/driver.hpp>
 
 #include <chrono>
 #include <cstddef>
@@ -41,7 +40,10 @@ namespace perdure::detail {
  * 3. No member's request displaces another's, because a member repeats it only after a long timeout.
  */
 template <class World>
-class snapshot_exchange : public std::enable_shared_from_this<snapshot_exchange<World>> {
+class snapshot_exchange : public driver<snapshot_exchange<World>, World> {
+    using base = driver<snapshot_exchange, World>;
+    using base::on_loop, base::world_;
+
 public:
     using store_type = exchanged_snapshots<World>;
 
@@ -57,7 +59,7 @@ public:
     snapshot_exchange(World world, std::shared_ptr<store_type> store, durable_codec codec,
                       std::shared_ptr<snapshot_trials> trials, std::chrono::nanoseconds timeout,
                       calls c)
-        : world_(std::move(world)),
+        : base(std::move(world)),
           store_(std::move(store)),
           codec_(std::move(codec)),
           trials_(std::move(trials)),
@@ -160,29 +162,17 @@ private:
                 bytes->resize(store->read_at(*served, offset, *bytes, ec));
                 return crc32c(*bytes);
             },
-            on_loop([to, a, may_wait, offset, bytes, served = served_](
-                        snapshot_exchange& self, error_code ec, std::uint32_t checksum) {
+            on_loop([this, to, a, may_wait, offset, bytes,
+                     served = served_](error_code ec, std::uint32_t checksum) {
                 auto const& of = served->info();
                 group_message::checked_part const p{
                     of.digest.low, checksum, {of.position, of.raw_size, offset, *bytes}};
                 if (!ec)
-                    return self.calls_.send(to, a.wants_check ? encode(p) : encode(p.part));
-                self.served_ = nullptr;
+                    return calls_.send(to, a.wants_check ? encode(p) : encode(p.part));
+                served_ = nullptr;
                 if (may_wait) // The file is damaged, so the state is saved again.
-                    self.wait_for_snapshot(to, a);
+                    wait_for_snapshot(to, a);
             }));
-    }
-
-    /// Calls `f` only if this object still exists.
-    template <class F>
-    auto on_loop(F f)
-    {
-        return asio::bind_executor(world_.get_executor(),
-                                   [weak = this->weak_from_this(), f = std::move(f)]<class... R>(
-                                       error_code ec, R&&... results) mutable {
-                                       if (auto const self = weak.lock())
-                                           f(*self, ec, std::forward<R>(results)...);
-                                   });
     }
 
     void request_part()
@@ -204,13 +194,12 @@ private:
             trials->loaded(bytes);
         });
         incoming_->waiting.push(
-            on_loop([image, attempt = attempt_](snapshot_exchange& self, error_code ec,
-                                                snapshot_info const&) {
-                if (self.attempt_ != attempt)
+            on_loop([this, image, attempt = attempt_](error_code ec, snapshot_info const&) {
+                if (attempt_ != attempt)
                     return;
-                BOOST_ASSERT(self.fetching()); // A fetch ends once.
-                self.stop_fetching();
-                self.calls_.fetched(ec ? nullptr : image);
+                BOOST_ASSERT(fetching()); // A fetch ends once.
+                stop_fetching();
+                calls_.fetched(ec ? nullptr : image);
             }));
         incoming_->start(p.index, codec_.id(), codec_.version());
     }
@@ -236,19 +225,19 @@ private:
             awaits_opening_[to] = {a, may_wait};
             return;
         }
-        store_->open_newest(on_loop([to, a, may_wait](snapshot_exchange& self, error_code ec,
-                                                      std::shared_ptr<opened> const& found) {
-            BOOST_ASSERT(self.opening_);
-            self.opening_ = false;
-            if (!ec && self.is_suitable(*found, a)) {
-                self.served_ = found;
-                self.serve(to, a, may_wait);
-            } else if (may_wait) {
-                self.wait_for_snapshot(to, a);
-            }
-            for (auto const& [next, r] : std::exchange(self.awaits_opening_, {}))
-                self.serve(next, r.ask, r.may_wait);
-        }));
+        store_->open_newest(
+            on_loop([this, to, a, may_wait](error_code ec, std::shared_ptr<opened> const& found) {
+                BOOST_ASSERT(opening_);
+                opening_ = false;
+                if (!ec && is_suitable(*found, a)) {
+                    served_ = found;
+                    serve(to, a, may_wait);
+                } else if (may_wait) {
+                    wait_for_snapshot(to, a);
+                }
+                for (auto const& [next, r] : std::exchange(awaits_opening_, {}))
+                    serve(next, r.ask, r.may_wait);
+            }));
     }
 
     void wait_for_snapshot(member_id to, group_message::snapshot_ask const& a)
@@ -257,7 +246,6 @@ private:
         calls_.wanted(a);
     }
 
-    World world_;
     std::shared_ptr<store_type> store_;
     durable_codec codec_;
     std::shared_ptr<snapshot_trials> trials_;
