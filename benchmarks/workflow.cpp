@@ -16,6 +16,7 @@
 
 #include "support/measure.hpp"
 #include <perdure/durable/durable.hpp>
+#include <perdure/workflow/metrics.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 #include <perdure/workflow/workflows.hpp>
 
@@ -248,6 +249,7 @@ public:
     void fill(std::size_t waiting)
     {
         elections_ = 0;
+        longest_turn_ = 0;
         std::size_t begun = 0;
         auto const count_it = [&](error_code ec, bool) {
             check(ec, "starting");
@@ -264,6 +266,15 @@ public:
         benchmark::print_row("elections while " + std::to_string(waiting) +
                                  " workflows begin to wait",
                              elections_, "");
+        benchmark::print_row("meanwhile: the longest turn of a loop", longest_turn_, "s");
+        auto const saved =
+            std::ranges::count_if(living_, [&](auto id) { return !last_snapshot(id).empty(); });
+        benchmark::print_row("meanwhile: members that saved a snapshot", static_cast<double>(saved),
+                             "");
+        auto const from = steady::now();
+        perdure::metric_set metrics;
+        collect_metrics(metrics, leader(), "");
+        benchmark::print_row("collecting the leader's metrics", seconds_since(from), "s");
     }
 
     void hand_over(steady::duration watched)
@@ -316,8 +327,10 @@ private:
             std::size_t handlers = 0;
             for (auto const id : living_) {
                 auto& m = members_.at(id);
+                auto const from = steady::now();
                 if (m.io.poll_one() == 0)
                     continue;
+                longest_turn_ = std::max(longest_turn_, seconds_since(from));
                 ++handlers;
                 if (m.workflows.status().leader != id) {
                     leading_.erase(id);
@@ -340,6 +353,7 @@ private:
     void watch(std::string const& what, steady::time_point from, std::string const& load, Done done)
     {
         elections_ = 0;
+        longest_turn_ = 0;
         double slowest = 0;
         do {
             auto const id = "new " + std::to_string(++last_);
@@ -357,6 +371,7 @@ private:
         } while (!done());
         benchmark::print_row(what + ": the slowest new workflow", slowest, "s");
         benchmark::print_row(what + ": further elections", elections_, "");
+        benchmark::print_row(what + ": the longest turn of a loop", longest_turn_, "s");
     }
 
     std::string last_snapshot(perdure::member_id id) const
@@ -374,6 +389,8 @@ private:
     std::set<perdure::member_id> living_, leading_;
     perdure::member_id leader_ = 0; ///< The last one that began to lead.
     int elections_ = 0;
+    /// In seconds. It stops all members alike, so the count of elections alone might not show it.
+    double longest_turn_ = 0;
     std::size_t last_ = 0;
 };
 
