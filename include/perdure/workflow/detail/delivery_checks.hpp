@@ -43,7 +43,6 @@ public:
         state.inbox = inbox_;
     }
 
-    /// `members`: those that have the journals.
     void set_group(std::uint32_t self, std::set<std::uint32_t>&& members)
     {
         self_ = self;

@@ -4,9 +4,6 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_CORE_HPP
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_CORE_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
@@ -669,7 +666,5 @@ private:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -407,11 +407,10 @@ private:
             return;
         using action = runner_election::action;
         auto const group = group_->status();
-        std::set<std::uint32_t> with_journals;
+        std::set<std::uint32_t> members;
         for (auto const& m : group.members)
-            if (m.role != member_role::witness)
-                with_journals.insert(m.id);
-        core_->deliveries().set_group(group.self, std::move(with_journals));
+            members.insert(m.id);
+        core_->deliveries().set_group(group.self, std::move(members));
         auto const next = election_.step(group, state(),
                                          {.runs = core_->runs_workflows(),
                                           .is_leader_recent = group_->is_recent(group.leader),

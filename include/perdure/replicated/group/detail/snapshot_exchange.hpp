@@ -4,9 +4,6 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_SNAPSHOT_EXCHANGE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_SNAPSHOT_EXCHANGE_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
@@ -272,7 +269,5 @@ private:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif
