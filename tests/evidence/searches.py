@@ -23,7 +23,7 @@ class Search:
         return self.source.removesuffix(".cpp").replace("/", "_")
 
 
-SERVICES = {"log": 1, "durable": 3, "standby": 3, "group": 3, "linearizability": 3, "coordination": 3, "transaction": 3, "workflow": 4}
+SERVICES = {"log": 1, "durable": 3, "standby": 3, "group": 3, "database": 3, "linearizability": 3, "coordination": 3, "transaction": 3, "workflow": 4}
 
 SEARCHES = {
     **{f"search/{name}": Search(f"search/{name}.cpp", "search: *", engines) for name, engines in SERVICES.items()},

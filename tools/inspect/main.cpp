@@ -9,6 +9,7 @@
 #include "from_s3.hpp"
 #include "output.hpp"
 #include "shared_log.hpp"
+#include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/repair/repair.hpp>
 #include <perdure/replicated/lone_member.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -521,6 +522,13 @@ private:
                 target.discard();
                 return failed(snapshots->where(), ec);
             }
+            for (auto const& s : snapshots->copied())
+                if (at_.identity && s.info.codec_version == perdure::detail::checkpoint_version) {
+                    target.discard();
+                    std::cerr << "perdure-inspect: the copy would lack the state's database; use "
+                                 "perdure-ctl backup or a continuous backup\n";
+                    return failed(args_.paths[0], perdure::errc::wrong_type);
+                }
             out_.item("snapshots", {{"copied", snapshots->copied().size()},
                                     {"left_out", snapshots->left_out()}});
             for (auto const& s : snapshots->damaged())

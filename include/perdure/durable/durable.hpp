@@ -172,6 +172,7 @@ private:
             return detail::make_durable_engine(
                 detail::erase_source<World>(std::forward<Source>(source)), options, types, nullptr);
         } else {
+            static_assert(!database_state<State>, "a database_state needs perdure's own log and snapshots, which identify and copy it");
             World world(std::forward<Source>(source));
             return detail::make_durable_engine(
                 detail::erase(world), options, types,

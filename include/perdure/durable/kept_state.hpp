@@ -138,7 +138,12 @@ public:
 
     /// The state after the last command that was applied here. A group's member may lag, but is
     /// never wrong. The state changes between handlers, never during one.
-    State const& state() const noexcept { return value_of(*this->engine()); }
+    State const& state() const noexcept
+    {
+        static_assert(!database_state<State>,
+                      "a database changes on another thread; read it with async_query");
+        return value_of(*this->engine());
+    }
 
     /// The number of commands in flight: submitted here and not applied yet.
     std::size_t under_way() const noexcept { return started().under_way(); }

@@ -75,6 +75,21 @@ concept command_codec = requires(Command const& c, std::span<std::byte const> by
     } -> std::same_as<std::optional<Command>>;
 };
 
+class embedded_database;
+
+/** The state lives in an embedded database, so it need not fit into memory. Include perdure/durable/database.hpp.
+ *
+ *  It needs no `serialize` and no move, and keeps nothing outside its database that results depend on. A command that throws is rolled back.
+ *  `apply` and queries run on other threads, one at a time, so their results must own their data. The destructor of a durable
+ *  or replicated state waits for the one that is running.
+ */
+template <class S>
+concept database_state = requires(S& s) {
+    {
+        &s.database()
+    } -> std::convertible_to<embedded_database*>;
+};
+
 /// Snapshots of the state are taken in slices while commands go on.
 template <class S>
 concept fuzzy_state = loads_slices<S> && requires(S const& s) {

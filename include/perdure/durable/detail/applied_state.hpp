@@ -57,6 +57,7 @@ public:
     }
 
     any_state const& value() const noexcept { return *value_; }
+    any_state& value() noexcept { return *value_; }
     position reached() const noexcept { return reached_; } ///< The last record that was applied.
     /// The last one that value() holds.
     position shown() const noexcept { return coming_ ? shown_ : reached_; }

@@ -68,7 +68,8 @@ public:
     virtual void install(durable_image&&, position) = 0;
     virtual saving_status saving() const = 0;
     /// Another machine needs a snapshot, or it is this member's turn.
-    /// @param may_be_ahead  the state may change meanwhile, if its type offers that
+    /// @param may_be_ahead  the state may change meanwhile, if its type offers that. A database
+    ///                      saves a checkpoint then, and otherwise a copy.
     virtual void save(bool may_be_ahead) = 0;
     /// A command had another result elsewhere.
     virtual void differs(position, std::string detail) = 0;
@@ -169,6 +170,10 @@ public:
     virtual committed_log* committed() noexcept { return nullptr; }
     /// The log that snapshots name; zero if they name none.
     virtual wal_format::log_id id() const = 0;
+    /// The log on this disk.
+    virtual wal_format::log_id local_id() const { return id(); }
+    /// Later decisions are still on their way to this disk. decided() follows when that changes.
+    virtual position stored() const { return ~position(0); }
     virtual wal_counters counters() const = 0;
     virtual latency_histogram sync_times() const = 0;
     /// Whether it waits for space on this disk.

@@ -50,6 +50,7 @@ struct durable_image {
     std::uint64_t complete = 0;
     bool sliced = false;
     state_use use = state_use::incoming; ///< Of `loaded`. Set it before decoding.
+    bool is_checkpoint = false;          ///< See checkpoint_version.
 
     void save_state(portable_oarchive& ar) const { saved->save(ar); }
 
@@ -144,7 +145,10 @@ struct durable_codec {
         return next - layout.position_offset;
     }
     static constexpr std::uint32_t version() noexcept { return 1; }
-    static constexpr bool reads(std::uint32_t v) noexcept { return v == 1; }
+    bool reads(std::uint32_t v) const noexcept
+    {
+        return v == 1 || (v == checkpoint_version && types.database);
+    }
 
     /// `Image` is a durable_image.
     template <class Image>

@@ -24,10 +24,12 @@
 #include <vector>
 
 namespace perdure {
+class any_world;
 class byte_sink;
 class byte_source;
 class portable_iarchive;
 class portable_oarchive;
+struct durable_options;
 } // namespace perdure
 
 /* The user's types, erased behind functions. The engine of a durable state knows nothing else
@@ -37,6 +39,7 @@ namespace perdure::detail {
 
 class any_command;
 class command_archives;
+class database_driver;
 struct command_forms;
 struct durable_types;
 /// The name and types of a named state, which shares the log of another state.
@@ -157,7 +160,14 @@ struct durable_types {
 
     /// The types of the named states, which are added before opening. Null if there can be none.
     std::shared_ptr<std::map<std::string, durable_types>> beside{};
+
+    /// Null unless it is a database_state. It adapts the options and types of the engine that calls it.
+    std::shared_ptr<database_driver> (*database)(any_world const&, durable_options&,
+                                                 durable_types&) = nullptr;
 };
+
+/// The codec version of a snapshot that lacks its database's files, and so is of no use elsewhere.
+inline constexpr std::uint32_t checkpoint_version = 2;
 
 /// Makes an initial state, with its named states.
 inline std::unique_ptr<any_state> new_states(durable_types const& types, state_use use)

@@ -341,12 +341,17 @@ inline constexpr bool saved_in_slices =
     viewable_state<State> ||
     (fuzzy_state<State> && !(exactly_once_state<State> && strong_apply<State>));
 
+template <class State, class Command, class Codec>
+struct database_edge; // A database_state needs perdure/durable/database.hpp.
+
 /// @param make  a state_factory; null stands for the default constructor
 template <class State, class Command, class Codec, class Factory = std::nullptr_t>
 durable_types types_of([[maybe_unused]] Factory make = {})
 {
     auto t = command_types_of<State, Command, Codec>();
-    if constexpr (std::is_null_pointer_v<Factory>)
+    if constexpr (database_state<State>)
+        database_edge<State, Command, Codec>::describe(t, std::move(make));
+    else if constexpr (std::is_null_pointer_v<Factory>)
         t.new_state = [](state_use) -> any_state* { return new state_of<State>; };
     else
         t.new_state = [make = std::move(make)](state_use use) -> any_state* {
@@ -365,7 +370,7 @@ durable_types types_of([[maybe_unused]] Factory make = {})
     }
     t.snapshots_may_be_ahead = fuzzy_state<State> && !viewable_state<State>;
     t.state_version = version_of<State>();
-    t.strong_apply = strong_apply<State>;
+    t.strong_apply = strong_apply<State> || database_state<State>;
     t.compares_commands = compares_commands<State>;
     if constexpr (compares_commands<State> && requires { &State::fingerprint; })
         t.fingerprint = [](any_command const& c) -> std::string {

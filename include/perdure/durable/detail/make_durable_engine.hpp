@@ -55,6 +55,7 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     auto options = checked(std::move(given));
     durable_codec codec{types, options.archive};
     codec.types.opens_sessions_late = true;
+    auto const database = types.database ? types.database(world, options, codec.types) : nullptr;
     auto const trials = try_snapshots(options, codec, world.blocking_files());
     auto const watcher = watch_disk(options);
     auto records = options.log;
@@ -70,8 +71,8 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     auto const snapshots = [parts, codec](durable_options const& o) {
         return parts->make_snapshots(state_directory(o.directory).snapshots(), o.snapshots, codec);
     };
-    std::shared_ptr<state_engine> state =
-        new_shared<state_runner<World>>(world, std::move(options), codec, log, snapshots, trials);
+    std::shared_ptr<state_engine> state = new_shared<state_runner<World>>(
+        world, std::move(options), codec, log, snapshots, trials, database);
     *watcher = state;
     return state;
 }

@@ -14,6 +14,7 @@ struct saving_status {
     bool is_saving = false;
     bool is_paused = false;
     bool lags = false; ///< The state has not applied all commands that the log has given it.
+    bool is_overloaded = false; ///< See database_driver::is_overloaded.
 };
 
 } // namespace perdure::detail

@@ -109,6 +109,13 @@ public:
         }
     }
 
+    /// The next snapshot is due then, even without commands, unless the program wants none.
+    void repeat_at(time_point at) noexcept
+    {
+        if (every_bytes_ != 0)
+            retry_at_ = at;
+    }
+
     /// When the snapshot that has failed is due again.
     std::optional<time_point> retry_at() const noexcept { return retry_at_; }
 

@@ -64,6 +64,8 @@ struct state_effect {
  * program's code runs between them and may give new inputs. The inbox pauses while the state is
  * encoded on another thread, and then drains by one batch in each turn of the loop.
  *
+ * A database works ahead of the inbox, which holds each input until the database has done it.
+ *
  * Invariants:
  *   1. requests complete once, in the order of their submission;
  *   2. reads complete once, in order. A local read sees all earlier requests and no later one;
@@ -157,6 +159,14 @@ public:
             inbox_.emplace_back(input::kind::batch).batch = batch;
     }
     void on_install() { inbox_.emplace_back(input::kind::install); }
+    /// Later inputs wait for one on_release(). From now on, snapshots and the close do not wait for
+    /// the inbox, which may never be empty: the database puts them in order.
+    void on_hold()
+    {
+        inbox_.emplace_back(input::kind::hold);
+        has_database_ = true;
+    }
+    void on_release() noexcept { ++releases_; }
     void on_barrier() { inbox_.emplace_back(input::kind::barrier); }
     /// Reads up to `index` may run once all earlier inputs are done. An error fails them at once.
     void on_read_index(std::uint64_t index, error_code const& ec)
@@ -221,10 +231,10 @@ public:
     bool is_saving() const noexcept { return saving_; }
     bool is_paused() const noexcept { return pauses_ != 0; }
     /// Whether inputs of the log wait, as they do during and after a pause.
-    bool lags() const noexcept { return !inbox_.empty(); }
+    bool lags() const noexcept { return !inbox_.empty() && !has_database_; }
     bool may_save() const noexcept
     {
-        return life_.is(phase::open) && !saving_ && whole_ && inbox_.empty() && !halted_;
+        return life_.is(phase::open) && !saving_ && whole_ && !lags() && !halted_;
     }
     void on_save_begun() noexcept
     {
@@ -275,6 +285,8 @@ public:
                 prefetch(in.batch.subspan(in.next));
                 return decide(in.batch[in.next++]);
             }
+            if (in.what == input::kind::hold && releases_ == 0)
+                break;
             if (auto const e = finish_input(); e.what != kind::none)
                 return e;
             if (auto const e = next_read(); e.what != kind::none)
@@ -300,7 +312,7 @@ private:
     };
 
     struct input {
-        enum class kind : std::uint8_t { batch, install, barrier, read_index };
+        enum class kind : std::uint8_t { batch, install, barrier, read_index, hold };
         explicit input(kind k) noexcept : what(k) {}
 
         void keep()
@@ -373,6 +385,9 @@ private:
         case input::kind::barrier:
             e = {kind::barrier, false, halted_};
             break;
+        case input::kind::hold:
+            --releases_;
+            break;
         case input::kind::read_index:
             read_index_ = (std::max)(read_index_, in.index);
             break;
@@ -419,7 +434,7 @@ private:
         if (std::exchange(batch_ended_, false) && may_save())
             return {kind::may_save, moved};
         if (!life_.is(phase::closing) || closes_log_ || !requests_.empty() || !reads_.empty() ||
-            !inbox_.empty() || saving_ || jobs_ != 0)
+            lags() || saving_ || jobs_ != 0)
             return {};
         closes_log_ = true;
         return {kind::close};
@@ -442,6 +457,8 @@ private:
     decided_command const* decision_ = nullptr;
     unsigned pauses_ = 0;
     bool yielded_ = false;
+    bool has_database_ = false;
+    std::size_t releases_ = 0;
 
     position reached_ = 0;
     bool whole_ = true;

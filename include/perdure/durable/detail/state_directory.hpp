@@ -35,6 +35,7 @@ namespace perdure::detail {
  *     skipped      see skipped_commands
  *     log/         the log. Its lock is the lock of the whole directory
  *     snapshots/
+ *     database/    see database_files
  *     epochs       the primaries of the log, if it has standbys
  *     backups      the backups that have this history
  *     moved        async_found_group has given the state to a group, so it takes no commands
@@ -54,14 +55,15 @@ public:
     static constexpr std::string_view moved_name = "moved";
 
     /// @param second  wal_options::second_directory of the state's log
-    explicit state_directory(std::string root, std::string second = {})
-        : root_(std::move(root)), second_(std::move(second))
+    explicit state_directory(std::string root, std::string second = {}, bool has_database = false)
+        : root_(std::move(root)), second_(std::move(second)), has_database_(has_database)
     {
     }
 
     std::string const& root() const noexcept { return root_; }
     std::string log() const { return root_ + "/log"; }
     std::string snapshots() const { return root_ + "/snapshots"; }
+    std::string database() const { return root_ + "/database"; }
     std::string path(std::string_view name) const { return root_ + '/' + std::string(name); }
 
     /// The place for a newer copy. It has no second directory, because the old log still uses that.
@@ -270,11 +272,16 @@ public:
         auto const front = open_to_cut(files, locked, options, salt + 5, ec).front;
         if (!ec)
             forget_backups(files, ec);
-        if (!ec && (out.kept.first > end.first || out.kept.last < end.last))
+        auto const own = ec ? std::vector<directory_entry>() : database_entries(files, ec);
+        if (!ec && (out.kept.first > end.first || out.kept.last < end.last)) {
             copy_newest_snapshot(files, aside, ec);
+            copy_database(files, own, aside, ec);
+        }
         if (!ec)
             copy_manifest(files, aside, ec);
-        bool const can_cut = !ec && remove_snapshots_after(files, end.first, front, is_fuzzy, ec);
+        // A database cannot take commands back.
+        bool const can_cut =
+            !ec && own.empty() && remove_snapshots_after(files, end.first, front, is_fuzzy, ec);
         locked.close_all();
         if (can_cut && !ec)
             cut_log(files, options, end.first - 1, "", salt + 10, ec);
@@ -467,6 +474,8 @@ private:
                 ec);
         if (!ec)
             empty(files, snapshots(), ec);
+        if (!ec && !database_entries(files, ec).empty())
+            empty(files, database(), ec);
     }
 
     /// Whether the second directory has only segments of the log that the copy replaces.
@@ -557,6 +566,34 @@ private:
             files.sync_directory(to.snapshots(), ec);
     }
 
+    /// Empty unless it is a database_state. Another program may keep its own files under that name.
+    template <class Files>
+    std::vector<directory_entry> database_entries(Files& files, error_code& ec) const
+    {
+        auto all = has_database_ ? files.list(database(), ec) : std::vector<directory_entry>();
+        is_missing(ec);
+        return all;
+    }
+
+    template <class Files>
+    void copy_database(Files& files, std::vector<directory_entry> const& entries,
+                       state_directory const& to, error_code& ec) const
+    {
+        if (ec || entries.empty())
+            return;
+        files.create_directories(to.database(), ec);
+        if (!ec)
+            empty(files, to.database(), ec);
+        for (auto const& e : entries) {
+            if (ec || e.is_directory)
+                continue;
+            if (auto source = files.open(database() + '/' + e.name, open_mode::read, ec); !ec)
+                snapshot_files::copy_file(files, source, e.size, to.database() + '/' + e.name, ec);
+        }
+        if (!ec)
+            files.sync_directory(to.database(), ec);
+    }
+
     /// The manifest guards the meaning of the records that are put aside.
     template <class Files>
     void copy_manifest(Files& files, state_directory const& to, error_code& ec) const
@@ -584,6 +621,7 @@ private:
     }
 
     std::string root_, second_;
+    bool has_database_;
 };
 
 } // namespace perdure::detail

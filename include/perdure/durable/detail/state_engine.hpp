@@ -78,6 +78,11 @@ public:
     /// A linearizable read: calls `f(error_code)`, which must not throw, once the state holds all
     /// commands that are committed now, and all that were submitted here earlier.
     virtual void when_current(shared_function<void(error_code)> f) = 0;
+    /// when_current() for a database_state: see database_driver::query.
+    virtual void query_database(shared_function<void(any_state const&)> const& /*read*/,
+                                shared_function<void(error_code)> const& /*done*/)
+    {
+    }
     virtual void snapshot(arriving<snapshot_info>&) = 0;
     virtual void close(arriving<>&) = 0;
     /// The owner was destroyed. Aborts waiting operations, and ignores later reports from the log

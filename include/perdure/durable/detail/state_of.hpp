@@ -6,6 +6,7 @@
 
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/host.hpp>
+#include <perdure/durable/state_machine.hpp>
 #include <perdure/durable/versions.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
@@ -60,7 +61,11 @@ public:
     {
     }
 
-    void save(portable_oarchive& ar) const final { ar << value; }
+    void save([[maybe_unused]] portable_oarchive& ar) const final
+    {
+        if constexpr (!database_state<State>)
+            ar << value;
+    }
     std::uint64_t digest() const final { return digest_of(value); }
     bool raise_tokens([[maybe_unused]] std::uint64_t floor) final
     {

@@ -78,8 +78,9 @@ public:
         parts_.options.directory = absolute_path(places, parts_.options.directory);
         if (auto const& second = parts_.options.log.second_directory; !second.empty())
             parts_.manifest.second_directory = absolute_path(places, second);
-        if (progress(durable_progress::stage::opening_log, 0, 0))
-            parts_.log->open(report_, then("/log", [this] { read_manifest(); }));
+        if (parts_.database)
+            return parts_.database->prepare(report_, follows, then(&state_opening::open_log));
+        open_log();
     }
 
     /// Returns false if the program has destroyed the state.
@@ -180,6 +181,11 @@ private:
         };
     }
 
+    done_function then(void (state_opening::*next)())
+    {
+        return then(nullptr, [this, next] { (this->*next)(); });
+    }
+
     void end(error_code ec, char const* in = nullptr)
     {
         conclude(ec, in);
@@ -187,6 +193,12 @@ private:
     }
 
     // -- reading
+
+    void open_log()
+    {
+        if (progress(durable_progress::stage::opening_log, 0, 0))
+            parts_.log->open(report_, then("/log", [this] { read_manifest(); }));
+    }
 
     void read_manifest()
     {
@@ -212,6 +224,9 @@ private:
         if (auto file = recovery_.choose_skipped(stored_.manifest, stored_.skipped);
             file != stored_.skipped && !file.empty())
             skipped_ = std::move(file);
+        if (parts_.database)
+            return parts_.database->inspect(stored_.manifest.has_value(),
+                                            then(&state_opening::load_snapshot));
         load_snapshot();
     }
 
@@ -232,7 +247,7 @@ private:
             // Without a good snapshot, the log may still reach back to the beginning.
             if (ec && ec != errc::no_good_snapshot && ec != errc::no_snapshot)
                 return refuse_snapshots(ec);
-            replay_log(image, info);
+            resume_from(image, info);
         });
     }
 
@@ -247,38 +262,58 @@ private:
         end(ec, "/snapshots");
     }
 
-    void replay_log(durable_image* image, snapshot_info const& info)
+    void resume_from(durable_image* image, snapshot_info const& info)
     {
-        position next = 1;
-        std::vector<std::byte> resume;
         if (image) {
             history_ = image->history;
-            resume = std::move(image->resume);
-            next = recovery_.load(std::move(*image), info);
+            resume_ = std::move(image->resume);
+            report_.loaded = info;
             parts_.trials->loaded(info.raw_size);
         }
+        if (parts_.database)
+            return parts_.database->resume(image,
+                                           image ? parts_.codec.next_position(info.position) : 1,
+                                           then(&state_opening::replay_log));
+        if (image)
+            recovery_.load(std::move(*image), info);
+        replay_log();
+    }
+
+    void replay_log()
+    {
+        auto const next = parts_.state.reached() + 1;
         parts_.log->arrived(next - 1, parts_.state.digest());
         replay_since_ = world_.now();
-        parts_.log->replay(owner_, report_, next, resume, then("/log", [this] { identify(); }));
+        parts_.log->replay(owner_, report_, next, resume_, then("/log", [this] { identify(); }));
     }
 
     void replay(decided_command const& c, error_code& ec)
     {
         if (recovery_.skip(c.at))
             return;
+        if (parts_.database)
+            ec = parts_.database->replay(c);
+        else
+            apply(c, ec);
+        replayed_bytes_ += c.record.size();
+        ++replayed_count_;
+        if (!ec && replayed_count_ % 4096 == 0)
+            progress(durable_progress::stage::replaying, c.at + 1, until_);
+    }
+
+    void apply(decided_command const& c, error_code& ec)
+    {
         auto& command = parts_.command_for(c.record);
         bool const was_whole = parts_.state.whole();
         auto const result = recovery_.replay(command, c.at, c.record, ec);
         if (!ec && parts_.log && !parts_.log->disk()) // Only a group compares results.
             parts_.report_result(c.at, command, was_whole ? result : errc::result_forgotten, true);
-        replayed_bytes_ += c.record.size();
-        ++replayed_count_;
-        if (!ec && report_.commands_replayed % 4096 == 0)
-            progress(durable_progress::stage::replaying, c.at + 1, until_);
     }
 
     void identify()
     {
+        if (auto const ec = parts_.database ? parts_.database->end_replay() : error_code())
+            return end(ec);
         replay_time_ = world_.now() - replay_since_;
         auto& m = parts_.manifest;
         m.type = parts_.options.log.type;
@@ -341,6 +376,7 @@ private:
     bool commands_changed_ = false;
     bool manifest_is_unsaved_ = false;
     failure_history history_;
+    std::vector<std::byte> resume_; ///< See durable_image.
     time_point since_{}, replay_since_{};
     std::chrono::nanoseconds replay_time_{};
     position until_ = 0;

@@ -12,6 +12,7 @@
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/database_driver.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_snapshots.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -62,6 +63,17 @@ struct state_parts {
         return command;
     }
 
+    std::size_t clients() const noexcept
+    {
+        return database ? database->clients : state.sessions().size();
+    }
+    /// See applied_state::awaits_session.
+    bool awaits_session(client_command const& c) const
+    {
+        return database ? c.sequence != 1 && database->refused.contains(c.client)
+                        : state.awaits_session(c);
+    }
+
     /// Decodes a record without applying it. Returns the reason for `ec`.
     char const* examine(std::span<std::byte const> record, error_code& ec)
     {
@@ -74,13 +86,18 @@ struct state_parts {
     /// Tells the log of an applied command, so that a group can compare its members' results.
     void report_result(position at, any_command& command, error_code const& ec, bool was_whole)
     {
-        if (!log || log->disk())
+        if (!has_own_disk)
+            report_result(at, ec ? 0 : command.plain().digest(), ec, was_whole);
+    }
+    void report_result(position at, std::uint64_t digest, error_code const& ec, bool was_whole)
+    {
+        if (!log || has_own_disk)
             return;
         // Members keep different numbers of results, so others may know a forgotten one.
         if (ec && ec == errc::result_forgotten)
             log->arrived(at, state.digest());
         else if (was_whole)
-            log->applied(at, ec ? ~std::uint64_t(0) : command.plain().digest(), state.digest());
+            log->applied(at, ec ? ~std::uint64_t(0) : digest, state.digest());
     }
 
     /// Encodes a request's command and gives it to the log.
@@ -95,7 +112,7 @@ struct state_parts {
         durable_record header;
         if (from) {
             header.from = from;
-            header.opens_session = request.opens_session = state.awaits_session(*from);
+            header.opens_session = request.opens_session = awaits_session(*from);
             limit_clients(header, command.key, in_flight);
         }
         auto const* const readers = log->readers();
@@ -115,6 +132,8 @@ struct state_parts {
         else if (readers && ec == errc::unsupported_version && !ec.has_location()) // Unexplained.
             ec = explained(ec, "a member of the group that may have an older program, which "
                                "cannot read this command; upgrade and start all members");
+        if (database && !ec)
+            database->proposed(buffer);
         if (buffer.capacity() > buffer_bytes_max)
             buffer = std::vector<std::byte>();
     }
@@ -129,7 +148,7 @@ struct state_parts {
         if (!limits.tombstones)
             return;
         bool const is_first = header.from->sequence == 1 || header.opens_session;
-        if (state.sessions().size() + (is_first ? in_flight + 1 : 0) > limits.clients)
+        if (clients() + (is_first ? in_flight + 1 : 0) > limits.clients)
             key = stamped({}, true);
         else if (!has_own_disk) // Other members may open sessions first. A later record evicts.
             header.clients = (std::numeric_limits<std::uint32_t>::max)();
@@ -196,6 +215,7 @@ struct state_parts {
     std::shared_ptr<snapshot_trials> trials;
     std::unique_ptr<durable_snapshots> snapshots; ///< Null once the owner is gone.
     applied_state<Types> state;
+    std::shared_ptr<database_driver> database; ///< Null unless it is a database_state.
     command_archives archives;
     other_commands<Types> spare_commands;
     static constexpr std::size_t buffer_bytes_max = 1 << 17;

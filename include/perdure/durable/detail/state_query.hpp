@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/durable/detail/state_of.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/detail/ask.hpp>
@@ -18,6 +19,7 @@
 #include <exception>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <type_traits>
 #include <utility>
 
@@ -49,6 +51,19 @@ auto bind_query(F f, Args&&... args)
         return [](State const&) { return 0; };
 }
 
+template <class State, class Result, class Engine, class F, class Waiting>
+void query_database(Engine& e, F f, Waiting const& who)
+{
+    auto const result = std::make_shared<std::optional<Result>>();
+    e.query_database(
+        [result, f = std::move(f)](any_state const& s) mutable {
+            result->emplace(std::invoke(f, static_cast<typed_state<State> const&>(s).value));
+        },
+        [result, who](error_code ec) {
+            who->complete_all(ec, ec ? Result() : std::move(**result));
+        });
+}
+
 /// Calls `f(state_of(engine))` when the state is current, and completes with its result.
 template <class Engine, class StateOf, class F, class Token>
 auto query(std::shared_ptr<Engine> const& engine, StateOf state_of, F f, Token&& token)
@@ -59,16 +74,20 @@ auto query(std::shared_ptr<Engine> const& engine, StateOf state_of, F f, Token&&
                   "completes with an empty result: add one, or return a std::optional");
     return ask<result>(
         engine,
-        [state_of, f = std::move(f)](Engine& e, auto who) mutable {
-            e.when_current([&e, state_of, who, f = std::move(f)](error_code ec) mutable {
-                try {
-                    if (!ec)
-                        return who->complete_all({}, std::invoke(f, state_of(e)));
-                } catch (...) {
-                    ec = code_of(std::current_exception(), errc::query_threw);
-                }
-                who->complete_all(ec, result());
-            });
+        [=, f = std::move(f)](Engine& e, auto who) mutable {
+            using state = std::remove_cvref_t<std::invoke_result_t<StateOf, Engine&>>;
+            if constexpr (database_state<state>)
+                query_database<state, result>(e, std::move(f), who);
+            else
+                e.when_current([&e, state_of, who, f = std::move(f)](error_code ec) mutable {
+                    try {
+                        if (!ec)
+                            return who->complete_all({}, std::invoke(f, state_of(e)));
+                    } catch (...) {
+                        ec = code_of(std::current_exception(), errc::query_threw);
+                    }
+                    who->complete_all(ec, result());
+                });
         },
         std::forward<Token>(token));
 }

@@ -63,12 +63,13 @@ public:
     state_runner(World world, durable_options options, durable_codec codec,
                  std::shared_ptr<command_log> log,
                  state_parts<durable_types>::snapshot_factory make_snapshots,
-                 std::shared_ptr<snapshot_trials> trials)
+                 std::shared_ptr<snapshot_trials> trials, std::shared_ptr<database_driver> database)
         : state_runner::runner(std::move(world)),
           parts_(std::move(options), std::move(codec), std::move(log), std::move(make_snapshots),
                  std::move(trials))
     {
         state_ = &parts_.state.value();
+        parts_.database = std::move(database);
     }
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
@@ -79,7 +80,7 @@ public:
     detail::manifest const& manifest() const noexcept override { return parts_.manifest; }
     position applied() const noexcept override { return parts_.state.reached(); }
     std::size_t under_way() const noexcept override { return core_.requests(); }
-    std::size_t clients() const noexcept override { return parts_.state.sessions().size(); }
+    std::size_t clients() const noexcept override { return parts_.clients(); }
     error_code snapshot_error() const noexcept override { return saver_.error(); }
     wal_counters log_counters() const override
     {
@@ -137,6 +138,8 @@ public:
             return;
         auto const self = this->shared_from_this();
         saver_.attach(self);
+        if (parts_.database)
+            parts_.database->host = {self, &parts_, &core_, this, [this] { this->run(); }};
         opening_.begin(self, following_, [this](error_code ec) { recovered(ec); });
     }
 
@@ -157,8 +160,11 @@ public:
     void abandon() override
     {
         core_.abandon();
-        if (auto const l = std::exchange(parts_.log, nullptr))
+        if (auto const l = std::exchange(parts_.log, nullptr)) {
+            if (parts_.database)
+                parts_.database->abandon();
             l->stop();
+        }
         parts_.snapshots.reset();
         images_.clear();
         barriers_.clear();
@@ -201,10 +207,12 @@ public:
             ec = explained(
                 asio::error::invalid_argument,
                 "client_command::sequence, which is 0; number a client's commands from 1");
+        if (parts_.database && !ec && parts_.database->is_overloaded())
+            ec = errc::overloaded;
         // A repeated command is logged again if others may lack the first one. A request in flight
         // may be the client's first command, so it forbids the shortcut too.
         bool const is_known = !ec && from && core_.requests() == 0 && !log()->waits_for_others() &&
-                              !parts_.state.accepts(*from);
+                              !parts_.database && !parts_.state.accepts(*from);
         if (is_known)
             parts_.state.apply(command, request.from, 0, ec);
         else if (!ec)
@@ -228,6 +236,14 @@ public:
         if (ec || core_.read(log()->read_index()))
             return f(ec);
         reads_.push_back(std::move(f));
+    }
+
+    void query_database(shared_function<void(any_state const&)> const& read,
+                        callback const& done) override
+    {
+        when_current([this, read, done](error_code ec) {
+            ec ? done(ec) : parts_.database->query(read, done);
+        });
     }
 
     void when_answered(callback f) override
@@ -259,7 +275,7 @@ public:
     void save_to(durable_snapshots& to, std::vector<std::byte> resume,
                  shared_function<void(error_code, snapshot_info)> done) override
     {
-        saver_.save_to(to, std::move(resume), types(), std::move(done));
+        saver_.save_to(to, std::move(resume), types(), &to != parts_.snapshots.get(), done);
     }
 
 private:
@@ -351,12 +367,14 @@ private:
     {
         auto const& report = opening_.report();
         core_.on_opened(applied(), whole());
+        if (parts_.database)
+            parts_.database->opened();
         openers_.complete_all({}, report);
         for (auto const& [at, thrown] : opening_.take_thrown())
             threw(at, thrown);
         // The next opening would meet a skipped command again, and a fallback would meet the gap.
         if (core_.may_save() && (saver_.schedule().log_is_long() || report.commands_skipped != 0 ||
-                                 !report.log.lost.empty()))
+                                 !report.log.lost.empty() || saver_.keeps_copy()))
             saver_.take(true);
         if (core_.life().is(phase::closing))
             log()->hurry();
@@ -378,8 +396,17 @@ private:
         });
     }
 
-    /// Closes the log and the snapshots, and then calls `done` with the log's result.
-    void release(callback done)
+    /// Closes all files, and then calls `done` with the log's result.
+    void release(callback const& done)
+    {
+        if (!parts_.database)
+            return close_log(done);
+        parts_.database->close([this, done](error_code) {
+            if (!has_ended())
+                close_log(done);
+        });
+    }
+    void close_log(callback done)
     {
         log()->close([self = this->shared_from_this(), done = std::move(done)](error_code ec) {
             if (self->has_ended())
@@ -416,12 +443,16 @@ private:
 
     error_code decided(std::span<decided_command const> batch) override
     {
-        if (batch.empty())
+        if (batch.empty() && !parts_.database)
             return core_.halted();
         auto const self = this->shared_from_this();
         auto const inside = this->enter();
         if (core_.life().is(phase::opening))
             return opening_.replay(batch);
+        if (parts_.database) {
+            parts_.database->decided(batch);
+            return core_.halted();
+        }
         core_.on_decided(batch);
         core_.on_turn(); // A backlog must shrink even if each turn of the loop brings a batch.
         this->run();
@@ -444,6 +475,10 @@ private:
     }
     void install(durable_image&& image, position at) override
     {
+        if (parts_.database) {
+            saver_.state_replaced();
+            return parts_.database->install(std::move(image), at);
+        }
         images_.push_back({std::move(image), at});
         core_.on_install();
         this->run();
@@ -553,6 +588,8 @@ private:
             return core_.halt(asio::error::operation_aborted); // The loop has shut down.
         error_code ec;
         saver_.logged((std::max)(who ? request.bytes : 0, c.record.size()));
+        if (parts_.database)
+            return take_result(c, request, who, completed);
         bool const is_command = who || !c.record.empty();
         if (who && c.record.empty())
             state.apply(*request.command, request.from, c.at, ec, request.opens_session);
@@ -567,6 +604,19 @@ private:
             return;
         post(completed);
         threw(state.reached(), state.thrown());
+    }
+
+    void take_result(decided_command const& c, state_request const& request, waiting_operation* who,
+                     waiting_list& completed)
+    {
+        auto const thrown = parts_.database->take_result(c, who ? request.command : nullptr);
+        core_.on_progress(applied(), true);
+        if (who)
+            completed.push_back(*who);
+        if (!thrown)
+            return;
+        post(completed);
+        threw(c.at, thrown);
     }
 
     /// Applies a command from its bytes, as all other copies do.

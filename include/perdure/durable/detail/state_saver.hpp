@@ -28,6 +28,7 @@
 #include <boost/core/demangle.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
@@ -40,7 +41,7 @@
 namespace perdure::detail {
 
 /* Takes the snapshots of a state, in the way that its type offers: from a view, in slices while it
- * changes, or whole. This object is a member of `Runner`.
+ * changes, or whole. A database saves checkpoints, and copies for others. This object is a member of `Runner`.
  */
 template <class Runner, class World>
 class state_saver {
@@ -59,6 +60,8 @@ public:
     /// Of the last snapshot, or of the trim after it.
     error_code error() const noexcept { return error_; }
     proven_snapshot proven() const noexcept { return proven_; }
+    /// Whether one of the snapshots is a full copy of a database.
+    bool keeps_copy() const noexcept { return checkpoints_owed_ != 0; }
 
     void opened(state_opening<World> const& opening)
     {
@@ -66,8 +69,7 @@ public:
         auto const outcome = report.log.outcome;
         if (!parts_.log->reads_from_disk())
             schedule_.keep_interval();
-        schedule_.measured(report.loaded.raw_size);
-        proven_ = {report.loaded.id, report.loaded.position, parts_.state.loaded_complete()};
+        note(report.loaded, parts_.state.loaded_complete(), false, {});
         schedule_.opened(world_.now(), opening.history(),
                          outcome != recovery_outcome::created && outcome != recovery_outcome::clean,
                          report.log.segments * parts_.options.log.segment_bytes);
@@ -87,7 +89,7 @@ public:
             find_space();
         if (!schedule_.due(world_.now()) && !(moved && schedule_.log_is_long()))
             return;
-        if (parts_.has_own_disk || !is_large())
+        if (parts_.has_own_disk || parts_.database || !is_large())
             return take(true);
         awaits_turn_ = true;
     }
@@ -95,12 +97,14 @@ public:
     saving_status status() const
     {
         auto const retry = schedule_.retry_at();
+        bool const is_overloaded = parts_.database && parts_.database->is_overloaded();
         return {.is_due = (awaits_turn_ || (retry && world_.now() >= *retry)) && core_.may_save(),
-                .will_pause = !parts_.codec.types.new_slices,
+                .will_pause = !parts_.codec.types.new_slices && !parts_.database,
                 .will_retry = retry.has_value(),
                 .is_saving = core_.is_saving(),
                 .is_paused = core_.is_paused(),
-                .lags = core_.lags()};
+                .lags = core_.lags() || is_overloaded,
+                .is_overloaded = is_overloaded};
     }
     void take(arriving<snapshot_info>& caller, bool may_be_ahead = true)
     {
@@ -121,8 +125,9 @@ public:
         auto types = parts_.codec.types;
         if (!may_be_ahead && !types.slices_own_a_view)
             types.new_slices = nullptr;
-        bool const whole = !types.new_slices || types.slices_own_a_view;
-        save_to(*parts_.snapshots, std::move(*resume), types,
+        bool const whole =
+            parts_.database ? !may_be_ahead : !types.new_slices || types.slices_own_a_view;
+        save_to(*parts_.snapshots, std::move(*resume), types, whole,
                 [this, runner = runner_.lock(), whole, then = std::move(then)](error_code ec,
                                                                                snapshot_info info) {
                     if (runner->has_ended())
@@ -134,8 +139,9 @@ public:
                 });
     }
 
+    /// @param with_files  of a database
     void save_to(durable_snapshots& to, std::vector<std::byte> resume, durable_types const& types,
-                 durable_snapshots::saved_function const& done)
+                 bool with_files, durable_snapshots::saved_function const& done)
     {
         durable_image image;
         try {
@@ -144,7 +150,10 @@ public:
             image.saved = &parts_.state.value();
             image.sessions = client_sessions(parts_.state.sessions());
             image.complete = parts_.state.reached() + 1;
-            if (types.new_slices)
+            image.is_checkpoint = parts_.database && !with_files;
+            if (parts_.database)
+                parts_.database->save(to, std::move(image), done);
+            else if (types.new_slices)
                 save_in_slices(to, std::move(image), types, done);
             else if (to.saves_apart() && is_large())
                 save_apart(to, image, done);
@@ -160,6 +169,8 @@ public:
     {
         cancel();
         schedule_.measured(large_bytes); // As far as is known.
+        if (parts_.database)
+            displace_copy({});
     }
     /// The snapshot in flight ends with operation_aborted, and is not published.
     void cancel()
@@ -181,8 +192,30 @@ public:
 
 private:
     static constexpr std::uint64_t large_bytes = 4 << 20;
+    /// The time that others get to open a copy of a database.
+    static constexpr std::chrono::seconds copy_time{60};
 
     bool is_large() const noexcept { return schedule_.next_bytes() >= large_bytes; }
+
+    /// A snapshot was loaded or saved: see proven_snapshot.
+    void note(snapshot_info const& s, position complete, bool is_scheduled,
+              std::chrono::seconds pause)
+    {
+        bool const is_checkpoint = parts_.database && s.codec_version == checkpoint_version;
+        if (!is_checkpoint)
+            proven_ = {s.id, s.position, complete, is_scheduled};
+        if (parts_.database && !is_checkpoint && s.id != 0)
+            return displace_copy(pause);
+        schedule_.measured(s.raw_size);
+        if (keeps_copy() && --checkpoints_owed_ != 0)
+            schedule_.repeat_at(world_.now() + copy_time);
+    }
+    /// A copy takes as much space as its database, and an opening reads the whole newest snapshot.
+    void displace_copy(std::chrono::seconds pause)
+    {
+        checkpoints_owed_ = parts_.options.snapshots.generations;
+        schedule_.repeat_at(world_.now() + pause);
+    }
 
     void find_space()
     {
@@ -240,11 +273,8 @@ private:
         error_ = ec;
         if (ec != asio::error::operation_aborted)
             schedule_.ended(world_.now(), !ec);
-        if (!ec) {
-            schedule_.measured(info.raw_size);
-            proven_ = {info.id, info.position, whole ? 0 : parts_.state.reached() + 1,
-                       callers_.empty()};
-        }
+        if (!ec)
+            note(info, whole ? 0 : parts_.state.reached() + 1, callers_.empty(), copy_time);
         if (!ec && !core_.life().failure())
             parts_.log->snapshot_taken(info.position, whole, parts_.snapshots->kept());
         else
@@ -272,6 +302,7 @@ private:
     snapshot_schedule schedule_;
     bool holds_commands_ = false; ///< See command_log::holds_commands_in_memory.
     bool awaits_turn_ = false;    ///< The members of a group save large states one after the other.
+    std::uint32_t checkpoints_owed_ = 0; ///< Until the store drops the newest copy.
     error_code error_;
     proven_snapshot proven_;
     waiter_queue<void(error_code, snapshot_info)> callers_;

@@ -81,14 +81,16 @@ public:
                     saved_function const& f) override
     {
         auto encode = [image, codec = codec_](byte_sink& sink) { codec.encode(image, sink); };
-        start(*store_->stream(std::move(encode), encoded), image.complete, f);
+        start(*store_->stream(std::move(encode), encoded), image.complete, f, image.is_checkpoint);
     }
 
 private:
-    void start(snapshot_save& op, std::uint64_t position, saved_function f)
+    void start(snapshot_save& op, std::uint64_t position, saved_function f,
+               bool is_checkpoint = false)
     {
         op.waiting.push(std::move(f));
-        op.start(codec_.stored_position(position), codec_.id(), codec_.version());
+        op.start(codec_.stored_position(position), codec_.id(),
+                 is_checkpoint ? checkpoint_version : codec_.version());
     }
 
     std::shared_ptr<snapshot_engine> store_;

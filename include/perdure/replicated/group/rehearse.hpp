@@ -253,6 +253,12 @@ void read_all(Log& log, F f, Gap gap, error_code& ec)
 inline rehearsal_report rehearse(durable_types const& types, durable_options options,
                                  std::uint64_t state_every, std::ostream& digests, error_code& ec)
 {
+    if (types.database) {
+        ec = explained(
+            errc::wrong_type,
+            "a database_state, which a rehearsal would change; open a restored backup instead");
+        return {};
+    }
     state_directory const directory(options.directory);
     posix_files<> files;
     if (log_place::find(files, options.directory, ec).binding) {
@@ -375,6 +381,8 @@ template <class State, class Command, class Codec = archive_command_codec<Comman
 rehearsal_report rehearse(durable_options const& how, std::ostream& digests, error_code& ec,
                           std::uint64_t state_every = 1000)
 {
+    static_assert(!database_state<State>,
+                  "a rehearsal would change the database; open a restored backup instead");
     return detail::rehearse(detail::types_of<State, Command, Codec>(), detail::checked(how),
                             state_every, digests, ec);
 }

@@ -51,7 +51,8 @@ public:
         state_directory directory{""};
         std::shared_ptr<log_encryption const> keys{}; ///< The log's keys. Null if it has none.
         bool encrypts = false;
-        bool is_member = false; ///< Its manifest has the group's id in place of the log's.
+        bool is_member = false;   ///< Its manifest has the group's id in place of the log's.
+        bool is_database = false; ///< It makes copies only on request.
     };
 
     /// The state at the beginning of a job.
@@ -165,8 +166,8 @@ public:
                 r.trouble = fault;
         PERDURE_COSTLY_ASSERT(contents_.check_invariants() == 0);
         r.restorable = restorable();
-        r.lacks_snapshot =
-            !ec && r.restorable.last < last && !upload_ && now.snapshot.id == judged_;
+        r.lacks_snapshot = !ec && (r.restorable.last < last || wants_copy(now, last)) && !upload_ &&
+                           now.snapshot.id == judged_;
         r.distrusts = std::exchange(distrusts_, false);
         r.bytes = bytes_;
         r.shortened = contents_.shortened();
@@ -470,6 +471,20 @@ private:
         auto const seconds = (s.unix_ms - (std::min)(s.unix_ms, newest.unix_ms)) / 1000;
         return !is_optional || std::cmp_greater_equal(seconds, keep_for_.count() / 4) ||
                contents_.bytes_from(newest.at) >= (std::min)(s.size, keep_bytes_ / 4);
+    }
+
+    /// Without new copies of a database, no record could expire, and restores would take ever longer.
+    bool wants_copy(moment const& now, position last) const
+    {
+        if (!source_.is_database || contents_.snapshots().empty())
+            return source_.is_database && last != 0;
+        constexpr std::uint64_t bytes_min = 64 << 20;
+        auto const& newest = contents_.snapshots().back();
+        return is_wanted({.size = (std::max)(newest.size, bytes_min),
+                          .at = last + 1,
+                          .unix_ms = now.unix_ms,
+                          .key = newest.key},
+                         true);
     }
 
     /// Returns false while the snapshot waits for records.

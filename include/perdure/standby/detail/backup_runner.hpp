@@ -252,7 +252,8 @@ private:
         auto const& o = state_->options();
         auto const& keys = o.log.packing.encryption;
         backup_archive::source const from{state_directory(o.directory), keys,
-                                          o.encrypts_copies && keys, !disk_};
+                                          o.encrypts_copies && keys, !disk_,
+                                          state_->types().database != nullptr};
         try {
             term_->archive = std::make_shared<backup_archive>(connect_(), from, options_);
         } catch (...) {
@@ -396,7 +397,8 @@ private:
             if (auto const self = weak.lock(); self && !self->has_ended())
                 self->snapshot_taken(ec);
         };
-        state_->group_snapshot(make_arriving<snapshot_info>(std::move(taken), executor_), true);
+        state_->group_snapshot(make_arriving<snapshot_info>(std::move(taken), executor_),
+                               !state_->types().database);
     }
     void snapshot_taken(error_code const& ec)
     {

@@ -134,7 +134,8 @@ private:
                 for (auto& f : found->files) {
                     if (f.of.pack)
                         continue;
-                    found->from = snapshot_files::header_of(f.file, ec).position;
+                    auto const header = snapshot_files::header_of(f.file, ec);
+                    found->from = header.codec_version == checkpoint_version ? 0 : header.position;
                     // One that was just taken has had no time to rot, but its packs may be old.
                     if (!ec && (!is_new || found->files.size() != 1))
                         verify(f, found->files, ec);
@@ -164,9 +165,10 @@ private:
     /// Takes a snapshot, because the newest one is missing, damaged, too old or already replaced.
     void take()
     {
-        state_->snapshot(make_arriving<snapshot_info>(
+        auto& taken = make_arriving<snapshot_info>(
             on_loop([this](error_code ec, snapshot_info const&) { prepare(false, !ec); }),
-            executor_));
+            executor_);
+        state_->types().database ? state_->group_snapshot(taken, false) : state_->snapshot(taken);
     }
 
     std::shared_ptr<state_engine> state_;

@@ -163,7 +163,8 @@ private:
         auto places = world_.blocking_files();
         auto const& second = options_.storage.log.second_directory;
         return state_directory(absolute_path(places, options_.directory),
-                               second.empty() ? second : absolute_path(places, second));
+                               second.empty() ? second : absolute_path(places, second),
+                               types_.database != nullptr);
     }
 
     /// A handler that passes its results to `f`, and then runs a step.

@@ -177,6 +177,8 @@ private:
         auto const function = (type ? type->second : state.types()).query;
         if (!function || (!type && !r.state.empty()))
             return answer(client, r, errc::unsupported_version);
+        if (state.types().database)
+            return query_database(client, r, state);
         state.when_current(
             [self = this->shared_from_this(), &state, type, function, client,
              r = client_message::request{r.what, r.number, {}, r.query},
@@ -191,6 +193,24 @@ private:
                     ec = code_of(std::current_exception(), errc::query_threw);
                 }
                 self->answer(client, r, ec, result.bytes());
+            });
+    }
+
+    void query_database(member_id client, client_message::request const& r, state_engine& state)
+    {
+        auto const result = std::make_shared<memory_sink>();
+        state.query_database(
+            [result, function = state.types().query, number = r.query,
+             arguments = std::vector(r.bytes.begin(), r.bytes.end())](any_state const& s) {
+                memory_source in(arguments);
+                if (!function(s, number, in, *result))
+                    throw boost::system::system_error(errc::unsupported_version);
+            },
+            [self = this->shared_from_this(), client, result,
+             r = client_message::request{r.what, r.number}](error_code ec) {
+                // Another member's database may work.
+                self->answer(client, r, ec == errc::log_failed ? errc::unavailable : ec,
+                             result->bytes());
             });
     }
 

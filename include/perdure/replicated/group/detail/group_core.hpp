@@ -289,6 +289,14 @@ public:
         if (takes_part() && beginning_.begun())
             replica_.rewrite_log();
     }
+    /// See command_log::stored.
+    log_index stored() const
+    {
+        return takes_part() && writer_.bytes_in_flight() != 0 ? writer_.stored_length()
+                                                              : ~log_index(0);
+    }
+    /// An overloaded state gets no more entries. Their senders repeat them, as if they were lost.
+    void on_state_load(bool is_overloaded) noexcept { is_state_overloaded_ = is_overloaded; }
     /// The runner reports its reads of the log here.
     older_entries& older() noexcept { return older_; }
     /// The state reports the results of its commands here.
@@ -551,6 +559,8 @@ private:
             results_.forget(from);
         if (group_message::channel_of(m.kind) == 0)
             settings_.on_message(from);
+        if (is_state_overloaded_ && entry_count(m) != 0)
+            return;
         // Only catching up does not wait for the disk. The replica asks again.
         if (m.kind == message_kind::learned && !m.entries.empty() &&
             writer_.bytes_in_flight() > options_.consensus.bytes_waiting_max)
@@ -600,6 +610,7 @@ private:
     life_cycle life_;
     bool has_keys_ = false; ///< A state takes commands with idempotency keys.
     bool has_stepped_ = false;
+    bool is_state_overloaded_ = false;
     bool is_quiescent_ = false;
     bool closes_soon_ = false;
     bool has_left_ = false; ///< The effect `closes` was given out.

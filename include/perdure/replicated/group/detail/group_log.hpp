@@ -199,6 +199,12 @@ public:
 
     /// Empty, because snapshots belong to the group, not to one member's log.
     wal_format::log_id id() const override { return {}; }
+    wal_format::log_id local_id() const override { return parts_.log->id(); }
+    /// A database that is ahead of its log could not continue alone. But a full disk needs a snapshot.
+    position stored() const override
+    {
+        return parts_.disk_is_full() ? ~position(0) : core_.stored();
+    }
     committed_log* committed() noexcept override
     {
         core_.refresh(parts_.now());

@@ -303,6 +303,7 @@ private:
     {
         auto const& r = core_.consensus();
         auto state = parts_.owner->saving();
+        core_.on_state_load(state.is_overloaded);
         if (!state.lags)
             parts_.state_as_of = r.as_of();
         state.is_due = state.is_due && may_save();
@@ -386,7 +387,7 @@ private:
         });
         c.wanted = this->on_loop([this](group_message::snapshot_ask const& a) {
             if (core_.takes_part() && core_.consensus().point().index >= a.reaching)
-                parts_.owner->save(a.may_be_ahead);
+                parts_.owner->save(a.may_be_ahead && !parts_.codec.types.database);
         });
         auto const timeout = (std::max)(10 * parts_.options.consensus.election_timeout,
                                         std::chrono::nanoseconds(std::chrono::seconds(1)));

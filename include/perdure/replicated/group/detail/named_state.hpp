@@ -52,6 +52,9 @@ public:
         auto* const parts = group_->unopened_parts();
         if (!all)
             refuse("cannot stand beside this one");
+        if (types.database || group_->types().database)
+            refuse("cannot share a log with another state, because a database commits only its "
+                   "own; give each its own group");
         if (!parts)
             refuse("was added after the group was opened; construct all states before");
         if (name.empty() || name.size() > 255)

@@ -136,7 +136,7 @@ public:
         if (whole)
             whole_ = index;
         for (auto const& [to, a] : std::exchange(awaits_snapshot_, {}))
-            serve(to, a, false);
+            serve(to, a, !whole && codec_.types.database); // A checkpoint was in the way.
     }
 
 private:
@@ -212,7 +212,7 @@ private:
     bool is_suitable(opened const& s, group_message::snapshot_ask const& a) const
     {
         bool const may_be_ahead = codec_.types.snapshots_may_be_ahead;
-        return s.info().position >= a.reaching &&
+        return s.info().position >= a.reaching && s.info().codec_version != checkpoint_version &&
                (a.may_be_ahead || !may_be_ahead || s.info().position == whole_);
     }
 

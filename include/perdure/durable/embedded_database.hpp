@@ -1,0 +1,92 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_EMBEDDED_DATABASE_HPP
+#define PERDURE_DURABLE_EMBEDDED_DATABASE_HPP
+
+#include <perdure/world/any_files.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace perdure {
+
+/** The operations that perdure needs of a database such as SQLite: see database_state.
+ *
+ *  perdure applies a batch of commands in one transaction. It adds its own *notes*, which have the
+ *  log's position and the results that clients may ask for again.
+ *
+ *      begin   { begin_command  State::apply  end_command }   put_note  erase_note   commit
+ *
+ *  After a crash or a power cut, the database must be as some commit() has left it, and no older
+ *  than the last sync().
+ *
+ *  @par Errors         A function throws for a fault of this machine, such as its disk, memory or
+ *                      locks. The state then stops, and no command gets that error as its result.
+ *  @par Thread safety  Calls come from any thread, but one at a time. So do `apply` and queries.
+ *                      The calls for one command come from one thread.
+ */
+class embedded_database {
+public:
+    /// Appends bytes to a file of a copy. Its name has no directory. Give one file after the other.
+    /// It throws if the copy has failed or was cancelled.
+    using copy_sink = std::function<void(std::string_view file, std::span<std::byte const> bytes)>;
+    /// Writes files that open() accepts: see freeze().
+    using frozen_copy = std::function<void(copy_sink const&)>;
+
+    virtual ~embedded_database() = default;
+
+    /** Opens the database. It must not change the contents of an existing one, which may be refused.
+     *
+     *  @param files      those of the state's World, for a database that can use them
+     *  @param directory  exists. All files of the database lie directly in it.
+     *  @param is_new     the directory is empty: create the state before the first command
+     *  @throws boost::system::system_error  with a code of condition::corruption, such as
+     *          errc::malformed, if the files are damaged or incomplete. A member then fetches a copy.
+     */
+    virtual void open(any_files const& files, std::string const& directory, bool is_new) = 0;
+    /// Undoes an open transaction, and releases all files. It also follows an open() that threw.
+    virtual void close() noexcept = 0;
+    /// All notes by their keys. Empty for a database that perdure has never used. Throws as open().
+    virtual std::map<std::uint64_t, std::string> notes() = 0;
+
+    /// Begins a transaction.
+    virtual void begin() = 0;
+    /// Sets a savepoint.
+    virtual void begin_command() = 0;
+    /// `apply` has returned. It may throw to reject the command, for example for a deferred
+    /// constraint. Unlike all others, this exception is the command's result.
+    virtual void check_command() {}
+    /** Keeps the command's changes, or undoes them. It must throw if the command has met a fault of
+     *  this machine, even if `apply` has ignored that.
+     *
+     *  @returns false if a rejected command has ended the whole transaction. perdure then begins
+     *           another one, and repeats the earlier commands.
+     */
+    virtual bool end_command(bool keep) = 0;
+    /// Adds or replaces a note, in the transaction. Keys are below 2^63.
+    virtual void put_note(std::uint64_t key, std::string_view bytes) = 0;
+    /// Removes a note, in the transaction.
+    virtual void erase_note(std::uint64_t key) = 0;
+    /// Ends the transaction atomically. It should not wait for the disk.
+    virtual void commit() = 0;
+
+    /// Makes all commits survive a power cut. No transaction is open.
+    virtual void sync() = 0;
+    /** Fixes the present contents for a copy, quickly. It directly follows sync().
+     *
+     *  The result is called at most once, on another thread, **while transactions continue**. It is
+     *  destroyed on any thread, before the next sync() or close(). An exception of either function
+     *  fails only the copy.
+     */
+    virtual frozen_copy freeze() = 0;
+};
+
+} // namespace perdure
+
+#endif

@@ -1,0 +1,304 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// States in a database, on real threads and files. tests/search/database.cpp has the power cuts.
+
+#include "support/catch.hpp"
+#include "support/hex.hpp"
+#include "support/model_database.hpp"
+#include "support/temporary_directory.hpp"
+#include <perdure/durable.hpp>
+#include <perdure/replicated.hpp>
+#include <perdure/replicated/found_group.hpp>
+#include <perdure/world/posix_files.hpp>
+
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+
+#include <atomic>
+#include <chrono>
+#include <filesystem>
+#include <fstream>
+#include <functional>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <sstream>
+#include <stdexcept>
+
+namespace {
+
+namespace fs = std::filesystem;
+using namespace std::chrono_literals;
+using database_model::insert;
+using database_model::table;
+using perdure::errc;
+using perdure::error_code;
+using rows = std::vector<std::uint64_t>;
+using member = perdure::replicated<table, insert>;
+
+struct database_fixture {
+    temporary_directory directory;
+    std::atomic<bool> has_fault = false;
+    std::mutex brake;
+    boost::asio::io_context io;
+    boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work{
+        io.get_executor()};
+    std::optional<perdure::durable<table, insert>> state;
+
+    // Of the last operation.
+    std::optional<error_code> result;
+    perdure::durable_report report;
+    std::uint64_t number = 0;
+    rows found;
+
+    void run_until(std::function<bool()> const& is_done)
+    {
+        for (auto const end = std::chrono::steady_clock::now() + 2min; !is_done();
+             io.run_one_for(10ms))
+            if (std::chrono::steady_clock::now() > end)
+                FAIL("it takes too long");
+    }
+    auto done()
+    {
+        return [this](error_code ec, auto const&...) { result = ec; };
+    }
+    template <class T>
+    auto into(T& place)
+    {
+        return [this, &place](error_code ec, T const& value) {
+            result = ec;
+            place = value;
+        };
+    }
+    error_code wait()
+    {
+        run_until([this] { return result.has_value(); });
+        return *std::exchange(result, std::nullopt);
+    }
+
+    auto factory()
+    {
+        return [this](perdure::state_use) {
+            return table{[this](database_model::journal& data) {
+                std::lock_guard const lock(brake);
+                data.has_fault = has_fault;
+            }};
+        };
+    }
+    error_code open(std::string const& name = "a")
+    {
+        close();
+        state.emplace(io, perdure::durable_options{.directory = directory / name}, factory());
+        state->async_open(into(report));
+        return wait();
+    }
+    void close()
+    {
+        if (state) {
+            state->async_close(done());
+            wait();
+        }
+    }
+    error_code add(std::uint64_t row, insert::ending then = insert::succeeds)
+    {
+        insert const c{row, then};
+        state->async_execute_once(std::to_string(row), c, into(number));
+        return wait();
+    }
+    void add_and_trim(std::uint64_t first)
+    {
+        for (auto row = first; row != first + 3; ++row) {
+            REQUIRE(!add(row));
+            state->async_snapshot(done());
+            REQUIRE(!wait());
+        }
+    }
+    rows read(auto& from)
+    {
+        from.async_query(&table::rows, into(found));
+        REQUIRE(!wait());
+        return found;
+    }
+    void copy(std::string const& from, std::string const& to)
+    {
+        close();
+        fs::remove_all(directory / to);
+        fs::copy(directory / from, directory / to, fs::copy_options::recursive);
+    }
+    std::map<std::string, std::string> files() const
+    {
+        std::map<std::string, std::string> all;
+        for (auto const& e : fs::recursive_directory_iterator(directory / "a"))
+            if (std::ostringstream bytes;
+                e.is_regular_file() && e.path().filename() != perdure::wal_format::lock_name) {
+                bytes << std::ifstream(e.path(), std::ios::binary).rdbuf();
+                all[e.path().string()] = bytes.str();
+            }
+        return all;
+    }
+};
+
+} // namespace
+
+TEST_CASE("database: a local fault is no result, and a restart applies only the missing commands")
+{
+    database_fixture f;
+    REQUIRE(!f.open());
+    f.add_and_trim(1);
+    CHECK(!f.add(4));
+    CHECK(f.add(5, insert::throws) == errc::apply_threw);
+    insert const refused{6, insert::throws}, later{8};
+    f.state->async_execute_once({9, 1}, refused, f.into(f.number));
+    CHECK(f.wait() == errc::apply_threw);
+    f.has_fault = true;
+    CHECK(f.add(7) == errc::log_failed);
+    CHECK(f.state->problems().at(0).text.find("a page cannot be read") != std::string::npos);
+    f.has_fault = false;
+
+    REQUIRE(!f.open());
+    CHECK(f.report.commands_replayed == 1);
+    for (std::uint64_t const row : {1U, 4U}) {
+        CHECK(!f.add(row));
+        CHECK(f.number == row);
+    }
+    CHECK(f.add(5) == errc::apply_threw);
+    f.state->async_execute_once({9, 2}, later, f.into(f.number));
+    CHECK(!f.wait());
+    CHECK(f.read(*f.state) == rows{1, 2, 3, 4, 7, 8});
+
+    f.add_and_trim(10);
+    f.add_and_trim(20);
+    f.state->async_query(
+        [](table const& t) -> std::uint64_t { return t.data.stored_notes().size(); },
+        f.into(f.number));
+    CHECK(!f.wait());
+    CHECK(f.number == 3); // The header, and the results since the older of two snapshots.
+}
+
+TEST_CASE("database: a single state refuses one that does not fit, and changes nothing")
+{
+    database_fixture f;
+    REQUIRE(!f.open("other"));
+    REQUIRE(!f.add(1));
+    REQUIRE(!f.open());
+    REQUIRE(!f.add(1));
+    f.copy("a", "old");
+    REQUIRE(!f.open());
+    f.add_and_trim(2);
+    f.copy("a", "fork");
+    REQUIRE(!f.open("fork"));
+    REQUIRE(!f.add(50));
+    REQUIRE(!f.open());
+    REQUIRE(!f.add(5));
+    f.copy("a", "right");
+    f.copy("a", "ahead");
+    REQUIRE(!f.open("ahead"));
+    REQUIRE(!f.add(6));
+    fs::create_directories(f.directory / "missing/database");
+    database_model::create(perdure::any_files(perdure::posix_files<>()),
+                           f.directory / "unused/database", 1);
+
+    for (std::string const name : {"missing", "old", "ahead", "other", "fork", "unused"}) {
+        f.copy(name + "/database", "a/database");
+        auto const before = f.files();
+        auto const ec = f.open();
+        INFO(name << ": " << ec.what());
+        bool const is_own = name == "missing" || name == "old" || name == "ahead";
+        CHECK(ec == (is_own ? errc::acknowledged_data_lost : errc::wrong_log));
+        CHECK(ec.what().find("a/database") != std::string::npos);
+        CHECK((f.files() == before));
+    }
+    f.copy("right/database", "a/database");
+    REQUIRE(!f.open());
+    CHECK(f.read(*f.state) == rows{1, 2, 3, 4, 5});
+}
+
+TEST_CASE("database: a group begins with an existing one, and a stuck member limits its backlog")
+{
+    database_fixture f;
+    database_model::create(perdure::any_files(perdure::posix_files<>()), f.directory / "a/database",
+                           7);
+    REQUIRE(!f.open());
+    perdure::replicated_options o{.directory = f.directory / "1",
+                                  .self = 1,
+                                  .members = {{1, "127.0.0.1:0"}},
+                                  .patience = 100s};
+    perdure::async_found_group(f.io, *f.state, o, f.done());
+    REQUIRE(!f.wait());
+    member first(f.io, o);
+    first.async_open(f.done());
+    REQUIRE(!f.wait());
+
+    o.directory = f.directory / "2";
+    o.self = 2;
+    o.members = {{1, first.address()}, {2, "127.0.0.1:0"}};
+    member second(f.io, o, f.factory());
+    second.async_open(f.done());
+    REQUIRE(!f.wait());
+    first.async_add_member(2, second.address(), perdure::member_role::observer, f.done());
+    REQUIRE(!f.wait());
+    CHECK(f.read(second) == rows{7});
+
+    perdure::replicated_client<table, insert> client(
+        f.io, {.members = {{1, first.address()}}, .patience = 100s});
+    client.async_query (&table::rows)(f.into(f.found));
+    CHECK(!f.wait());
+    CHECK(f.found == rows{7});
+
+    // Both members have this loop, which would stand still if `apply` ran on it.
+    std::unique_lock stuck(f.brake);
+    insert const large{8, insert::succeeds, std::string(900'000, 'b')};
+    auto const before = second.status().chosen;
+    for (std::uint64_t n = 1; n <= 90; ++n) {
+        first.async_execute(large, f.into(f.number));
+        REQUIRE(!f.wait());
+        f.run_until([&] { return n > 75 || second.status().chosen >= before + n; });
+    }
+    CHECK(second.status().chosen < first.status().chosen - 5);
+    second.async_execute(large, f.into(f.number));
+    CHECK(f.wait() == errc::overloaded);
+    stuck.unlock();
+    CHECK(f.read(second).size() == 91);
+}
+
+TEST_CASE("database: combinations that cannot keep their promise are refused")
+{
+    boost::asio::io_context io;
+    using single = perdure::durable<table, insert>;
+    perdure::durable_options reading{.directory = "unused"}, fetching = reading;
+    reading.log.read_only = true;
+    fetching.lost_ranges = [](auto&&...) {};
+    CHECK_THROWS_AS(single(io, reading), std::invalid_argument);
+    CHECK_THROWS_AS(single(io, fetching), std::invalid_argument);
+    member const first(io, {.directory = "unused", .self = 1, .members = {{1, "127.0.0.1:0"}}});
+    CHECK_THROWS_AS(member(first, "second"), std::invalid_argument);
+}
+
+TEST_CASE("database: notes and copies have the documented bytes")
+{
+    using namespace perdure::detail;
+    CHECK(hex(database_header{{1, 2}, {3, 4}, {5, 6}, 7}.encode()) ==
+          "0101000000000000000200000000000000030000000000000004000000000000000500000000000000060000"
+          "0000000000"
+          "0700000000000000");
+    std::vector<std::byte> note;
+    noted_result{true, "ab"}.append_to(note, 9);
+    CHECK(hex(note) == "090000000000000001020000006162");
+
+    database_image image(nullptr);
+    image.commands = {1, 2};
+    auto const copy_of = [&](char const* name) {
+        image.frozen = std::make_shared<frozen_database>(
+            [&](auto const& sink) { sink(name, std::span(note).last(2)); });
+        perdure::memory_sink sink;
+        perdure::portable_oarchive archive(sink);
+        image.save(archive);
+        archive.flush();
+        return hex(sink.bytes());
+    };
+    auto const bytes = copy_of("f");
+    INFO(bytes);
+    CHECK(bytes.ends_with("504552445552454201000000000000000200000000000000016602000000616200"));
+    CHECK_THROWS(copy_of("../f"));
+}
