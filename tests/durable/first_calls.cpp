@@ -12,6 +12,7 @@
 #include <boost/system/system_error.hpp>
 
 #include <exception>
+#include <functional>
 #include <map>
 #include <string>
 #include <unistd.h>
@@ -34,6 +35,16 @@ struct shelves {
     int apply(delivery const& d) { return stock[d.item] += d.count; }
     int left(std::string const& item) const { return stock.at(item); }
     void serialize(auto& archive, unsigned) { archive& stock; }
+};
+/// Calls its host in the middle of a command.
+struct notifying_shelves : shelves {
+    static inline std::function<void()> notify;
+    int apply(delivery const& d)
+    {
+        if (auto const f = std::exchange(notify, nullptr))
+            f();
+        return shelves::apply(d);
+    }
 };
 using shop = perdure::durable<shelves, delivery>;
 
@@ -130,4 +141,25 @@ TEST_CASE("first calls: the exception of opening names the directory, its owner 
     temporary_directory const directory;
     asio::io_context io;
     run(io, open_twice(io, directory / "shop"));
+}
+
+TEST_CASE("durable: a snapshot that apply asks for has the whole command")
+{
+    temporary_directory const directory;
+    for (bool const is_first : {true, false}) {
+        asio::io_context io;
+        perdure::durable<notifying_shelves, delivery> s(io, {.directory = directory.path()});
+        if (is_first)
+            notifying_shelves::notify = [&] {
+                s.async_snapshot([](perdure::error_code ec, auto const&) { CHECK(!ec); });
+            };
+        s.async_open([&](perdure::error_code ec, perdure::durable_report const& report) {
+            REQUIRE(!ec);
+            CHECK((report.loaded.id == 0) == is_first);
+            if (is_first)
+                s.async_execute("lamp", 2)([](perdure::error_code, int) {});
+        });
+        io.run();
+        CHECK(s.state().stock.size() == 1);
+    }
 }

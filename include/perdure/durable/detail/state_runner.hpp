@@ -263,7 +263,11 @@ public:
             return refuse(who, ec, snapshot_info());
         if (options().log.read_only)
             return refuse(who, errc::read_only, snapshot_info());
-        saver_.take(who);
+        if (!is_applying_)
+            return saver_.take(who);
+        // The snapshot would have the command's position, but not all its effects, nor its key.
+        saver_.defer(who);
+        then([this](error_code halted) { saver_.take_deferred(halted); });
     }
     void group_snapshot(arriving<snapshot_info>& who, bool may_be_ahead) override
     {
@@ -540,7 +544,9 @@ private:
         state_effect e;
         while (!has_ended() && (e = core_.step()).what != kind::none) {
             if (e.what == kind::apply) {
+                is_applying_ = true;
                 apply(core_.decision(), core_.request(), completed);
+                is_applying_ = false;
                 if (completed.size() == waiters_per_post) // They are still in the cache.
                     post(completed);
             } else if (e.what == kind::reject || e.what == kind::drop || e.what == kind::complete) {
@@ -738,6 +744,7 @@ private:
     command_times times_;
     bool asked_to_open_ = false; ///< By open(). Named states only join.
     bool following_ = false;
+    bool is_applying_ = false;
     bool has_yielded_ = false; ///< A later turn of the loop is posted.
 
     // Observers update these, so that an idle state needs no timer.

@@ -112,6 +112,16 @@ public:
         take(may_be_ahead);
     }
 
+    /// The caller gets the next snapshot.
+    void defer(arriving<snapshot_info>& caller) { callers_.push_made(caller); }
+    void take_deferred(error_code const& halted)
+    {
+        if (halted)
+            callers_.complete_all(halted, snapshot_info());
+        else if (!core_.is_saving() && !callers_.empty())
+            take(true);
+    }
+
     /// Does nothing if the log wants no snapshot now.
     /// @param may_be_ahead  see log_owner::save
     void take(bool may_be_ahead, shared_function<void(error_code)> then = nullptr)
