@@ -249,13 +249,14 @@ TEST_CASE("database: a group begins with an existing one, and a stuck member lim
     // Both members have this loop, which would stand still if `apply` ran on it.
     std::unique_lock stuck(f.brake);
     insert const large{8, insert::succeeds, std::string(900'000, 'b')};
-    auto const before = second.status().chosen;
+    auto const received = [&] { return second.status().members.at(1).length; };
+    auto const before = received();
     for (std::uint64_t n = 1; n <= 90; ++n) {
         first.async_execute(large, f.into(f.number));
         REQUIRE(!f.wait());
-        f.run_until([&] { return n > 75 || second.status().chosen >= before + n; });
+        f.run_until([&] { return n > 75 || received() >= before + n; });
     }
-    CHECK(second.status().chosen < first.status().chosen - 5);
+    CHECK(received() < before + 85);
     second.async_execute(large, f.into(f.number));
     CHECK(f.wait() == errc::overloaded);
     stuck.unlock();

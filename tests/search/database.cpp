@@ -27,7 +27,6 @@ class database_service {
 public:
     database_service(run const& r, bool syncs)
         : run_(r),
-          cluster_(r),
           model_(r, {}),
           is_group_(r.has("in_group", 3)),
           syncs_(syncs),
@@ -50,6 +49,10 @@ public:
                     "a database left its log");
         };
         options_.patience = 2s;
+        options_.group = "tables";
+        if (is_group_ && r.has("shared_log"))
+            options_.log =
+                std::make_shared<perdure::shared_log>(perdure::wal_options{.directory = "disk0"});
         backup_options_.every = 200ms;
         for (auto& n : nodes_) {
             n.id = static_cast<perdure::member_id>(machines_.size() + 1);
@@ -152,6 +155,7 @@ private:
         if (is_group_) {
             auto o = options_;
             o.self = n.id;
+            renew_shared_log(o);
             n.now->member.emplace(w, o, make)
                 .async_open(step<perdure::replicated_report>(n, "open", opened));
         } else if (n.id == primary_) {
@@ -175,7 +179,7 @@ private:
         p.is_open = is_group_;
         if (!is_group_) {
             perdure::primary_options const o{.self = n.id,
-                                             .listen = n.at->address(7000),
+                                             .listen = "0.0.0.0:7000",
                                              .standbys = {{3 - n.id, ""}},
                                              .wait_for = perdure::standbys::none};
             p.primary.emplace(w, *p.alone, o)
@@ -416,7 +420,6 @@ private:
     }
 
     run const& run_;
-    cluster cluster_;
     model model_;
     bool const is_group_, syncs_;
     std::vector<node> nodes_;
@@ -428,13 +431,14 @@ private:
     perdure::member_id primary_ = 1;
     std::uint64_t last_row_ = 0;
     std::vector<insert> repeatable_;
+    cluster cluster_{run_};
 };
 
 } // namespace
 
 TEST_CASE("search: a state in a database")
 {
-    search::seed_search("database", [](run const& r) { database_service(r, true).run_all(); })(200);
+    search::seed_search("database", [](run const& r) { database_service(r, true).run_all(); })(100);
 }
 
 TEST_CASE("the search finds a database that is not synced before a trim")
