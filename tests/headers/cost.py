@@ -106,6 +106,8 @@ def separation_breaches(compiler: str, public: list[str]) -> list[str]:
     texts = {p.relative_to(include).as_posix(): p.read_text() for p in include.rglob("*.hpp")}
     engines = {h for h in texts if re.search(r"/detail/(make_\w+_engines?|\w+_core|log_state|log_writing)\.hpp", h)}
     engines.remove("perdure/snapshot/detail/make_snapshot_engine.hpp")  # A program compiles it for each back end that it chooses.
+    # Only programs with a database compile its engine.
+    public = [h for h in public if "durable/database.hpp" not in h + "".join(re.findall(r"#include <.*>", texts[h]))]
     breaches = [f"{h}: a public header includes this engine" for h in sorted(engines & included(compiler, public))]
     source = ["perdure/src.hpp"]
     if "perdure/wal/detail/log_writing.hpp" in included(
