@@ -26,6 +26,8 @@ class PerdureConan(ConanFile):
         "with_lz4": [True, False],
         "with_zstd": [True, False],
         "with_protobuf": [True, False],
+        "with_sqlite": [True, False],
+        "with_rocksdb": [True, False],
         "with_json": [True, False],
         "with_postgresql": [True, False],
     }
@@ -36,6 +38,8 @@ class PerdureConan(ConanFile):
         "with_lz4": False,
         "with_zstd": False,
         "with_protobuf": False,
+        "with_sqlite": False,
+        "with_rocksdb": False,
         "with_json": False,
         "with_postgresql": False,
     }
@@ -82,6 +86,8 @@ class PerdureConan(ConanFile):
             "snapshot_protobuf": ("with_protobuf", ["snapshot", "protobuf::libprotobuf"], False),
             "snapshot_s3": ("with_openssl", ["snapshot", "openssl::ssl", "openssl::crypto"], False),
             "durable": (None, ["wal", "snapshot", "availability"], False),
+            "durable_sqlite": ("with_sqlite", ["durable", "sqlite3::sqlite3"], False),
+            "durable_rocksdb": ("with_rocksdb", ["durable", "rocksdb::rocksdb"], False),
             "replicated": (None, ["durable"], False),
             "replicated_tls": ("with_openssl", ["replicated", "openssl::ssl", "openssl::crypto"], False),
             "replicated_etcd": ("with_json", ["replicated", "boost::json"], False),
@@ -122,6 +128,10 @@ class PerdureConan(ConanFile):
             self.requires("zstd/[~1.5]")
         if self.options.with_protobuf:
             self.requires("protobuf/3.21.12")
+        if self.options.with_sqlite:
+            self.requires("sqlite3/[>=3.40 <4]")
+        if self.options.with_rocksdb:
+            self.requires("rocksdb/10.5.1")
         if self.options.with_postgresql:
             self.requires("libpq/17.7")
 

@@ -17,6 +17,14 @@ endif()
 
 include(${CMAKE_CURRENT_LIST_DIR}/protobuf.cmake)
 
+# As with protobuf, a build that cannot use the system's SQLite or RocksDB leaves out the programs that need it.
+foreach(database IN ITEMS sqlite rocksdb)
+  perdure_find_dependency(perdure::${database}_library)
+  if(NOT TARGET perdure::${database}_library OR CMAKE_PREFIX_PATH OR CMAKE_CROSSCOMPILING)
+    list(REMOVE_ITEM PERDURE_OPTIONAL_PARTS durable_${database})
+  endif()
+endforeach()
+
 set(perdure_missing "")
 foreach(part IN LISTS PERDURE_PARTS PERDURE_OPTIONAL_PARTS)
   get_property(externals GLOBAL PROPERTY PERDURE_PART_${part}_EXTERNAL)

@@ -79,6 +79,10 @@ perdure_part(snapshot_protobuf OPTIONAL PARTS snapshot EXTERNAL perdure::protobu
 perdure_part(snapshot_s3 OPTIONAL PARTS snapshot EXTERNAL OpenSSL::SSL OpenSSL::Crypto
   HEADERS snapshot/s3.hpp snapshot/detail/s3_protocol.hpp snapshot/detail/tls_connection.hpp)
 perdure_part(durable PARTS wal snapshot availability)
+perdure_part(durable_sqlite OPTIONAL PARTS durable EXTERNAL perdure::sqlite_library
+  HEADERS durable/sqlite.hpp durable/sqlite_options.hpp durable/detail/sqlite)
+perdure_part(durable_rocksdb OPTIONAL PARTS durable EXTERNAL perdure::rocksdb_library
+  HEADERS durable/rocksdb.hpp durable/detail/rocksdb_database.hpp)
 perdure_part(replicated PARTS durable)
 perdure_part(replicated_tls OPTIONAL PARTS replicated EXTERNAL OpenSSL::SSL OpenSSL::Crypto
   HEADERS replicated/tls.hpp replicated/link/tls.hpp)

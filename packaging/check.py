@@ -37,6 +37,8 @@ externals = {
     "perdure::zstd_library": ("zstd::zstdlib", "with_zstd", "zstd", "zstd", "Snapshots compressed with Zstandard"),
     "perdure::protobuf_library": ("protobuf::libprotobuf", "with_protobuf", "protobuf", "protobuf",
                                   "Protocol Buffers messages as commands and in states"),
+    "perdure::sqlite_library": ("sqlite3::sqlite3", "with_sqlite", "sqlite3", "sqlite", "States in a SQLite database"),
+    "perdure::rocksdb_library": ("rocksdb::rocksdb", "with_rocksdb", "rocksdb", "rocksdb", "States in a RocksDB database"),
     "OpenSSL::SSL": ("openssl::ssl", "with_openssl", "openssl", "openssl", "What uses OpenSSL: the rings of ketama"),
     "OpenSSL::Crypto": ("openssl::crypto", "with_openssl", "openssl", "openssl", "What uses OpenSSL: the rings of ketama"),
     "PostgreSQL::PostgreSQL": ("libpq::pq", "with_postgresql", "libpq", "postgresql",
@@ -44,7 +46,8 @@ externals = {
 }
 # The versions that Conan's registry pins; a range is allowed there for a few packages only.
 conan_references = {"boost": "boost/1.91.0", "xxhash": "xxhash/0.8.3", "pugixml": "pugixml/1.15", "lz4": "lz4/1.10.0",
-                    "zstd": "zstd/[~1.5]", "openssl": "openssl/[>=1.1 <4]", "libpq": "libpq/17.7", "protobuf": "protobuf/3.21.12"}
+                    "zstd": "zstd/[~1.5]", "openssl": "openssl/[>=1.1 <4]", "libpq": "libpq/17.7", "protobuf": "protobuf/3.21.12",
+                    "sqlite3": "sqlite3/[>=3.40 <4]", "rocksdb": "rocksdb/10.5.1"}
 conan_defaults = {"with_serialization": True}
 # A Boost library is the first directory under boost/, with these exceptions.
 boost_library = {"archive": "serialization", "version": "config"}

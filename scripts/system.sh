@@ -62,6 +62,12 @@ need_protobuf() {
     need protoc protobuf-compiler
 }
 
+need_databases() {
+    need /usr/include/sqlite3.h libsqlite3-dev
+    need sqlite3 sqlite3
+    need /usr/include/rocksdb/db.h librocksdb-dev
+}
+
 need_grpc() {
     need_protobuf
     need /usr/include/grpcpp/grpcpp.h libgrpc++-dev
@@ -71,6 +77,7 @@ need_grpc() {
 need_test_tools() {
     need_build_tools
     need_protobuf
+    need_databases
     need /usr/include/nlohmann/json.hpp nlohmann-json3-dev
     need python3 python3
     need pgrep procps

@@ -21,6 +21,7 @@ esac
 refresh_package_lists
 need_build_tools
 need_protobuf
+need_databases
 need clang++-16 clang-16
 install_needed
 

@@ -121,7 +121,7 @@ for part in "${parts[@]}"; do
     flush
     { echo '#include <winsock2.h>'
       echo '#include <windows.h>'
-      { grep -rLE 'openssl|pugixml|google/protobuf|ketama\.hpp|open_psa|lz4\.h|zstd\.h' "include/perdure/$part.hpp" "include/perdure/$part" || true; } |
+      { grep -rLE 'openssl|pugixml|google/protobuf|<sqlite3|<rocksdb/|ketama\.hpp|open_psa|lz4\.h|zstd\.h' "include/perdure/$part.hpp" "include/perdure/$part" || true; } |
           grep -v /detail/ | sort | sed 's|^include/\(.*\)|#include <\1>|'
     } >"$build/behind_$part.cpp"
     objects -O0 <<<"$build/behind_$part.cpp" >/dev/null || failed=1

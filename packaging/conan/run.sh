@@ -16,6 +16,7 @@ place=$PWD/build/conan
 refresh_package_lists
 need_build_tools
 need_protobuf
+need_databases
 need python3 python3
 python3 -c 'import ensurepip' 2>/dev/null || perdure_packages+=(python3-venv)
 install_needed
@@ -64,13 +65,13 @@ tools.build:compiler_executables={"cpp": "$5", "c": "$5"}
 PROFILE
 }
 as_platform() {
-    printf '[replace_requires]\nboost/*: boost/%s\nxxhash/*: xxhash/system\npugixml/*: pugixml/system\nlz4/*: lz4/system\nzstd/*: zstd/system\nopenssl/*: openssl/system\nlibpq/*: libpq/system\nprotobuf/*: protobuf/system\n' "$boost"
-    printf '[platform_requires]\nboost/%s\nxxhash/system\npugixml/system\nlz4/system\nzstd/system\nopenssl/system\nlibpq/system\nprotobuf/system\n' "$boost"
+    printf '[replace_requires]\nboost/*: boost/%s\nxxhash/*: xxhash/system\npugixml/*: pugixml/system\nlz4/*: lz4/system\nzstd/*: zstd/system\nopenssl/*: openssl/system\nlibpq/*: libpq/system\nprotobuf/*: protobuf/system\nsqlite3/*: sqlite3/system\nrocksdb/*: rocksdb/system\n' "$boost"
+    printf '[platform_requires]\nboost/%s\nxxhash/system\npugixml/system\nlz4/system\nzstd/system\nopenssl/system\nlibpq/system\nprotobuf/system\nsqlite3/system\nrocksdb/system\n' "$boost"
 }
 as_wrapped() {
-    printf '[replace_requires]\nboost/*: boost/system\nxxhash/*: xxhash/system\npugixml/*: pugixml/system\nlz4/*: lz4/system\nzstd/*: zstd/system\nopenssl/*: openssl/system\nlibpq/*: libpq/system\nprotobuf/*: protobuf/system\n'
+    printf '[replace_requires]\nboost/*: boost/system\nxxhash/*: xxhash/system\npugixml/*: pugixml/system\nlz4/*: lz4/system\nzstd/*: zstd/system\nopenssl/*: openssl/system\nlibpq/*: libpq/system\nprotobuf/*: protobuf/system\nsqlite3/*: sqlite3/system\nrocksdb/*: rocksdb/system\n'
 }
-for library in boost xxhash pugixml lz4 zstd openssl libpq protobuf; do
+for library in boost xxhash pugixml lz4 zstd openssl libpq protobuf sqlite3 rocksdb; do
     step "wrapping the system's $library" conan export packaging/conan/wrappers --name "$library" --version system
 done
 

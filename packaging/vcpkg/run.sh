@@ -12,6 +12,7 @@ place=$PWD/build/vcpkg
 refresh_package_lists
 need_build_tools
 need_protobuf
+need_databases
 need git git
 need python3 python3
 need pkg-config pkg-config

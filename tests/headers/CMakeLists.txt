@@ -11,6 +11,11 @@ list(FILTER headers EXCLUDE REGEX "/detail/|/(src|programs)\\.hpp$") # These two
 if(NOT PERDURE_HAS_PROTOBUF)
   list(REMOVE_ITEM headers perdure/snapshot/protobuf.hpp)
 endif()
+foreach(database IN ITEMS sqlite rocksdb)
+  if(NOT durable_${database} IN_LIST PERDURE_OPTIONAL_PARTS)
+    list(REMOVE_ITEM headers perdure/durable/${database}.hpp)
+  endif()
+endforeach()
 
 set(every "")
 foreach(header IN LISTS headers)

@@ -32,7 +32,7 @@ need_newest_clang
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mapfile -t headers < <(find include -name '*.hpp' -not -path '*/detail/*' -not -regex '.*/replicated/[^/]*' -not -name src.hpp \
-    -not -name protobuf.hpp -printf '%P\n' | sort) # These toolchains have no protobuf.
+    -not -name protobuf.hpp -not -name sqlite.hpp -not -name rocksdb.hpp -printf '%P\n' | sort) # These toolchains lack those libraries.
 printf '#include <%s>\n' perdure/src.hpp "${headers[@]}" >"$work/all.cpp"
 flags=(-std=c++20 -DPERDURE_SEPARATE_COMPILATION -Iinclude -isystem "$newest/include")
 strict=(-fsyntax-only -Wall -Wextra -Werror)

@@ -15,6 +15,8 @@ components = {
     "openssl": {"ssl": ("OpenSSL::SSL", "ssl"), "crypto": ("OpenSSL::Crypto", "crypto")},
     "libpq": {"pq": ("PostgreSQL::PostgreSQL", "pq")},
     "protobuf": {"libprotobuf": ("protobuf::libprotobuf", "protobuf")},
+    "sqlite3": {"sqlite3": ("SQLite::SQLite3", "sqlite3")},
+    "rocksdb": {"rocksdb": ("RocksDB::rocksdb", "rocksdb")},
 }
 
 

@@ -1,0 +1,304 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_ROCKSDB_DATABASE_HPP
+#define PERDURE_DURABLE_DETAIL_ROCKSDB_DATABASE_HPP
+
+#include <perdure/detail/bad_value.hpp>
+#include <perdure/durable/embedded_database.hpp>
+#include <perdure/error.hpp>
+#include <perdure/world/detail/explained.hpp>
+
+#include <boost/system/system_error.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <rocksdb/db.h>
+#include <rocksdb/utilities/write_batch_with_index.h>
+#include <rocksdb/version.h>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/** RocksDB without its own log. A transaction is one write batch, and an atomic flush keeps the
+ *  column family of the notes in step with the others. */
+class rocksdb_database final : public embedded_database {
+public:
+    using family_handle = rocksdb::ColumnFamilyHandle*;
+    using pairs = std::vector<std::pair<std::string, std::string>>;
+
+    rocksdb_database(rocksdb::Options options,
+                     std::vector<rocksdb::ColumnFamilyDescriptor> families)
+        : options_(std::move(options)), declared_(std::move(families))
+    {
+        option_check const require{"rocksdb_state: "};
+        require(options_.wal_dir.empty() && options_.db_paths.empty(), "wal_dir or db_paths", "set",
+                "all files lie in one directory");
+        declare(declared_, rocksdb::kDefaultColumnFamilyName);
+        for (auto const& f : declared_) {
+            auto const& o = f.options;
+            require(f.name != notes_name, "a column family", notes_name, "that name is reserved");
+            require(o.cf_paths.empty(), "cf_paths", "set", "all files lie in one directory");
+            require(!o.compaction_filter && !o.compaction_filter_factory &&
+                        o.compaction_style != rocksdb::kCompactionStyleFIFO,
+                    "a compaction filter or FIFO compaction", "set",
+                    "only commands may change data, because members compact at different times");
+        }
+        options_.atomic_flush = options_.paranoid_checks = options_.create_missing_column_families =
+            true;
+        options_.error_if_exists = options_.best_efforts_recovery = false;
+    }
+    rocksdb_database(rocksdb_database const&) = delete;
+    rocksdb_database& operator=(rocksdb_database const&) = delete;
+    ~rocksdb_database() override { close(); }
+
+    rocksdb::DB& for_query() const
+    {
+        require_use(db_ && !is_in_command_,
+                    "db() is for queries; apply has get(), range() and batch()");
+        return *db_;
+    }
+
+    rocksdb::WriteBatchBase& batch()
+    {
+        require_use(is_in_command_, "only apply may write");
+        return batch_;
+    }
+
+    family_handle family(std::string_view name) const
+    {
+        auto const at = families_.find(name);
+        if (at == families_.end())
+            fail(boost::system::errc::invalid_argument,
+                 "no column family '" + std::string(name) + "' is open");
+        return at->second.get();
+    }
+
+    std::optional<std::string> get(family_handle f, std::string_view key)
+    {
+        std::string value;
+        auto const status = batch_.GetFromBatchAndDB(db_.get(), {}, f, key, &value);
+        if (status.IsNotFound())
+            return std::nullopt;
+        check_read(status);
+        return value;
+    }
+
+    pairs range(family_handle f, std::string_view from, std::string_view to, std::size_t limit)
+    {
+        rocksdb::ReadOptions read;
+        read.total_order_seek = true; // A prefix seek would depend on this member's files.
+        std::unique_ptr<rocksdb::Iterator> const at(
+            batch_.NewIteratorWithBase(f, db_->NewIterator(read, f)));
+        pairs found;
+        for (from.empty() ? at->SeekToFirst() : at->Seek(from);
+             at->Valid() && found.size() != limit; at->Next()) {
+            if (!to.empty() && f->GetComparator()->Compare(at->key(), to) >= 0)
+                break;
+            found.emplace_back(at->key().ToString(), at->value().ToString());
+            check_read(at->status());
+        }
+        check_read(at->status());
+        return found;
+    }
+
+    void open(any_files const&, std::string const& directory, bool is_new) override
+    {
+        auto all = declared_;
+        if (!is_new) {
+            std::vector<std::string> stored;
+            check(rocksdb::DB::ListColumnFamilies(options_, directory, &stored));
+            for (auto const& name : stored)
+                declare(all, name);
+        }
+        options_.create_if_missing = is_new;
+        std::vector<family_handle> handles;
+#if ROCKSDB_MAJOR >= 10
+        check(rocksdb::DB::Open(options_, directory, all, &handles, &db_));
+#else
+        rocksdb::DB* opened = nullptr;
+        check(rocksdb::DB::Open(options_, directory, all, &handles, &opened));
+        db_.reset(opened);
+#endif
+        for (auto* const h : handles)
+            (h->GetName() == notes_name ? notes_ : families_[h->GetName()]).reset(h);
+        // Writes that name no column family are indexed with this comparator.
+        batch_ = rocksdb::WriteBatchWithIndex(db_->DefaultColumnFamily()->GetComparator(), 0,
+                                              /*overwrite_key=*/true);
+        committed_ = db_->GetLatestSequenceNumber();
+    }
+
+    void close() noexcept override
+    {
+        is_in_command_ = false;
+        batch_.Clear();
+        notes_.reset();
+        families_.clear();
+        db_.reset();
+    }
+
+    std::map<std::uint64_t, std::string> notes() override
+    {
+        std::map<std::uint64_t, std::string> all;
+        if (notes_)
+            for (auto& [key, bytes] : range(notes_.get(), {}, {}, SIZE_MAX))
+                all.emplace(std::stoull(key), std::move(bytes));
+        return all;
+    }
+
+    void begin() override
+    {
+        check_unchanged();
+        if (notes_)
+            return;
+        family_handle created = nullptr;
+        check(db_->CreateColumnFamily({}, notes_name, &created));
+        notes_.reset(created);
+    }
+
+    void begin_command() override
+    {
+        fault_ = {};
+        batch_.SetSavePoint();
+        is_in_command_ = true;
+    }
+
+    bool end_command(bool keep) override
+    {
+        is_in_command_ = false;
+        check(fault_);
+        int savepoints = 0; // `apply` may have left some of its own.
+        while ((keep ? batch_.PopSavePoint() : batch_.RollbackToSavePoint()).ok())
+            ++savepoints;
+        require_use(savepoints != 0, "apply has cleared the batch, or removed perdure's savepoint");
+        return true;
+    }
+
+    void put_note(std::uint64_t key, std::string_view bytes) override
+    {
+        check(batch_.Put(notes_.get(), std::to_string(key), bytes));
+    }
+    void erase_note(std::uint64_t key) override
+    {
+        check(batch_.Delete(notes_.get(), std::to_string(key)));
+    }
+
+    void commit() override
+    {
+        rocksdb::WriteOptions write;
+        write.disableWAL = true;
+        check(db_->Write(write, batch_.GetWriteBatch()));
+        batch_.Clear();
+        committed_ = db_->GetLatestSequenceNumber();
+    }
+
+    void sync() override
+    {
+        check_unchanged();
+        std::vector<family_handle> all;
+        if (notes_)
+            all.push_back(notes_.get());
+        for (auto const& named : families_)
+            all.push_back(named.second.get());
+        check(db_->Flush({}, all));
+    }
+
+    frozen_copy freeze() override
+    {
+        check(db_->DisableFileDeletions());
+        std::shared_ptr<rocksdb::DB> const pinned(
+            db_.get(), [](rocksdb::DB* db) { db->EnableFileDeletions().PermitUncheckedError(); });
+        std::vector<rocksdb::LiveFileStorageInfo> files;
+        check(db_->GetLiveFilesStorageInfo({}, &files));
+        return [pinned, files = std::move(files)](copy_sink const& sink) {
+            for (auto const& file : files)
+                copy_file(*pinned->GetEnv(), file, sink);
+        };
+    }
+
+private:
+    static constexpr char const* notes_name = "perdure_notes";
+
+    [[noreturn]] static void fail(auto code, std::string text)
+    {
+        throw boost::system::system_error(explained(make_error_code(code), std::move(text)));
+    }
+
+    static void require_use(bool is_right, char const* otherwise)
+    {
+        if (!is_right)
+            fail(boost::system::errc::operation_not_permitted, otherwise);
+    }
+
+    static void check(rocksdb::Status const& s)
+    {
+        if (s.IsCorruption() || s.IsPathNotFound())
+            fail(errc::malformed, s.ToString());
+        if (!s.ok())
+            fail(s.IsInvalidArgument() ? boost::system::errc::invalid_argument
+                                       : boost::system::errc::io_error,
+                 s.ToString());
+    }
+
+    void check_read(rocksdb::Status const& s)
+    {
+        if (!s.ok())
+            fault_ = s; // `apply` may catch the exception.
+        check(s);
+    }
+
+    void check_unchanged() const
+    {
+        require_use(db_->GetLatestSequenceNumber() == committed_,
+                    "a query has written to the database; replace this copy");
+    }
+
+    void declare(std::vector<rocksdb::ColumnFamilyDescriptor>& all, std::string const& name) const
+    {
+        if (std::none_of(all.begin(), all.end(), [&](auto const& f) { return f.name == name; }))
+            all.emplace_back(name, name == notes_name ? rocksdb::ColumnFamilyOptions()
+                                                      : rocksdb::ColumnFamilyOptions(options_));
+    }
+
+    static void copy_file(rocksdb::Env& env, rocksdb::LiveFileStorageInfo const& file,
+                          copy_sink const& sink)
+    {
+        auto const& name = file.relative_filename;
+        if (!file.replacement_contents.empty() || file.size == 0)
+            return sink(name, std::as_bytes(std::span(file.replacement_contents)));
+        std::unique_ptr<rocksdb::SequentialFile> in;
+        check(env.NewSequentialFile(file.directory + '/' + name, &in, {}));
+        std::string buffer(std::size_t{256} << 10, '\0');
+        for (auto left = file.size; left != 0;) { // The manifest grows meanwhile.
+            rocksdb::Slice part;
+            check(in->Read(static_cast<std::size_t>(std::min<std::uint64_t>(left, buffer.size())),
+                           &part, buffer.data()));
+            if (part.empty())
+                fail(errc::truncated, name);
+            sink(name, std::as_bytes(std::span(part.data(), part.size())));
+            left -= part.size();
+        }
+    }
+
+    rocksdb::Options options_;
+    std::vector<rocksdb::ColumnFamilyDescriptor> declared_;
+    std::unique_ptr<rocksdb::DB> db_;
+    std::map<std::string, std::unique_ptr<rocksdb::ColumnFamilyHandle>, std::less<>> families_;
+    std::unique_ptr<rocksdb::ColumnFamilyHandle> notes_;
+    rocksdb::WriteBatchWithIndex batch_;
+    rocksdb::SequenceNumber committed_ = 0;
+    rocksdb::Status fault_;
+    bool is_in_command_ = false;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,317 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_SQLITE_DATABASE_HPP
+#define PERDURE_DURABLE_DETAIL_SQLITE_DATABASE_HPP
+
+#include <perdure/durable/detail/sqlite/errors.hpp>
+#include <perdure/durable/detail/sqlite/guard.hpp>
+#include <perdure/durable/detail/sqlite/statements.hpp>
+#include <perdure/durable/embedded_database.hpp>
+#include <perdure/durable/sqlite_options.hpp>
+
+#include <boost/assert.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <map>
+#include <memory>
+#include <span>
+#include <sqlite3.h>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail::sqlite {
+
+/** SQLite in WAL mode, whose commits do not sync.
+ *
+ *  Invariants:
+ *  - Only a checkpoint writes to the main file, and none runs while a copy reads that file.
+ *  - The connection holds an exclusive lock, so no other one writes, or delays a checkpoint.
+ *  - A command sees nothing of its batch, because members form different batches.
+ */
+class database final : public embedded_database {
+public:
+    explicit database(sqlite_options options) : options_(std::move(options)) {}
+    database(database const&) = delete;
+    database& operator=(database const&) = delete;
+    ~database() override { release(); } // The state that on_close refers to is gone.
+
+    sqlite3* handle() const
+    {
+        if (!db_)
+            fail(SQLITE_MISUSE, "the database is not open; use it in apply and in queries");
+        return db_.get();
+    }
+
+    /// Runs the SQL of a command or a query.
+    template <class... Columns>
+    std::vector<std::tuple<Columns...>> run(std::size_t rows_max, std::string_view sql,
+                                            auto const&... arguments)
+    {
+        if (guard_.running != author::command)
+            guard_.forget();
+        try {
+            return users_.run<Columns...>(handle(), rows_max, sql, arguments...);
+        } catch (boost::system::system_error const&) {
+            guard_.throw_if_refused(); // SQLite only reports "not authorized".
+            throw;
+        }
+    }
+
+    void open(any_files const&, std::string const& directory, bool is_new) override
+    {
+        if (!thread_errors::hears_log())
+            fail(SQLITE_MISUSE, "perdure does not get SQLite's error log; set SQLITE_CONFIG_LOG to "
+                                "a function that calls perdure::sqlite_state::note_error");
+        if (sqlite3_threadsafe() == 0)
+            fail(SQLITE_MISUSE,
+                 "SQLite was compiled with SQLITE_THREADSAFE=0; perdure needs 1 or 2");
+        path_ = std::filesystem::absolute(directory).string() + '/' + file_name;
+        if (!is_new && !std::filesystem::exists(path_))
+            fail(SQLITE_NOTADB, directory + " has files, but no " + file_name);
+        db_ = open_connection(path_, SQLITE_OPEN_READWRITE | (is_new ? SQLITE_OPEN_CREATE : 0));
+        running_as const library(guard_, author::library);
+        guard_.watch(db_.get());
+        script("PRAGMA locking_mode = EXCLUSIVE; PRAGMA cache_size = -32768; PRAGMA "
+               "journal_size_limit = 67108864");
+        script(options_.foreign_keys ? "PRAGMA foreign_keys = ON" : "PRAGMA foreign_keys = OFF");
+        has_opened_ = true;
+        if (options_.on_open)
+            options_.on_open(db_.get());
+        // After on_open, because a service's usual settings must not weaken these.
+        script("PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = NORMAL; PRAGMA "
+               "checkpoint_fullfsync = ON; BEGIN EXCLUSIVE; ROLLBACK");
+        sqlite3_wal_hook(db_.get(), &on_wal, &wal_pages_); // It replaces automatic checkpoints.
+        if (is_new)
+            create_schema();
+    }
+
+    void close() noexcept override
+    {
+        if (std::exchange(has_opened_, false) && options_.on_close)
+            options_.on_close();
+        release();
+    }
+
+    std::map<std::uint64_t, std::string> notes() override
+    {
+        std::map<std::uint64_t, std::string> all;
+        if (!own<int>("SELECT 1 FROM sqlite_schema WHERE name = 'perdure_notes'").empty())
+            for (auto& [key, bytes] :
+                 own<std::uint64_t, std::string>("SELECT key, bytes FROM perdure_notes"))
+                all.emplace(key, std::move(bytes));
+        return all;
+    }
+
+    void begin() override
+    {
+        reset_statements();
+        adopt();
+        own("BEGIN IMMEDIATE");
+    }
+
+    void begin_command() override
+    {
+        sqlite3_set_last_insert_rowid(db_.get(), 0);
+        if (sqlite3_changes(db_.get()) != 0) // Only a statement resets this count.
+            own("DELETE FROM perdure_notes WHERE 0");
+        own("SAVEPOINT command");
+        thread_errors::first_local = SQLITE_OK;
+        guard_.forget();
+        guard_.running = author::command;
+    }
+
+    void check_command() override
+    {
+        finish_command();
+        guard_.throw_if_refused();
+        if (!is_in_transaction())
+            fail(SQLITE_ABORT_ROLLBACK, "the command has met OR ROLLBACK or RAISE(ROLLBACK)");
+        int violations = 0, most = 0;
+        sqlite3_db_status(db_.get(), SQLITE_DBSTATUS_DEFERRED_FKS, &violations, &most, 0);
+        if (violations != 0)
+            fail(SQLITE_CONSTRAINT_FOREIGNKEY, "a deferred FOREIGN KEY constraint failed");
+    }
+
+    bool end_command(bool keep) override
+    {
+        finish_command();
+        if (thread_errors::first_local != SQLITE_OK)
+            fail(thread_errors::first_local,
+                 "a command has met a fault of this machine in " + path_);
+        if (!keep && !is_in_transaction())
+            return false;
+        if (!keep)
+            own("ROLLBACK TO command");
+        own("RELEASE command");
+        return true;
+    }
+
+    void put_note(std::uint64_t key, std::string_view bytes) override
+    {
+        own("REPLACE INTO perdure_notes VALUES (?, ?)", key, std::as_bytes(std::span(bytes)));
+    }
+    void erase_note(std::uint64_t key) override
+    {
+        own("DELETE FROM perdure_notes WHERE key = ?", key);
+    }
+
+    void commit() override
+    {
+        own("COMMIT");
+        if (wal_pages_ >= wal_pages_max && copy_.expired())
+            sync();
+    }
+
+    void sync() override
+    {
+        BOOST_ASSERT(copy_.expired());
+        reset_statements();
+        adopt();
+        check(db_.get(), sqlite3_wal_checkpoint_v2(db_.get(), "main", SQLITE_CHECKPOINT_FULL,
+                                                   nullptr, nullptr));
+        wal_pages_ = 0;
+    }
+
+    frozen_copy freeze() override
+    {
+        // SQLite opens the file, because closing any other descriptor would drop its POSIX lock.
+        std::shared_ptr<sqlite3> const reader = open_connection(path_, SQLITE_OPEN_READONLY);
+        copy_ = reader;
+        return [reader](copy_sink const& sink) { copy_main_file(reader.get(), sink); };
+    }
+
+private:
+    static constexpr char const* file_name = "state.sqlite";
+    static constexpr int wal_pages_max = 4096;
+
+    class running_as {
+    public:
+        running_as(guard& g, author a) : guard_(g), before_(std::exchange(g.running, a)) {}
+        running_as(running_as const&) = delete;
+        running_as& operator=(running_as const&) = delete;
+        ~running_as() { guard_.running = before_; }
+
+    private:
+        guard& guard_;
+        author before_;
+    };
+
+    template <class... Columns>
+    std::vector<std::tuple<Columns...>> own(std::string_view sql, auto const&... arguments)
+    {
+        running_as const library(guard_, author::library);
+        return own_.run<Columns...>(db_.get(), statement_cache::all_rows, sql, arguments...);
+    }
+
+    void script(char const* sql)
+    {
+        guard_.forget();
+        int const result = sqlite3_exec(db_.get(), sql, nullptr, nullptr, nullptr);
+        guard_.throw_if_refused();
+        check(db_.get(), result);
+    }
+
+    void create_schema()
+    {
+        begin();
+        begin_command();
+        script(options_.schema.c_str());
+        check_command();
+        end_command(true);
+        commit();
+    }
+
+    /// Not part of open(), which must not change a database that may be refused.
+    void adopt()
+    {
+        if (is_adopted_)
+            return;
+        if (std::get<0>(own<std::string>("PRAGMA journal_mode = WAL").at(0)) != "wal")
+            fail(SQLITE_CANTOPEN, path_ + " cannot use WAL mode");
+        own("CREATE TABLE IF NOT EXISTS perdure_notes (key INTEGER PRIMARY KEY, bytes BLOB)");
+        is_adopted_ = true;
+    }
+
+    bool is_in_transaction() const noexcept { return sqlite3_get_autocommit(db_.get()) == 0; }
+
+    void finish_command() noexcept
+    {
+        if (guard_.running != author::command)
+            return;
+        thread_errors::note(sqlite3_errcode(db_.get()));
+        reset_statements();
+        guard_.running = author::query;
+    }
+
+    /// A statement that the user has not stepped to its end would block savepoints and checkpoints.
+    void reset_statements() noexcept
+    {
+        for (sqlite3_stmt* s = nullptr; (s = sqlite3_next_stmt(db_.get(), s)) != nullptr;)
+            if (sqlite3_stmt_busy(s) && sqlite3_sql(s)) // Those without SQL belong to blob handles.
+                sqlite3_reset(s);
+    }
+
+    void release() noexcept
+    {
+        users_.clear();
+        own_.clear();
+        is_adopted_ = false;
+        guard_.running = author::query;
+        auto* const db = db_.release();
+        if (sqlite3_close(db) != SQLITE_BUSY)
+            return;
+        // Virtual tables have now finalized their statements. The user's would keep the lock.
+        while (auto* const s = sqlite3_next_stmt(db, nullptr))
+            sqlite3_finalize(s);
+        sqlite3_close_v2(db);
+    }
+
+    static int on_wal(void* wal_pages, sqlite3*, char const*, int pages) noexcept
+    {
+        *static_cast<int*>(wal_pages) = pages;
+        return SQLITE_OK;
+    }
+
+    /// VACUUM INTO would change rowids, and it and the backup API need a second file on the disk.
+    static void copy_main_file(sqlite3* reader, copy_sink const& sink)
+    {
+        auto const require = [](int result) {
+            if (result != SQLITE_OK)
+                fail(result, "cannot read the database for a copy");
+        };
+        sqlite3_file* file = nullptr;
+        require(sqlite3_file_control(reader, "main", SQLITE_FCNTL_FILE_POINTER, &file));
+        sqlite3_int64 size = 0;
+        require(file->pMethods->xFileSize(file, &size));
+        constexpr sqlite3_int64 read_bytes_max = 65536; // SQLite's largest page.
+        std::vector<std::byte> buffer;
+        for (sqlite3_int64 at = 0; at < size; at += read_bytes_max) {
+            buffer.resize(static_cast<std::size_t>((std::min)(read_bytes_max, size - at)));
+            require(
+                file->pMethods->xRead(file, buffer.data(), static_cast<int>(buffer.size()), at));
+            sink(file_name, buffer);
+        }
+    }
+
+    sqlite_options options_;
+    std::string path_;
+    guard guard_;
+    connection db_;
+    statement_cache users_;
+    statement_cache own_; ///< Apart, because the guard checks a statement only when it is prepared.
+    std::weak_ptr<sqlite3> copy_;
+    int wal_pages_ = 0;
+    bool has_opened_ = false;
+    bool is_adopted_ = false;
+};
+
+} // namespace perdure::detail::sqlite
+
+#endif

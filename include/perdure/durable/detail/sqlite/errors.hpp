@@ -1,0 +1,99 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_SQLITE_ERRORS_HPP
+#define PERDURE_DURABLE_DETAIL_SQLITE_ERRORS_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/world/detail/explained.hpp>
+
+#include <boost/config.hpp>
+#include <boost/system/system_error.hpp>
+
+#include <sqlite3.h>
+#include <string>
+#include <utility>
+
+namespace perdure::detail::sqlite {
+
+class result_category final : public boost::system::error_category {
+public:
+    constexpr result_category() noexcept : error_category(0x51c3a7e20d9b6f41ULL) {}
+    char const* name() const noexcept override { return "sqlite"; }
+    using error_category::message;
+    std::string message(int result) const override { return sqlite3_errstr(result); }
+};
+
+inline error_code code_of(int result) noexcept
+{
+    static result_category const category;
+    return {result, category};
+}
+
+constexpr int primary(int result) noexcept
+{
+    return result & 0xff;
+}
+
+/// Whether another machine could have had another result for the same SQL and data.
+constexpr bool is_local(int result) noexcept
+{
+    for (int const local :
+         {SQLITE_INTERNAL, SQLITE_PERM, SQLITE_BUSY, SQLITE_NOMEM, SQLITE_READONLY,
+          SQLITE_INTERRUPT, SQLITE_IOERR, SQLITE_CORRUPT, SQLITE_FULL, SQLITE_CANTOPEN,
+          SQLITE_PROTOCOL, SQLITE_NOLFS, SQLITE_NOTADB})
+        if (primary(result) == local)
+            return true;
+    return false;
+}
+
+/** The errors that SQLite has met on this thread.
+ *
+ *  `apply` may ignore a result of SQLite's C functions, and the next call overwrites the error of
+ *  the connection. Only SQLite's error log sees them all, and a process has one such log.
+ */
+struct BOOST_SYMBOL_VISIBLE thread_errors {
+    static inline thread_local int first_local = SQLITE_OK;
+    static inline thread_local int last = SQLITE_OK;
+
+    static void note(int result) noexcept
+    {
+        last = result;
+        if (first_local == SQLITE_OK && is_local(result))
+            first_local = result;
+    }
+    static void from_log(void*, int result, char const*) noexcept { note(result); }
+
+    static bool hears_log() noexcept
+    {
+        last = SQLITE_OK;
+        sqlite3_log(SQLITE_NOTICE, "perdure opens a database");
+        return last == SQLITE_NOTICE;
+    }
+
+    // Before main, because SQLite 3.40 takes a log only until its first use.
+    static inline int const installed =
+        sqlite3_config(SQLITE_CONFIG_LOG, &from_log, static_cast<void*>(nullptr));
+};
+
+[[noreturn]] inline void fail(int result, std::string text)
+{
+    thread_errors::note(result);
+    auto const kind = primary(result);
+    auto code = code_of(result);
+    if (kind == SQLITE_CORRUPT || kind == SQLITE_NOTADB)
+        code = errc::malformed;
+    else if (kind == SQLITE_BUSY)
+        code = errc::locked;
+    throw boost::system::system_error(explained(code, std::move(text)));
+}
+
+inline void check(sqlite3* db, int result)
+{
+    if (result != SQLITE_OK)
+        fail(result, sqlite3_errmsg(db));
+}
+
+} // namespace perdure::detail::sqlite
+
+#endif

@@ -1,0 +1,94 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_SQLITE_HPP
+#define PERDURE_DURABLE_SQLITE_HPP
+
+#include <perdure/durable/database.hpp>
+#include <perdure/durable/detail/sqlite/database.hpp>
+#include <perdure/durable/sqlite_options.hpp>
+
+#include <cstdint>
+#include <optional>
+#include <sqlite3.h>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+namespace perdure {
+
+/// The error for an extended result code of SQLite, such as `SQLITE_CONSTRAINT_CHECK`.
+inline error_code sqlite_error(int result) noexcept
+{
+    return detail::sqlite::code_of(result);
+}
+
+/** The base of a state whose data is a SQLite database: see docs/databases.md.
+ *
+ *      struct accounts : perdure::sqlite_state {
+ *          void apply(deposit const& d) { execute("UPDATE accounts SET n = n + ? WHERE id = ?", d.n, d.id); }
+ *      };
+ *
+ *  execute(), value() and rows() take one statement, and keep up to 256 prepared. Arguments and
+ *  columns are numbers, texts, vectors of `std::byte`, and optional ones for NULL.
+ *
+ *  @par Errors         These functions throw `boost::system::system_error` with a sqlite_error():
+ *                      that of SQLite, `SQLITE_AUTH` for SQL that perdure refuses, `SQLITE_RANGE`
+ *                      for a wrong number of arguments or columns, and `SQLITE_MISMATCH` for a
+ *                      column that does not fit its type. Damage is errc::malformed.
+ *  @par Thread safety  Use the database only in `apply` and in queries, which run one at a time.
+ */
+class sqlite_state {
+public:
+    /// Commands may have idempotency keys, and come from clients.
+    static constexpr bool exactly_once = true;
+
+    /// A new database has no tables.
+    sqlite_state() : database_(sqlite_options()) {}
+    /// Touches no file.
+    explicit sqlite_state(sqlite_options options) : database_(std::move(options)) {}
+
+    /// The connection, for SQLite's own functions. It changes when a member installs a copy. Leave
+    /// its authorizer and its commit, update and WAL hooks alone, and close your blob handles.
+    sqlite3* db() const { return database_.handle(); }
+
+    /// Runs a statement. For INSERT, UPDATE and DELETE, it returns the number of changed rows.
+    template <class... Arguments>
+    std::int64_t execute(std::string_view sql, Arguments const&... arguments)
+    {
+        rows<>(sql, arguments...);
+        return sqlite3_changes64(db());
+    }
+
+    /// The only column of the first row. Empty if that is NULL, or there is no row.
+    template <class T, class... Arguments>
+    std::optional<T> value(std::string_view sql, Arguments const&... arguments) const
+    {
+        auto found = database_.run<std::optional<T>>(1, sql, arguments...);
+        return found.empty() ? std::nullopt : std::get<0>(std::move(found.front()));
+    }
+
+    /// All rows, in memory.
+    template <class... Columns, class... Arguments>
+    std::vector<std::tuple<Columns...>> rows(std::string_view sql,
+                                             Arguments const&... arguments) const
+    {
+        return database_.run<Columns...>(detail::sqlite::statement_cache::all_rows, sql,
+                                         arguments...);
+    }
+
+    /// This header sets `SQLITE_CONFIG_LOG` before `main`, to notice faults that `apply` ignores. If
+    /// you set your own log, it must pass each result code to this function. Any thread may call it.
+    static void note_error(int result) noexcept { detail::sqlite::thread_errors::note(result); }
+
+    /// For perdure: see database_state.
+    embedded_database& database() noexcept { return database_; }
+
+private:
+    mutable detail::sqlite::database database_; // Queries prepare statements.
+};
+
+} // namespace perdure
+
+#endif

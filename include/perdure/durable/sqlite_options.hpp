@@ -1,0 +1,31 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_SQLITE_OPTIONS_HPP
+#define PERDURE_DURABLE_SQLITE_OPTIONS_HPP
+
+#include <functional>
+#include <string>
+
+struct sqlite3;
+
+namespace perdure {
+
+/// Options of a sqlite_state. Those that affect results must be the same on all members.
+struct sqlite_options {
+    /// SQL statements that fill a new database. **Never change them once a state exists**, because
+    /// an empty member may replay the log from here. Change the schema with a command.
+    std::string schema{};
+    /// If true, SQLite enforces foreign keys. Deferred ones are checked after each command.
+    bool foreign_keys = false;
+    /// Called for each new connection, to add deterministic functions and collations, and to set
+    /// pragmas such as `cache_size`, which is 32 MiB. It must not write.
+    std::function<void(sqlite3*)> on_open{};
+    /// Called before that connection closes, to finalize the statements that you have kept. They
+    /// are invalid afterwards in any case. It must not throw.
+    std::function<void()> on_close{};
+};
+
+} // namespace perdure
+
+#endif
