@@ -26,6 +26,7 @@ searches placement | placement, 20 000 random clusters | PERDURE_SEEDS=20000 tes
 searches placement | placement, 3 000 rebalances with failures | PERDURE_SEEDS=3000 tests/run.sh placement/rebalance
 searches simulation | Porcupine, 2 000 histories | tests/evidence/porcupine.sh 1000
 programs simulation | RocksDB in the simulator | tests/programs/rocksdb.sh
+databases durable replicated | SQLite and RocksDB under kills and power cuts, and the bank | tests/run.sh --all databases/ sqlite_bank
 searches | soak, 30 minutes | tests/soak.sh 0.5
 services retry | retry with Redis and PostgreSQL | tests/run.sh retry/services
 services snapshot | snapshots in an S3 server | scripts/versitygw_install.sh && tests/run.sh snapshot/services snapshot_s3

@@ -1,0 +1,69 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TESTS_DATABASES_DRIVEN_HPP
+#define PERDURE_TESTS_DATABASES_DRIVEN_HPP
+
+#include "support/catch.hpp"
+#include "support/temporary_directory.hpp"
+#include "support/thrown.hpp"
+#include <perdure/durable/embedded_database.hpp>
+#include <perdure/world/posix_files.hpp>
+
+#include <cstddef>
+#include <exception>
+#include <fstream>
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace test {
+
+/// Calls a state's database as the engine does, so that its tests compile without the engine.
+template <class State>
+struct driven : temporary_directory, State {
+    using State::State;
+
+    perdure::embedded_database& base = this->database();
+    bool has_kept_batch = true;
+
+    void open(bool is_new)
+    {
+        base.open(perdure::any_files(perdure::posix_files<>()), path(), is_new);
+    }
+
+    void create_and_begin()
+    {
+        open(true);
+        base.begin();
+    }
+
+    /// Returns the command's error, or "ok". A fault of the machine is an exception.
+    std::string command(std::function<void()> const& apply)
+    {
+        std::string result = "ok";
+        base.begin_command();
+        try {
+            apply();
+            base.check_command();
+        } catch (std::exception const& e) {
+            result = e.what();
+        }
+        has_kept_batch = base.end_command(result == "ok");
+        return result;
+    }
+
+    void install(perdure::embedded_database::frozen_copy const& copy)
+    {
+        copy([this](std::string_view file, std::span<std::byte const> bytes) {
+            std::ofstream(*this / std::string(file), std::ios::app | std::ios::binary)
+                << std::string_view(reinterpret_cast<char const*>(bytes.data()), bytes.size());
+        });
+        open(false);
+    }
+};
+
+} // namespace test
+
+#endif

@@ -1,0 +1,137 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "driven.hpp"
+#include <perdure/durable/rocksdb.hpp>
+
+#include <filesystem>
+#include <fstream>
+#include <rocksdb/convenience.h>
+#include <rocksdb/merge_operator.h>
+#include <stdexcept>
+#include <string>
+
+namespace {
+
+using Catch::Contains;
+using test::thrown;
+
+struct keys : test::driven<perdure::rocksdb_state> {
+    keys() : driven(appending(), {{"other", {}}}) {}
+
+    static rocksdb::Options appending()
+    {
+        rocksdb::Options o;
+        o.avoid_flush_during_shutdown = true; // A close then loses as much as a kill.
+        REQUIRE(
+            rocksdb::MergeOperator::CreateFromString({}, "stringappend", &o.merge_operator).ok());
+        return o;
+    }
+
+    void commit_value(std::string const& value)
+    {
+        base.begin();
+        command([&] {
+            batch().Put("a", value);
+            batch().Put(family("other"), "a", value);
+        });
+        base.put_note(0, value);
+        base.commit();
+    }
+
+    std::string all() const
+    {
+        std::string text;
+        for (auto const& [key, value] : range("", "", 100))
+            text += key + '=' + value + ' ';
+        return text;
+    }
+};
+
+TEST_CASE("RocksDB: commands see the same data, wherever their batch begins")
+{
+    bool const commits_each = GENERATE(false, true);
+    keys s;
+    s.create_and_begin();
+    auto const after = [&](auto apply) {
+        s.command(apply);
+        if (commits_each) {
+            s.base.commit();
+            s.base.begin();
+        }
+        return s.all();
+    };
+    CHECK(after([&] { s.batch().Put("a", "1"); }) == "a=1 ");
+    CHECK(after([&] { s.batch().Merge("a", "2"); }) == "a=1,2 ");
+    CHECK(after([&] { s.batch().Merge("b", "3"); }) == "a=1,2 b=3 ");
+    CHECK(after([&] {
+              s.batch().Delete("a");
+              s.batch().SetSavePoint();
+              throw std::runtime_error("rejected");
+          }) == "a=1,2 b=3 ");
+    CHECK(s.get("a") == "1,2");
+    CHECK(s.range("a", "b", 9).size() == 1);
+    CHECK(s.range("", "", 1).size() == 1);
+    CHECK(after([&] { s.batch().Delete("a"); }) == "b=3 ");
+    CHECK(!s.get("a"));
+    CHECK(after([&] { s.batch().Merge("a", "4"); }) == "a=4 b=3 ");
+}
+
+TEST_CASE("RocksDB: a copy and a restart have the data of their notes")
+{
+    keys s, other;
+    s.open(true);
+    s.commit_value("copied");
+    s.base.sync();
+    {
+        auto const copy = s.base.freeze();
+        s.commit_value("compacted");
+        REQUIRE(s.db().CompactRange({}, nullptr, nullptr).ok());
+        other.install(copy);
+    }
+    CHECK(other.all() == "a=copied ");
+    CHECK(other.base.notes().at(0) == "copied");
+
+    s.commit_value("synced");
+    s.base.sync();
+    s.commit_value("lost");
+    s.base.close();
+    s.open(false);
+    CHECK(s.get("a", "other") == "synced");
+    CHECK(s.base.notes().at(0) == "synced");
+}
+
+TEST_CASE("RocksDB: damage is no result, even if apply ignores it")
+{
+    keys s;
+    s.open(true);
+    s.commit_value("1");
+    s.base.sync();
+    for (auto const& file : std::filesystem::directory_iterator(s.path()))
+        if (file.path().extension() == ".sst")
+            std::fstream(file.path()) << "damage";
+    s.base.begin();
+    CHECK(thrown([&] { s.command([&] { thrown const ignored([&] { s.get("a"); }); }); }) %
+          "Corruption");
+    s.base.close();
+    std::filesystem::remove(s / "CURRENT");
+    CHECK(thrown([&] { s.open(false); }) % make_error_code(perdure::errc::malformed).message());
+}
+
+TEST_CASE("RocksDB: uses that could split a group are refused")
+{
+    keys s;
+    s.create_and_begin();
+    CHECK_THAT(s.command([&] { s.db(); }), Contains("for queries"));
+    CHECK_THAT(s.command([&] { s.get("0", "perdure_notes"); }), Contains("no column family"));
+    CHECK(thrown([&] { s.command([&] { s.batch().Clear(); }); }) % "cleared the batch");
+    CHECK(thrown([&] { s.batch(); }) % "only apply");
+    s.db().Put({}, "a", "1");
+    CHECK(thrown([&] { s.base.begin(); }) % "a query has written");
+
+    rocksdb::Options fifo;
+    fifo.compaction_style = rocksdb::kCompactionStyleFIFO;
+    CHECK(thrown([&] { perdure::rocksdb_state const refused(fifo); }) % "FIFO");
+}
+
+} // namespace

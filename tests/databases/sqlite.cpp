@@ -1,0 +1,304 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "driven.hpp"
+#include <perdure/durable/sqlite.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <map>
+#include <optional>
+#include <stdexcept>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+namespace {
+
+using Catch::Contains;
+using test::thrown;
+
+struct tables : test::driven<perdure::sqlite_state> {
+    tables()
+        : driven(perdure::sqlite_options{
+              .schema = "CREATE TABLE t (id INTEGER PRIMARY KEY, v);"
+                        "CREATE TABLE stamped (v, at DEFAULT CURRENT_TIMESTAMP);"
+                        "CREATE TABLE child (id REFERENCES t DEFERRABLE INITIALLY DEFERRED)",
+              .foreign_keys = true})
+    {
+    }
+
+    /// As a careless `apply`, which ignores errors.
+    void raw(std::string const& sql) { sqlite3_exec(db(), sql.c_str(), nullptr, nullptr, nullptr); }
+    std::string raw_command(std::string const& sql)
+    {
+        return command([&] { raw(sql); });
+    }
+    std::string ids() const
+    {
+        return value<std::string>("SELECT group_concat(id) FROM t").value_or("");
+    }
+};
+
+TEST_CASE("SQLite: a failed command is undone, and the rest of its batch commits with the notes")
+{
+    tables s;
+    s.create_and_begin();
+    CHECK(s.raw_command("INSERT INTO t VALUES (1, 0)") == "ok");
+    CHECK_THAT(s.command([&] {
+        s.execute("INSERT INTO t VALUES (2, 0)");
+        s.execute("INSERT INTO t VALUES (1, 0)");
+    }),
+               Contains("UNIQUE constraint failed: t.id"));
+    CHECK_THAT(s.raw_command("INSERT INTO t VALUES (3, 0); INSERT INTO child VALUES (9)"),
+               Contains("FOREIGN KEY"));
+    CHECK(s.raw_command("INSERT INTO child VALUES (4); INSERT INTO t VALUES (4, 0)") == "ok");
+    s.base.put_note(0, std::string("a\0b", 3));
+    s.base.put_note(1, "");
+    s.base.put_note(2, "erased");
+    s.base.erase_note(2);
+    s.base.commit();
+
+    s.base.begin();
+    s.raw_command("DELETE FROM t WHERE id = 1");
+    s.base.put_note(0, "not committed");
+    s.base.close();
+    s.open(false);
+    CHECK(s.ids() == "1,4");
+    CHECK(s.base.notes() ==
+          std::map<std::uint64_t, std::string>{{0, std::string("a\0b", 3)}, {1, ""}});
+}
+
+TEST_CASE("SQLite: OR ROLLBACK reports the lost batch, and later statements do not commit")
+{
+    tables s;
+    s.create_and_begin();
+    s.raw_command("INSERT INTO t VALUES (1, 0)");
+    CHECK(s.command([&] {
+        s.raw("INSERT OR ROLLBACK INTO t VALUES (1, 0)");
+        s.raw("INSERT INTO t VALUES (2, 0)");
+    }) != "ok");
+    CHECK(!s.has_kept_batch);
+    CHECK(s.ids().empty());
+}
+
+TEST_CASE("SQLite: SQL that could split a group is refused by name, even if apply ignores that")
+{
+    tables s;
+    s.create_and_begin();
+    for (auto const& refused : std::vector<std::pair<std::string, std::string>>{
+             {"SELECT RANDOM()", "random()"},
+             {"SELECT randomblob(4)", "randomblob()"},
+             {"SELECT total_changes()", "total_changes()"},
+             {"SELECT date()", "date()"},
+             {"SELECT strftime('%s')", "strftime()"},
+             {"SELECT julianday('N' || 'ow')", "julianday()"},
+             {"SELECT unixepoch(CAST('now' AS BLOB))", "unixepoch()"},
+             {"SELECT datetime(0, 'unixepoch', 'localtime')", "datetime()"},
+             {"INSERT INTO stamped (v) VALUES (1)", "current_timestamp()"},
+             {"INSERT INTO t VALUES (9223372036854775807, 0)", "rowid"},
+             {"BEGIN IMMEDIATE", "BEGIN"},
+             {"COMMIT", "COMMIT"},
+             {"ROLLBACK", "ROLLBACK"},
+             {"RELEASE command", "SAVEPOINT"},
+             {"ATTACH ':memory:' AS other", "ATTACH"},
+             {"CREATE TEMP TABLE x (v)", "TEMP"},
+             {"CREATE VIEW temp.x AS SELECT 1", "TEMP"},
+             {"CREATE TRIGGER temp.x AFTER INSERT ON t BEGIN SELECT 1; END", "TEMP"},
+             {"PRAGMA defer_foreign_keys = ON", "PRAGMA defer_foreign_keys"},
+             {"SELECT * FROM pragma_page_count", "PRAGMA page_count"},
+             {"SELECT count(*) FROM perdure_notes", "perdure_notes"},
+             {"DROP TABLE PERDURE_NOTES", "perdure_notes"}}) {
+        CAPTURE(refused.first);
+        CHECK_THAT(s.raw_command("INSERT INTO t VALUES (1, 0);" + refused.first),
+                   Contains(refused.second) && Contains("is refused"));
+        CHECK_THAT(s.command([&] { s.execute(refused.first); }), Contains(refused.second));
+        CHECK(s.has_kept_batch);
+        CHECK(s.ids().empty());
+    }
+}
+
+TEST_CASE("SQLite: migrations, dates and virtual tables work")
+{
+    tables s;
+    s.create_and_begin();
+    for (auto const* sql :
+         {"ALTER TABLE t ADD COLUMN w CHECK (w > 0)", "ALTER TABLE stamped RENAME TO old",
+          "ALTER TABLE old DROP COLUMN at", "CREATE INDEX days ON t (date(v))",
+          "INSERT INTO t (v) VALUES (date('2024-02-28', '+1 day'))", "ANALYZE",
+          "PRAGMA user_version = 2", "CREATE VIRTUAL TABLE words USING fts5 (v)",
+          "INSERT INTO words VALUES ('red apple')",
+          "CREATE VIRTUAL TABLE boxes USING rtree (id, a, b)", "INSERT INTO boxes VALUES (1, 2, 3)",
+          "SELECT * FROM boxes"}) {
+        CAPTURE(sql);
+        CHECK(s.command([&] { s.execute(sql); }) == "ok");
+    }
+    s.base.commit();
+    CHECK(s.value<std::string>("SELECT v FROM t") == "2024-02-29");
+    CHECK(s.value<int>("SELECT count(*) FROM words('apple'), boxes") == 1);
+    s.base.sync();
+}
+
+TEST_CASE("SQLite: a command sees nothing of the one before it, which may leave a statement open")
+{
+    tables s;
+    s.create_and_begin();
+    CHECK(s.command([&] {
+        sqlite3_stmt* left = nullptr;
+        sqlite3_prepare_v2(s.db(), "INSERT INTO t VALUES (7, 0) RETURNING id", -1, &left, nullptr);
+        sqlite3_step(left);
+    }) == "ok");
+    s.raw_command("INSERT INTO t VALUES (changes() + last_insert_rowid(), 0)");
+    s.base.commit();
+    s.base.close();
+    s.open(false);
+    CHECK(s.ids() == "0,7");
+}
+
+TEST_CASE("SQLite: a query may read the clock, and cannot write")
+{
+    tables s;
+    s.open(true);
+    CHECK(s.value<bool>(
+              "SELECT date('now') > '2020' AND current_date > '2020' AND random() <> random()") ==
+          true);
+    CHECK(thrown([&] { s.value<int>("INSERT INTO t VALUES (1, 0) RETURNING id"); }) %
+          "a write in a query");
+    s.raw("INSERT INTO t VALUES (2, 0)");
+    s.raw("PRAGMA user_version = 3");
+    CHECK(s.ids().empty());
+    CHECK(s.value<int>("PRAGMA user_version") == 0);
+}
+
+TEST_CASE("SQLite: a fault of the machine is no result, even if apply ignores it")
+{
+    test::driven<perdure::sqlite_state> s(perdure::sqlite_options{
+        .schema = "CREATE TABLE t (v); INSERT INTO t VALUES (1)", .on_open = [](sqlite3* db) {
+            sqlite3_exec(db, "PRAGMA max_page_count = 50", nullptr, nullptr, nullptr);
+        }});
+    s.open(true);
+    auto const ignoring = [&](char const* sql) {
+        s.base.begin();
+        return thrown([&] {
+            s.command([&] {
+                sqlite3_exec(s.db(), sql, nullptr, nullptr, nullptr);
+                sqlite3_hard_heap_limit64(0);
+                s.execute("SELECT 1"); // It clears the connection's error.
+            });
+        });
+    };
+    SECTION("disk")
+    {
+        CHECK(ignoring("INSERT INTO t VALUES (zeroblob(1000000))") % "disk is full");
+    }
+    SECTION("memory")
+    {
+        sqlite3_hard_heap_limit64(sqlite3_memory_used() + 1'000'000);
+        CHECK(ignoring("SELECT hex(zeroblob(9000000))") % "out of memory");
+    }
+    SECTION("damage")
+    {
+        auto const page = *s.value<long>("SELECT rootpage FROM sqlite_schema WHERE name = 't'");
+        s.base.close();
+        std::fstream(s / "state.sqlite").seekp((page - 1) * 4096) << "damage";
+        s.open(false);
+        CHECK(ignoring("SELECT * FROM t") % "a fault of this machine");
+    }
+}
+
+TEST_CASE("SQLite: a copy keeps its contents while commands continue")
+{
+    tables s, other;
+    s.create_and_begin();
+    s.raw_command("INSERT INTO t VALUES (1, zeroblob(200000))");
+    s.base.put_note(0, "first");
+    s.base.commit();
+    s.base.sync();
+    auto copy = s.base.freeze();
+    s.base.begin();
+    s.raw_command("INSERT INTO t VALUES (2, zeroblob(17000000))"); // A checkpoint is due.
+    s.base.put_note(0, "second");
+    s.base.commit();
+    other.install(copy);
+    CHECK(other.ids() == "1");
+    CHECK(other.base.notes().at(0) == "first");
+    CHECK(other.value<std::string>("PRAGMA integrity_check") == "ok");
+
+    copy = nullptr;
+    s.base.begin();
+    s.base.commit();
+    CHECK(std::filesystem::file_size(s / "state.sqlite") > 17'000'000);
+}
+
+TEST_CASE("SQLite: an existing database opens unchanged and locked, and other files are refused")
+{
+    tables s;
+    auto const file = s / "state.sqlite";
+    auto const from_outside = [&](char const* sql) {
+        auto const db = perdure::detail::sqlite::open_connection(file, SQLITE_OPEN_READWRITE |
+                                                                           SQLITE_OPEN_CREATE);
+        return sqlite3_exec(db.get(), sql, nullptr, nullptr, nullptr);
+    };
+    auto const bytes = [&] {
+        std::ifstream in(file, std::ios::binary);
+        return std::string(std::istreambuf_iterator<char>(in), {});
+    };
+    CHECK(thrown([&] { s.open(false); }) % "no state.sqlite");
+    REQUIRE(from_outside(
+                "PRAGMA encoding = 'UTF-16'; CREATE TABLE t (id); INSERT INTO t VALUES ('old')") ==
+            SQLITE_OK);
+    auto const before = bytes();
+    s.open(false);
+    CHECK(s.base.notes().empty());
+    CHECK(s.ids() == "old");
+    CHECK(from_outside("DELETE FROM t") == SQLITE_BUSY);
+    s.base.close();
+    CHECK((bytes() == before));
+
+    s.open(false);
+    s.base.begin();
+    s.base.put_note(0, "odd");
+    CHECK_THAT(s.raw_command("SELECT random()"), Contains("is refused"));
+    s.base.commit();
+    CHECK(s.base.notes().at(0) == "odd");
+    s.base.close();
+
+    std::fstream(file) << "another kind of file";
+    CHECK(thrown([&] { s.open(false); }) % "not a database");
+}
+
+TEST_CASE("SQLite: values keep their types, and mistakes are named")
+{
+    tables s;
+    CHECK(thrown([&] { s.ids(); }) % "not open");
+    s.open(true);
+    using blob = std::vector<std::byte>;
+    auto const rows = s.rows<bool, double, std::string, blob, std::optional<int>>(
+        "SELECT ?, ?, ?, ?, ?; -- all kinds", true, 0.5, "", blob(), nullptr);
+    CHECK((rows.at(0) == std::tuple(true, 0.5, "", blob(), std::nullopt)));
+    CHECK(thrown([&] { s.execute("SELECT ?"); }) % "has 1 parameters, and the call has 0");
+    CHECK(thrown([&] { s.value<int>("SELECT 1, 2"); }) % "has 2 columns");
+    CHECK(thrown([&] { s.value<int>("SELECT ?", UINT64_MAX); }) % "argument 1 exceeds");
+    CHECK(thrown([&] { s.rows<int>("SELECT NULL"); }) % "is NULL");
+    for (auto const* sql : {"SELECT 1 << 40", "SELECT 1.5", "SELECT 'one'"})
+        CHECK(thrown([&] { s.value<int>(sql); }) % "no integer");
+    for (auto const* sql : {"", "SELECT 1; SELECT 2"})
+        CHECK(thrown([&] { s.execute(sql); }) % "one statement");
+}
+
+TEST_CASE("SQLite: a program's own error log must pass errors on")
+{
+    auto const open_with = [](void (*log)(void*, int, char const*)) {
+        sqlite3_shutdown();
+        sqlite3_config(SQLITE_CONFIG_LOG, log, static_cast<void*>(nullptr));
+        tables().open(true);
+    };
+    CHECK(thrown([&] { open_with([](void*, int, char const*) {}); }) % "note_error");
+    open_with([](void*, int result, char const*) { perdure::sqlite_state::note_error(result); });
+}
+
+} // namespace
