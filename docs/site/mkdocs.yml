@@ -57,6 +57,7 @@ nav:
   - Services:
       - Durable state: docs/state.md
       - Replicated state: docs/machines.md
+      - SQLite and RocksDB: docs/databases.md
       - Upgrading a group: docs/upgrading.md
       - Standby and backup: docs/standby.md
       - Coordination: docs/coordination.md
