@@ -9,7 +9,7 @@ usage() {
     cat <<'USAGE'
 benchmarks/run.sh: builds and runs the benchmarks and writes their tables to benchmarks/RESULTS.md.
 
-  benchmarks/run.sh            all of them; installs the peers (RocksDB, LevelDB, Redis, libmemcached) where Debian has them
+  benchmarks/run.sh            all of them; installs the peers (RocksDB, LevelDB, dqlite, Redis, libmemcached) where Debian has them
   benchmarks/run.sh ring wal   only these; the others keep their tables
   benchmarks/run.sh --print    to the screen, without changing RESULTS.md
 
@@ -29,7 +29,8 @@ done
 
 refresh_package_lists
 need_build_tools
-need /usr/include/rocksdb/db.h librocksdb-dev
+need_databases
+need /usr/include/dqlite.h libdqlite-dev
 need /usr/include/leveldb/db.h libleveldb-dev
 need /usr/include/libmemcached/memcached.h libmemcached-dev
 need /usr/include/lz4.h liblz4-dev
@@ -76,7 +77,9 @@ for name in "${names[@]}"; do
         popd >/dev/null
         export PERDURE_S3=http://127.0.0.1:24071
     fi
-    "$build/benchmarks/benchmark_$name" | tee "$out"
+    driver=()
+    if [[ $name == databases ]]; then driver=(benchmarks/databases/measure.py); fi
+    "${driver[@]}" "$build/benchmarks/benchmark_$name" | tee "$out"
     if [[ $name == replicated ]]; then benchmarks/replicated/compare.sh | tee -a "$out"; fi
     if [[ $name == heartbeats ]]; then benchmarks/membership/compare.sh | tee -a "$out"; fi
     if [[ $name == engines && -n ${PERDURE_S3:-} ]]; then

@@ -1,0 +1,239 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+/* One process for databases/measure.py: benchmark_databases perdure|dqlite|bare SELF DIRECTORY PORT...
+ *
+ * It reads orders from its input, and answers each with a line:
+ *
+ *   run AT_ONCE SECONDS MOST   small transactions; answers their number and the seconds
+ *   fill AT_ONCE SECONDS MOST  the same with new rows of 16 000 bytes
+ *   lead                       forms the group, and leads it
+ *   add ADDRESS                adds member 4
+ *   status                     processor seconds, SQLite's commits, small transactions, large rows
+ */
+
+#include "databases/dqlite_client.hpp"
+#include "replicated/member.hpp"
+#include <perdure/durable/sqlite.hpp>
+#include <perdure/replicated/replicated.hpp>
+#include <perdure/world/loop_thread.hpp>
+
+#include <boost/asio/post.hpp>
+#include <boost/asio/use_future.hpp>
+
+#include <algorithm>
+#include <cstdint>
+#include <cstdlib>
+#include <ctime>
+#include <iostream>
+#include <optional>
+#include <string>
+#include <vector>
+
+extern "C" {
+#include <dqlite.h>
+}
+
+namespace {
+
+using benchmark::load;
+using boost::asio::use_future;
+
+constexpr auto schema =
+    "CREATE TABLE accounts (id INTEGER PRIMARY KEY, cents INTEGER); CREATE TABLE documents (body);"
+    "WITH n(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n LIMIT 10000) INSERT INTO accounts SELECT "
+    "i, 0 FROM n";
+constexpr auto deposit = "UPDATE accounts SET cents = cents + 1 WHERE id = ?";
+
+std::uint64_t next_account()
+{
+    static std::uint64_t account = 0;
+    return account = (account + 7919) % 10'000;
+}
+
+double processor_seconds()
+{
+    return static_cast<double>(std::clock()) / CLOCKS_PER_SEC;
+}
+
+void require(bool holds, char const* what)
+{
+    if (holds)
+        return;
+    std::cerr << "failed: " << what << '\n';
+    std::_Exit(1);
+}
+
+struct process {
+    unsigned self;
+    std::string directory;
+    std::vector<std::string> ports;
+
+    std::string address(unsigned id) const { return "127.0.0.1:" + ports.at(id - 1); }
+};
+
+struct change {
+    std::uint64_t account = 0;
+    std::string document;
+    void serialize(auto& archive, unsigned) { archive& account& document; }
+};
+
+struct accounts : perdure::sqlite_state {
+    accounts() : sqlite_state({.schema = schema}) {}
+
+    std::int64_t apply(change const& c)
+    {
+        return c.document.empty() ? execute(deposit, c.account)
+                                  : execute("INSERT INTO documents VALUES (?)", c.document);
+    }
+
+    std::string counts() const
+    {
+        unsigned commits = 0;
+        sqlite3_file_control(db(), "main", SQLITE_FCNTL_DATA_VERSION, &commits);
+        return std::to_string(commits) + ' ' +
+               *value<std::string>("SELECT sum(cents) FROM accounts") + ' ' +
+               value<std::string>("SELECT max(rowid) FROM documents").value_or("0");
+    }
+};
+using bank = perdure::replicated<accounts, change>;
+
+void give(bank& group, load& commands, std::size_t bytes)
+{
+    while (commands.give())
+        group.async_execute(
+            change{next_account(), std::string(bytes, 'd')},
+            [&group, &commands, bytes, at = commands.now()](perdure::error_code ec, std::int64_t) {
+                if (ec)
+                    require(false, ec.what().c_str());
+                commands.ended(at, load::clock::now());
+                give(group, commands, bytes);
+            });
+    if (commands.none_in_flight())
+        commands.answer();
+}
+
+void serve_perdure(process const& p)
+{
+    perdure::replicated_options options{
+        .directory = p.directory, .self = p.self, .patience = std::chrono::minutes(10)};
+    for (unsigned id = 1; id <= p.ports.size(); ++id)
+        options.members.push_back({id, p.address(id)});
+    perdure::loop_thread loop;
+    bank group(loop.get_executor(), options);
+    group.async_open(use_future).get();
+    std::optional<load> commands;
+    for (std::string order; std::cin >> order;) {
+        if (order == "run" || order == "fill") {
+            boost::asio::post(loop.get_executor(),
+                              [&, next = load(std::cin), bytes = order == "run" ? 0U : 16'000U] {
+                                  give(group, commands.emplace(next), bytes);
+                              });
+            continue;
+        }
+        if (order == "add")
+            group.async_add_member(4, *std::istream_iterator<std::string>(std::cin), use_future)
+                .get();
+        auto const counts = group.async_query(&accounts::counts, use_future).get();
+        if (order == "lead")
+            group.async_hand_over(p.self, use_future).get();
+        std::cout << processor_seconds() << ' ' << counts << std::endl;
+    }
+    loop.join();
+}
+
+/// Obeys "run" with one transaction for all the commands that may be in flight.
+void run_batches(auto transact)
+{
+    load commands(std::cin);
+    for (std::vector<std::uint64_t> batch;; batch.clear()) {
+        while (commands.give())
+            batch.push_back(next_account());
+        if (batch.empty())
+            return commands.answer();
+        transact(batch);
+        for (auto const begun = commands.now(), now = load::clock::now();
+             !commands.none_in_flight();)
+            commands.ended(begun, now);
+    }
+}
+
+void serve_dqlite(process const& p)
+{
+    dqlite_node* node = nullptr;
+    auto const address = p.address(p.self);
+    require(dqlite_node_create(p.self, address.c_str(), p.directory.c_str(), &node) == 0 &&
+                dqlite_node_set_bind_address(node, address.c_str()) == 0 &&
+                dqlite_node_start(node) == 0,
+            "starting dqlite");
+    std::optional<benchmark::dqlite_client> client;
+    for (std::string order; std::cin >> order;) {
+        if (order == "run") {
+            run_batches([&, statement = std::optional<std::uint64_t>()](auto const& batch) mutable {
+                if (!statement) {
+                    std::string sql = deposit;
+                    for (std::size_t i = 1; i != batch.size(); ++i)
+                        sql += " OR id = ?"; // SQLite turns these into IN.
+                    statement = client->prepare(sql);
+                }
+                require(client->execute(*statement, batch) == batch.size(), "dqlite's update");
+            });
+            continue;
+        }
+        if (order == "lead") {
+            client.emplace(static_cast<std::uint16_t>(std::stoul(p.ports[0])));
+            client->script(schema);
+            for (unsigned const id : {2U, 3U})
+                client->add_voter(id, p.address(id));
+        }
+        std::cout << processor_seconds() << std::endl;
+    }
+}
+
+/// The floor: SQLite with the same settings, but without savepoints, log and network.
+void serve_bare(process const& p)
+{
+    namespace sqlite = perdure::detail::sqlite;
+    auto const db = sqlite::open_connection(p.directory + "/bare.sqlite",
+                                            SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
+    for (auto const* sql : {"PRAGMA locking_mode = EXCLUSIVE", "PRAGMA journal_mode = WAL",
+                            "PRAGMA synchronous = NORMAL", "PRAGMA cache_size = -32768",
+                            "PRAGMA wal_autocheckpoint = 4096", schema})
+        require(sqlite3_exec(db.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK, sql);
+    auto const begin = sqlite::prepare(db.get(), "BEGIN"),
+               update = sqlite::prepare(db.get(), deposit),
+               commit = sqlite::prepare(db.get(), "COMMIT");
+    auto const step = [](sqlite::statement const& s) {
+        require(sqlite3_step(s.get()) == SQLITE_DONE, "a statement");
+        sqlite3_reset(s.get());
+    };
+    auto const transact = [&](auto const& batch) {
+        step(begin);
+        for (auto const account : batch) {
+            sqlite3_bind_int64(update.get(), 1, static_cast<sqlite3_int64>(account));
+            step(update);
+        }
+        step(commit);
+    };
+    for (std::string order; std::cin >> order;)
+        if (order == "run")
+            run_batches(transact);
+        else
+            std::cout << processor_seconds() << std::endl;
+}
+
+} // namespace
+
+int main(int argc, char** argv)
+{
+    require(argc >= 4, "benchmarks/databases/measure.py starts this program");
+    std::cin.tie(nullptr); // Another thread writes answers.
+    std::string const kind = argv[1];
+    process const p{static_cast<unsigned>(std::stoul(argv[2])), argv[3], {argv + 4, argv + argc}};
+    if (kind == "perdure")
+        serve_perdure(p);
+    else if (kind == "dqlite")
+        serve_dqlite(p);
+    else
+        serve_bare(p);
+}

@@ -1,0 +1,170 @@
+#!/usr/bin/env python3
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""Measures replicated SQLite beside dqlite and beside bare SQLite. All members run on this machine, with real syncs.
+
+A small transaction updates one of 10 000 rows. dqlite has one writer at a time, so it gets one connection to its leader with a prepared
+statement. It is also measured with 64 updates merged into one statement, which then succeed or fail together.
+"""
+
+import argparse
+import contextlib
+import os
+import shutil
+import socket
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from statistics import median
+
+ROWS = ["throughput", "processor", "memory", "restart", "adding"]
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("program", type=Path, help="benchmark_databases; the data goes into a temporary directory beside it")
+parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS)
+parser.add_argument("--megabytes", nargs="+", type=int, default=[300, 3000], help="sizes of the database; the disk needs 7 times the largest")
+parser.add_argument("--seconds", type=float, default=2, help="of each turn")
+parser.add_argument("--turns", type=int, default=5)
+options = parser.parse_args()
+if min(*options.megabytes, options.seconds, options.turns) <= 0:
+    parser.error("--megabytes, --seconds and --turns must be above 0")
+
+
+class Process:
+    def __init__(self, kind: str, number: int, work: Path, ports: list[str]) -> None:
+        self.directory = work / str(number)
+        self.directory.mkdir()
+        self.ports = ports
+        self.command = [str(options.program.resolve()), kind, str(number), str(self.directory), *ports]
+        self.start()
+
+    def start(self) -> None:
+        self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def ask(self, order: str) -> list[float]:
+        assert self.process.stdin and self.process.stdout
+        print(order, file=self.process.stdin, flush=True)
+        if not (answer := self.process.stdout.readline()):
+            raise SystemExit(f"{' '.join(self.command)} ended during '{order}'")
+        return [float(word) for word in answer.split()]
+
+    def run(self, at_once: int) -> tuple[float, float]:
+        count, seconds, *_ = self.ask(f"run {at_once} {options.seconds} {10**12}")
+        return count, seconds
+
+    def peak_megabytes(self) -> float:
+        return int(Path(f"/proc/{self.process.pid}/status").read_text().split("VmHWM:")[1].split()[0]) * 1024 / 1e6
+
+
+def free_ports(count: int) -> list[str]:
+    with contextlib.ExitStack() as held:
+        return [str(held.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]) for _ in range(count)]
+
+
+@contextlib.contextmanager
+def running(kind: str, count: int = 3) -> Iterator[list[Process]]:
+    with tempfile.TemporaryDirectory(dir=options.program.resolve().parent) as work:
+        ports = free_ports(count)
+        members = [Process(kind, n + 1, Path(work), ports) for n in range(count)]
+        try:
+            for member in members:
+                member.ask("status")
+            members[0].ask("lead")
+            yield members
+        finally:
+            for member in members:
+                member.kill()
+
+
+def row(measure: str, ours: float, other: str, theirs: float, digits: int = 0) -> None:
+    print(f"| {measure} | {ours:.{digits}f} | {other}: {theirs:.{digits}f} | {ours / theirs:.2f} |", flush=True)
+
+
+def throughput() -> None:
+    with running("perdure") as ours, running("dqlite") as theirs:
+        turns = [[group[0].run(at_once) for group in (ours, theirs) for at_once in (64, 1)] for _ in range(options.turns)]
+    many, one, merged, single = (median(count / seconds for count, seconds in runs) for runs in zip(*turns, strict=True))
+    row("small transactions a second, 64 in flight", many, "dqlite", single)
+    row("the same", many, "dqlite, 64 merged into one statement", merged)
+    row("small transactions a second, one at a time", one, "dqlite", single)
+
+
+def processor() -> None:
+    with running("perdure") as members, running("bare", 1) as (bare,):
+        samples: list[list[tuple[float, float, float]]] = [[] for _ in members]
+        for _ in range(options.turns):
+            before = [member.ask("status") for member in members]
+            count, _ = members[0].run(64)
+            after = [member.ask("status") for member in members]
+            for own, first, last in zip(samples, before, after, strict=True):
+                seconds, commits, writes, _ = (b - a for a, b in zip(first, last, strict=True))
+                assert writes == count
+                batch = max(1, round(count / commits))
+                begin = bare.ask("status")[0]
+                bare.ask(f"run {batch} 3600 {count:.0f}")
+                own.append((1e6 * seconds / count, 1e6 * (bare.ask("status")[0] - begin) / count, batch))
+    for name, own in zip(("the leader, with the callers", "a follower", "the other follower"), samples, strict=True):
+        ours, floor, size = (median(values) for values in zip(*own, strict=True))
+        row(f"processor µs for a write: {name}", ours, f"bare SQLite, batches of {size:.0f}", floor, 1)
+
+
+def restart_milliseconds(members: list[Process]) -> float:
+    """From the start of a killed follower until it answers a linearizable query."""
+    members[0].ask("lead")
+    members[0].ask("run 64 3600 5000")
+    expected = members[2].ask("status")[2:]
+    members[2].kill()
+    begin = time.monotonic()
+    members[2].start()
+    assert members[2].ask("status")[2:] == expected
+    return 1000 * (time.monotonic() - begin)
+
+
+def add_member(members: list[Process], megabytes: int) -> None:
+    leader = members[0]
+    work = leader.directory.parent
+    begin = time.monotonic()
+    for file in Path(shutil.copytree(leader.directory / "database", work / "copy")).iterdir():
+        with file.open("rb") as copied:
+            os.fsync(copied.fileno())
+    floor = time.monotonic() - begin
+    shutil.rmtree(work / "copy")
+
+    ports = leader.ports + free_ports(1)
+    begin = time.monotonic()
+    members.append(Process("perdure", 4, work, ports))
+    assert leader.ask(f"add 127.0.0.1:{ports[3]}")[2:] == members[3].ask("status")[2:]
+    row(f"seconds to add a member, {megabytes} MB", time.monotonic() - begin, "copying and syncing the files", floor, 2)
+
+
+def large() -> None:
+    sizes = sorted(set(options.megabytes))
+    with running("perdure") as members:
+        peak, restarts = 0.0, []
+        for size in sizes:
+            members[0].ask(f"fill 64 36000 {size * 10**6 // 16000 - members[0].ask('status')[3]:.0f}")
+            for member in members:
+                member.ask("status")
+                peak = max(peak, member.peak_megabytes())
+            if "restart" in options.rows:
+                restarts.append(median(restart_milliseconds(members) for _ in range(options.turns)))
+        if restarts:
+            row(f"ms to restart after a kill, {sizes[-1]} MB", restarts[-1], f"with {sizes[0]} MB", restarts[0])
+        if "adding" in options.rows:
+            add_member(members, sizes[-1])
+        if "memory" in options.rows:
+            row("peak MB of memory of any member", max(peak, *(member.peak_megabytes() for member in members)), "its data", sizes[-1])
+
+
+print("| measure | perdure | beside | ratio |\n|---|---|---|---|")
+if "throughput" in options.rows:
+    throughput()
+if "processor" in options.rows:
+    processor()
+if {"memory", "restart", "adding"} & set(options.rows):
+    large()
