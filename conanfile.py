@@ -129,7 +129,7 @@ class PerdureConan(ConanFile):
         if self.options.with_protobuf:
             self.requires("protobuf/3.21.12")
         if self.options.with_sqlite:
-            self.requires("sqlite3/[>=3.40 <4]")
+            self.requires("sqlite3/3.53.4")
         if self.options.with_rocksdb:
             self.requires("rocksdb/10.5.1")
         if self.options.with_postgresql:

@@ -132,7 +132,9 @@ void serve_perdure(process const& p)
             continue;
         }
         if (order == "add")
-            group.async_add_member(4, *std::istream_iterator<std::string>(std::cin), use_future)
+            group
+                .async_add_member(4, *std::istream_iterator<std::string>(std::cin),
+                                  perdure::member_role::voter, use_future)
                 .get();
         auto const counts = group.async_query(&accounts::counts, use_future).get();
         if (order == "lead")

@@ -47,7 +47,7 @@ externals = {
 # The versions that Conan's registry pins; a range is allowed there for a few packages only.
 conan_references = {"boost": "boost/1.91.0", "xxhash": "xxhash/0.8.3", "pugixml": "pugixml/1.15", "lz4": "lz4/1.10.0",
                     "zstd": "zstd/[~1.5]", "openssl": "openssl/[>=1.1 <4]", "libpq": "libpq/17.7", "protobuf": "protobuf/3.21.12",
-                    "sqlite3": "sqlite3/[>=3.40 <4]", "rocksdb": "rocksdb/10.5.1"}
+                    "sqlite3": "sqlite3/3.53.4", "rocksdb": "rocksdb/10.5.1"}
 conan_defaults = {"with_serialization": True}
 # A Boost library is the first directory under boost/, with these exceptions.
 boost_library = {"archive": "serialization", "version": "config"}

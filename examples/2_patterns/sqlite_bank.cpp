@@ -7,6 +7,7 @@
 #include <perdure/replicated.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/standby/backup.hpp>
+#include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>

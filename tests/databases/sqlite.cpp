@@ -159,6 +159,18 @@ TEST_CASE("SQLite: a command sees nothing of the one before it, which may leave 
     CHECK(s.ids() == "0,7");
 }
 
+TEST_CASE("SQLite: statements that the program keeps are guarded too")
+{
+    sqlite3_stmt* kept = nullptr;
+    test::driven<perdure::sqlite_state> s(perdure::sqlite_options{
+        .on_open = [&](sqlite3* db) { sqlite3_prepare_v2(db, "ROLLBACK", -1, &kept, nullptr); },
+        .on_close = [&] { sqlite3_finalize(std::exchange(kept, nullptr)); }});
+    s.create_and_begin();
+    CHECK_THAT(s.command([&] { sqlite3_step(kept); }), Contains("ROLLBACK is refused"));
+    s.base.close();
+    CHECK(!kept);
+}
+
 TEST_CASE("SQLite: a query may read the clock, and cannot write")
 {
     tables s;

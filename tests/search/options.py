@@ -17,6 +17,7 @@ LEFT_OUT = {
     "recovery_options": "it belongs to the core that wal_options configures",
     "s3_options": "it needs an S3 server",
     "scrub_options": "no service runs a scrubber",
+    "sqlite_options": "the search has a model of a database, and tests/databases runs SQLite",
 }
 
 

@@ -45,7 +45,7 @@ UNITS = [
     Unit("library", r"include/|cmake/", ("perdure/src.hpp",)),  # That header instantiates the engines.
     Unit("tests of groups", r"tests/(evidence|replicated|standby|transaction)/"),
     Unit("tests of headers and tools", r"tests/(headers|tools)/"),
-    Unit("other libraries", r"tests/types/|examples/3_advanced/grpc/"),
+    Unit("other libraries", r"tests/(types|databases)/|examples/3_advanced/grpc/"),
     Unit("the search", r"tests/search/"),
     Unit("other tests", r"tests/(?!fuzz/|released/|system/)"),
     Unit("programs", r""),

@@ -77,14 +77,15 @@ public:
             fail(SQLITE_NOTADB, directory + " has files, but no " + file_name);
         db_ = open_connection(path_, SQLITE_OPEN_READWRITE | (is_new ? SQLITE_OPEN_CREATE : 0));
         running_as const library(guard_, author::library);
-        guard_.watch(db_.get());
         script("PRAGMA locking_mode = EXCLUSIVE; PRAGMA cache_size = -32768; PRAGMA "
                "journal_size_limit = 67108864");
         script(options_.foreign_keys ? "PRAGMA foreign_keys = ON" : "PRAGMA foreign_keys = OFF");
         has_opened_ = true;
         if (options_.on_open)
             options_.on_open(db_.get());
-        // After on_open, because a service's usual settings must not weaken these.
+        // After on_open, because a service's usual settings must not weaken these. SQLite then
+        // prepares its statements again, so the guard sees them too.
+        guard_.watch(db_.get());
         script("PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = NORMAL; PRAGMA "
                "checkpoint_fullfsync = ON; BEGIN EXCLUSIVE; ROLLBACK");
         sqlite3_wal_hook(db_.get(), &on_wal, &wal_pages_); // It replaces automatic checkpoints.
