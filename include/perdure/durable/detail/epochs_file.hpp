@@ -4,8 +4,8 @@
 #ifndef PERDURE_DURABLE_DETAIL_EPOCHS_FILE_HPP
 #define PERDURE_DURABLE_DETAIL_EPOCHS_FILE_HPP
 
+#include <perdure/durable/detail/epochs.hpp>
 #include <perdure/durable/detail/manifest.hpp>
-#include <perdure/durable/epochs.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/world/detail/small_file.hpp>

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_DURABLE_EPOCHS_HPP
-#define PERDURE_DURABLE_EPOCHS_HPP
+#ifndef PERDURE_DURABLE_DETAIL_EPOCHS_HPP
+#define PERDURE_DURABLE_DETAIL_EPOCHS_HPP
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
@@ -21,6 +21,7 @@
 #include <vector>
 
 // The history of a log's primaries. docs/formats/standby.md defines the bytes.
+// Programs get these names from <perdure/standby/epochs.hpp>.
 
 namespace perdure {
 
