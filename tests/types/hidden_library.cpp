@@ -3,8 +3,8 @@
 
 #include "model.hpp"
 #include "support/catch.hpp"
+#include <perdure/detail/ending_owners.hpp>
 #include <perdure/snapshot/codec.hpp>
-#include <perdure/wal/detail/ending_logs.hpp>
 #include <perdure/world/detail/forks.hpp>
 
 #include <memory>
@@ -42,6 +42,6 @@ TEST_CASE("hidden library: members announce its class versions while it is loade
 TEST_CASE("hidden library: it has the program's errors and variables", "[types]")
 {
     CHECK(hidden_model::closed() == std::error_code(make_error_code(errc::closed)));
-    CHECK(hidden_model::process_variables()[0] == &detail::ending_logs::instance());
+    CHECK(hidden_model::process_variables()[0] == &detail::ending_owners::all());
     CHECK(hidden_model::process_variables()[1] == &detail::forks_under_way());
 }

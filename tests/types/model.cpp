@@ -3,7 +3,7 @@
 
 #include "model.hpp"
 
-#include <perdure/wal/detail/ending_logs.hpp>
+#include <perdure/detail/ending_owners.hpp>
 #include <perdure/world/detail/forks.hpp>
 
 #include <boost/serialization/base_object.hpp>
@@ -33,7 +33,7 @@ std::error_code closed()
 }
 std::array<void const*, 2> process_variables()
 {
-    return {&perdure::detail::ending_logs::instance(), &perdure::detail::forks_under_way()};
+    return {&perdure::detail::ending_owners::all(), &perdure::detail::forks_under_way()};
 }
 
 } // namespace hidden_model

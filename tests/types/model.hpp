@@ -25,7 +25,7 @@ struct shape {
 /// Only the library knows its class, which has version 7.
 BOOST_SYMBOL_EXPORT std::unique_ptr<shape> make_square();
 BOOST_SYMBOL_EXPORT std::error_code closed();
-/// The addresses of ending_logs and forks_under_way.
+/// The addresses of ending_owners and forks_under_way.
 BOOST_SYMBOL_EXPORT std::array<void const*, 2> process_variables();
 
 } // namespace hidden_model

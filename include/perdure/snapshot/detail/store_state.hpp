@@ -7,11 +7,11 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/ending_owners.hpp>
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/snapshot/catalogue.hpp>
-#include <perdure/snapshot/detail/ending_stores.hpp>
 #include <perdure/snapshot/detail/snapshot_choice.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/world/any_world.hpp>
@@ -72,16 +72,16 @@ public:
     /// The argument of open(), as of now.
     std::uint64_t predecessors() const
     {
-        return world.lets_threads_wait() ? ending_stores::last() : 0;
+        return world.lets_threads_wait() ? ending_owners::last(ending_owners::any_store) : 0;
     }
     /// Blocks. Waits for the lock if a destroyed store of this process may still have it.
     void open(std::uint64_t predecessors, error_code& ec)
     {
         if (has_no_lock && predecessors != 0)
-            ending_stores::wait(predecessors);
+            ending_owners::wait(ending_owners::any_store, predecessors);
         catalogue.open(ec);
         if (ec == errc::locked && predecessors != 0) {
-            ending_stores::wait(predecessors);
+            ending_owners::wait(ending_owners::any_store, predecessors);
             catalogue.open(ec);
         }
     }
@@ -149,8 +149,8 @@ public:
         fifo<std::shared_ptr<void>> uploads;
         for (store_operation const* o : operations_)
             uploads.push_back(o->upload());
-        std::unique_ptr<ending_stores::ticket> ticket(
-            world.lets_threads_wait() ? new ending_stores::ticket : nullptr);
+        std::unique_ptr<ending_owners::ticket> ticket(
+            world.lets_threads_wait() ? new ending_owners::ticket(ending_owners::any_store) : nullptr);
         world.file_job(
             [this, uploads = std::move(uploads), ticket = std::move(ticket)](any_files&,
                                                                              error_code&) mutable {

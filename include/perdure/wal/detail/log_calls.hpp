@@ -107,20 +107,19 @@ template <class World>
 recovery_report log_calls<World>::open(error_code& ec) const
 {
     for (auto& log = log_state<World>::of(engine);;) {
-        auto const ended =
-            ending_logs::instance().ended(); // One may end between our attempt and the wait.
         ec = log.begin_opening(opening_steps::both);
         if (ec)
             return {};
         auto job = log_opening_job(log, opening_steps::both);
         auto files = log.world().blocking_files();
+        auto const ending = ending_owners::last(log.directory());
         auto found = job(files, ec);
         auto report = log_opened(log, opening_steps::both, ec, std::move(found));
         if (!ec)
             retain_after_opening(log);
         // A log of this process that was destroyed may still end on the disk.
-        if (ec != errc::locked || !log.world().lets_threads_wait() ||
-            !ending_logs::instance().wait(log.directory(), ended, std::chrono::seconds(10)))
+        if (ec != errc::locked || ending == 0 || !log.world().lets_threads_wait() ||
+            !ending_owners::wait(log.directory(), ending, std::chrono::seconds(10)))
             return report;
     }
 }

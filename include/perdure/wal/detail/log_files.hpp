@@ -4,9 +4,9 @@
 #ifndef PERDURE_WAL_DETAIL_LOG_FILES_HPP
 #define PERDURE_WAL_DETAIL_LOG_FILES_HPP
 
+#include <perdure/detail/ending_owners.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/wal/detail/direct_writer.hpp>
-#include <perdure/wal/detail/ending_logs.hpp>
 #include <perdure/wal/detail/log_opening.hpp>
 #include <perdure/wal/truncation.hpp>
 #include <perdure/world/detail/write_back.hpp>
@@ -37,18 +37,12 @@ public:
     }
     log_files(log_files const&) = delete;
     log_files& operator=(log_files const&) = delete;
-    ~log_files()
-    {
-        close_all();
-        if (!ending_in_.empty())
-            ending_logs::instance().remove(ending_in_);
-    }
+    ~log_files() { close_all(); }
 
     /// The log in that directory was destroyed; what it had begun, the disk ends first.
     void end(std::string const& directory)
     {
-        ending_logs::instance().add(directory);
-        ending_in_ = directory; // A job may be at work on everything else.
+        ending_.emplace(directory); // A job may be at work on everything else.
     }
 
     /// What opening in mode salvage fills in; it outlives the opening.
@@ -485,7 +479,7 @@ private:
     log_packing packing_;
     segment_maker<Files> segments_;
     group_builder packed_;
-    std::string ending_in_;
+    std::optional<ending_owners::ticket> ending_;
     salvage_settings salvage_;
     log_lock<Files> lock_;
     // Touched by whoever writes: one at a time.
