@@ -26,7 +26,7 @@ namespace inspect {
  *  Precondition: `at` has a log.
  */
 inline std::optional<std::vector<std::byte>>
-lost_tail(places const& at, perdure::recovery_mode mode, position last, error_code& ec)
+lost_tail(places const& at, perdure::recovery_mode mode, position last)
 {
     if (at.identity && at.identity->of != manifest::kind::member)
         return std::nullopt;
@@ -50,9 +50,7 @@ lost_tail(places const& at, perdure::recovery_mode mode, position last, error_co
         });
     if (log.error || (!at.identity && (foreign || entries.disk() == 0)))
         return std::nullopt;
-    files fs;
-    if (drops_records ||
-        perdure::detail::has_damaged_tail(fs, {*at.log, at.second}, log.report, ec))
+    if (drops_records || perdure::detail::examine_tail(log.report) != perdure::tail_damage::none)
         return note;
     return std::nullopt;
 }
@@ -62,7 +60,7 @@ inline void note_lost_tail(places const& at, perdure::recovery_mode mode, positi
                            std::string const& root, error_code& ec)
 {
     files fs;
-    if (auto const note = lost_tail(at, mode, last, ec); note && !ec)
+    if (auto const note = lost_tail(at, mode, last); note && !ec)
         perdure::detail::write_small_file(fs, root, perdure::detail::damaged_tail_name, *note, ec);
 }
 

@@ -465,9 +465,7 @@ private:
         error_code ec;
         bool const is_state = at_.log != args_.paths[0] && at_.snapshots != args_.paths[0];
         // The copy of a log alone has no member's directory for a note.
-        range.ends_with_gap = !is_state && at_.log && lost_tail(at_, mode(), range.last, ec);
-        if (ec)
-            return failed(*at_.log, ec);
+        range.ends_with_gap = !is_state && at_.log && lost_tail(at_, mode(), range.last);
         files fs;
         draft target(fs, args_.paths[1],
                      is_state  ? draft_layout::state

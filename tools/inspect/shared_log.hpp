@@ -52,7 +52,7 @@ inline found_stream read_stream(places const& from, perdure::recovery_mode mode,
     if (c.error)
         return {};
     files fs;
-    auto const note = shared_tail_note::find(fs, {*from.log, from.second}, c.source.report,
+    auto const note = shared_tail_note::find(fs, *from.log, c.source.report,
                                              c.source.last + 1, c.error);
     stream_index index(0);
     index.begin_recovery(c.source.front, note.at);

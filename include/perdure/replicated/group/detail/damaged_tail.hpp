@@ -24,11 +24,6 @@ namespace perdure::detail {
 
 using perdure::tail_damage;
 
-/// The directories of a log; see wal_options.
-struct log_paths {
-    std::string directory, second_directory;
-};
-
 /// Whether an opening has found the last positions lost, which the replay sees as a gap.
 inline bool ends_with_gap(recovery_report const& found)
 {
@@ -36,22 +31,13 @@ inline bool ends_with_gap(recovery_report const& found)
 }
 
 /// Finds the losses at the end of a log that the replay cannot see.
-template <class Files>
-tail_damage examine_tail(Files&, log_paths const&, recovery_report const& found, error_code&)
+inline tail_damage examine_tail(recovery_report const& found)
 {
     if (found.outcome == recovery_outcome::torn_tail)
         return found.tail;
     if (found.end_reason == wal_damage::none || ends_with_gap(found))
         return tail_damage::none;
     return found.end_segment.empty() ? tail_damage::unknown : found.tail;
-}
-
-/// Whether the log may have lost acknowledged records at its end, which the replay cannot see.
-template <class Files>
-bool has_damaged_tail(Files& files, log_paths const& log, recovery_report const& found,
-                      error_code& ec)
-{
-    return examine_tail(files, log, found, ec) != tail_damage::none;
 }
 
 /// The name of the file that records a damaged tail.
@@ -76,7 +62,7 @@ inline std::vector<std::byte> damaged_tail_note(std::uint64_t disk, std::uint32_
  *  @param is_known    A shared log has found one, or the whole log is gone.
  */
 template <class Files>
-tail_damage note_damaged_tail(Files& files, std::string const& directory, log_paths const& log,
+tail_damage note_damaged_tail(Files& files, std::string const& directory,
                               recovery_report const& found, std::uint64_t disk, std::uint32_t boot,
                               bool is_known, error_code& ec)
 {
@@ -88,11 +74,11 @@ tail_damage note_damaged_tail(Files& files, std::string const& directory, log_pa
         return tail_damage::none;
     if (note == damaged_tail_note(disk, boot))
         return tail_damage::unknown;
-    auto const damage = is_known ? tail_damage::unknown : examine_tail(files, log, found, ec);
+    auto const damage = is_known ? tail_damage::unknown : examine_tail(found);
     if (damage != tail_damage::unknown &&
         note == damaged_tail_note(disk, boot, tail_damage::one_write))
         return tail_damage::one_write;
-    if (!ec && damage != tail_damage::none)
+    if (damage != tail_damage::none)
         write_small_file(files, directory, name, damaged_tail_note(disk, boot, damage), ec);
     return damage;
 }
@@ -110,12 +96,12 @@ struct shared_tail_note {
 
     /// @param next  the position after the log's last record
     template <class Files>
-    static shared_tail_note find(Files& files, log_paths const& log, recovery_report const& found,
+    static shared_tail_note find(Files& files, std::string const& directory, recovery_report const& found,
                                  position next, error_code& ec)
     {
-        if (has_damaged_tail(files, log, found, ec) || ec)
+        if (examine_tail(found) != tail_damage::none)
             return {next, false};
-        auto const bytes = read_small_file(files, log.directory + '/' + name, ec);
+        auto const bytes = read_small_file(files, directory + '/' + name, ec);
         if (ec == boost::system::errc::no_such_file_or_directory) {
             ec = {};
             return {};

@@ -347,7 +347,7 @@ private:
     void examine_tail()
     {
         world_.file_job(
-            [in = log_paths{log()->directory(), options_.second_directory}, found = report_,
+            [in = log()->directory(), found = report_,
              next = log()->next()](auto& files, error_code& ec) {
                 return shared_tail_note::find(files, in, found, next, ec);
             },
