@@ -23,6 +23,14 @@ manifest example()
     return {manifest::kind::alone, {1, 2}, "t", "/b", {{"1", {"x", "y"}}}, {{1, 5}, {9, 7}}};
 }
 
+manifest extended_example()
+{
+    auto m = example();
+    m.end = {3, 10};
+    m.standbys_read_tombstones = true;
+    return m;
+}
+
 /// Gives changed bytes a right checksum.
 void seal(std::vector<std::byte>& bytes)
 {
@@ -61,21 +69,25 @@ TEST_CASE("manifest: two copies share a mark only up to their fork", "[durable]"
     CHECK(kept.mark_at(20) == 0);
 }
 
-TEST_CASE("manifest: one that cannot be saved keeps the marks of the file", "[durable]")
+TEST_CASE("manifest: version 1.1 appends the newest segment", "[durable][format]")
 {
-    manifest stored;
-    stored.fork({1, 10});
-    stored.fork({5, 11}); // This opening has written no record.
-    auto unsaved = stored;
-    unsaved.fork({5, 12});
-    unsaved.keep_marks_of(stored);
-    CHECK(unsaved.mark_at(5) == 11);
-    CHECK(unsaved.mark_at(6) == 12);
+    auto const bytes = manifest_format::encode(extended_example());
+    CHECK(hex(std::span(bytes).first(bytes.size() - 4)) ==
+          "504552445552454d010001000101000000000000000200000000000000"
+          "0100000074020000002f620600000031097809790a"
+          "020000000100000000000000050000000000000009000000000000000700000000000000"
+          "03000000000000000a0000000000000001");
+    error_code ec;
+    auto const m = manifest_format::decode(bytes, ec);
+    CHECK(m == extended_example());
+    CHECK(m.is_ahead_of(2, 9));
+    CHECK(!m.is_ahead_of(1, 10)); // Converted.
+    CHECK(!m.is_ahead_of(4, 5));  // Cut back.
 }
 
 TEST_CASE("manifest: damage is noticed, and any bytes are safe to read", "[durable][format]")
 {
-    auto const good = manifest_format::encode(example());
+    auto const good = manifest_format::encode(extended_example());
     error_code ec;
     for (std::size_t i = 0; i != good.size(); ++i) {
         auto bytes = good;
@@ -101,12 +113,12 @@ TEST_CASE("manifest: damage is noticed, and any bytes are safe to read", "[durab
 TEST_CASE("manifest: a newer minor version is read, and a newer major one refused",
           "[durable][format]")
 {
-    auto bytes = manifest_format::encode(example());
-    bytes[10] = std::byte{1};
+    auto bytes = manifest_format::encode(extended_example());
+    bytes[10] = std::byte{2};
     bytes.resize(bytes.size() + 3);
     seal(bytes);
     error_code ec;
-    CHECK(manifest_format::decode(bytes, ec) == example());
+    CHECK(manifest_format::decode(bytes, ec) == extended_example());
     bytes[8] = std::byte{2};
     seal(bytes);
     manifest_format::decode(bytes, ec);

@@ -445,6 +445,33 @@ TEST_CASE("manifest: each opening adds a mark, and a stale manifest is rebuilt",
     CHECK(second.mark_at(31) != first.mark_at(31));
 }
 
+TEST_CASE("manifest: it proves the loss of the newest segments with the lock file", "[durable][sim]")
+{
+    disk d;
+    auto const live = [&](int commands) {
+        process p(d);
+        REQUIRE(!p.open());
+        p.write(commands);
+        REQUIRE(!p.close());
+    };
+    live(3);
+    auto const older = paths_with(d, ".seg");
+    int const lost = GENERATE(0, 1, 20);
+    live(lost);
+    live(0);
+    for (auto const& path : paths_with(d, ".seg"))
+        if (path > older.back())
+            remove_all(d, path);
+    remove_all(d, "d/log/wal-lock");
+    for (int kind = 0; kind != 4 && lost != 0; ++kind)
+        CHECK(process(d, lenient(kind)).open() == errc::acknowledged_data_lost);
+    if (lost != 0)
+        remove_all(d, "d/manifest");
+    process p(d);
+    REQUIRE(!p.open());
+    CHECK(p.entries() == 3);
+}
+
 TEST_CASE("manifest: a directory gains one, wherever the power is cut", "[durable][sim]")
 {
     disk d;

@@ -5,6 +5,8 @@
 
 #include "standby/machines.hpp"
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -18,8 +20,19 @@ using commands = std::vector<std::uint64_t>;
 
 /// A primary and its standby, which both have the command 1.
 struct two_copies : machines<journal> {
-    two_copies() : machines(1, 2)
+    static constexpr std::uint64_t capacity = 100'000;
+
+    static simulation::options disks(bool are_small)
     {
+        simulation::options o;
+        if (are_small)
+            o.disk.capacity = capacity;
+        return o;
+    }
+
+    explicit two_copies(bool has_small_disks = false) : machines(1, 2, disks(has_small_disks))
+    {
+        storage.log.segment_bytes = 8192;
         storage.on_event = [this](durable_event const& e) {
             failed_reads += e.kind == durable_event_kind::read_failed ? 1 : 0;
         };
@@ -35,6 +48,34 @@ struct two_copies : machines<journal> {
         cluster.restart(name(i));
         REQUIRE(opened(i));
     }
+    /// Opens the standby's directory as a plain durable state.
+    void open_alone()
+    {
+        auto options = storage;
+        options.directory = "state";
+        at(1)->own.emplace(cluster.world_of("b"), options).async_open([](error_code ec, durable_report const&) { REQUIRE(!ec); });
+        cluster.run_for(1s);
+    }
+    void close_standby()
+    {
+        at(1)->copy->async_close([](error_code) {});
+        cluster.run_for(1s);
+        at(1)->copy.reset();
+    }
+    void remove(unsigned i, std::string const& path)
+    {
+        error_code ec;
+        simulation::disk_files(cluster.disk(name(i))).remove(path, ec);
+        REQUIRE(!ec);
+    }
+    std::uint64_t newest_segment(unsigned i)
+    {
+        std::uint64_t newest = 0;
+        error_code ec;
+        for (auto const& e : simulation::disk_files(cluster.disk(name(i))).list("state/log", ec))
+            newest = std::max(newest, wal_format::segment_sequence(e.name).value_or(0));
+        return newest;
+    }
 
     int failed_reads = 0;
 };
@@ -43,15 +84,18 @@ struct two_copies : machines<journal> {
 
 TEST_CASE("history: commands that a standby took alone are put aside", "[standby][sim]")
 {
-    two_copies m;
-    m.at(1)->copy.reset();
-    m.cluster.run_for(1s);
-    m.at(1)
-        ->own.emplace(m.cluster.world_of("b"), durable_options{.directory = "state"})
-        .async_open([](error_code, durable_report const&) {});
-    m.cluster.run_for(1s);
-    REQUIRE(!m.execute(1, 7));
+    two_copies m(true);
+    m.close_standby();
+    auto& disk = m.cluster.disk("b");
+    bool const is_full = GENERATE(false, true);
+    m.remove(1, "state/log/" + wal_format::segment_name(m.newest_segment(1))); // The spare one.
+    disk.put("others", std::vector<std::byte>(is_full ? two_copies::capacity - disk.taken() : 0));
+    auto const epochs = disk.contents("state/epochs");
+    m.open_alone();
+    REQUIRE((disk.contents("state/epochs") == epochs) == is_full);
     CHECK(m.execute(0, 2, 1s) == errc::timed_out);
+    m.remove(1, "others");
+    REQUIRE(!m.execute(1, 7));
     m.restart(1);
     CHECK(m.values(1) == commands{1, 2});
     REQUIRE(m.at(1)->report.aside.size() == 1);
@@ -121,4 +165,23 @@ TEST_CASE("history: a damaged record of the primary stops no standby", "[standby
     CHECK(!has_false_age);
     CHECK(m.values(1) == m.values(0));
     CHECK(m.failed_reads == (is_needed ? 1 : 0));
+}
+
+TEST_CASE("history: a standby that has lost its newest files waits for its primary", "[standby][sim]")
+{
+    two_copies m;
+    m.close_standby();
+    m.restart(1);
+    REQUIRE(!m.execute(0, 2));
+    m.close_standby();
+    for (int i = 0; i != 2; ++i)
+        m.remove(1, "state/log/" + wal_format::segment_name(m.newest_segment(1)));
+    m.remove(1, "state/log/wal-lock");
+    m.cluster.isolate("a");
+    m.cluster.kill("b");
+    m.cluster.restart("b");
+    CHECK(!m.opened(1)); // A promotion would lose the command 2.
+    m.cluster.heal();
+    REQUIRE(m.wait([&] { return m.at(1)->opened; }, 60s));
+    CHECK(m.values(1) == commands{1, 2});
 }

@@ -142,8 +142,9 @@ void expect_current_backup(disk d)
     auto const* const newest = detail::backup_manifest::newest_in(objects);
     expect(newest != nullptr, "the backup has no manifest");
     auto const m = detail::backup_manifest::decode(d.contents("storage/" + newest->name), ec);
-    expect(!ec && !m.is_stale(objects) && m.state == manifest_on(d),
-           "the backup's manifest is stale");
+    auto current = manifest_on(d);
+    current.end = m.state.end; // A backup has no segments.
+    expect(!ec && !m.is_stale(objects) && m.state == current, "the backup's manifest is stale");
 }
 
 /// Takes the data into use, as the first start of the new program does, or the one after a crash.

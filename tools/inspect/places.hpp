@@ -151,6 +151,8 @@ inline void copy_identity(state_directory const& from, state_directory const& to
     if (ec || !found.manifest || found.manifest->log != log)
         return;
     found.manifest->second_directory.clear(); // The copy has all segments in one directory.
+    if (next <= found.manifest->end.durable)  // It ends earlier on purpose.
+        found.manifest->end = {};
     to.write_manifest(fs, *found.manifest, !found.has_commands_file, ec);
 }
 

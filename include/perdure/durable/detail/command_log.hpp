@@ -20,6 +20,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -29,6 +30,7 @@
 namespace perdure::detail {
 
 class committed_log;
+class log_witness;
 struct durable_image;
 template <class World>
 class disk_log;
@@ -116,6 +118,8 @@ public:
                                 durable_report&) = 0;
     /// Repairs the files.
     virtual void begin_writing(durable_report&, done_function) = 0;
+    /// Returns false if this log takes none: that of a group, or a log of the program's own.
+    virtual bool set_witness(std::shared_ptr<log_witness> const&) { return false; }
     virtual void start(durable_report&, done_function done) { std::exchange(done, nullptr)({}); }
 
     // -- commands and reads

@@ -142,7 +142,8 @@ public:
         m.log = id();
         // A released version may have replaced the log, and left the manifest.
         if (stored && stored->log == m.log)
-            m.history = stored->history;
+            if (auto const ec = continue_history(*stored, m, report))
+                return ec;
         m.fork({opened_at_, mark_});
         return {};
     }
@@ -154,6 +155,13 @@ public:
                 self->owner_->not_trimmed(ec);
         };
         records_->begin_writing(report.log, std::move(done));
+    }
+
+    bool set_witness(std::shared_ptr<log_witness> const& witness) override
+    {
+        if (wal())
+            log_access::engine(*wal())->set_witness(witness);
+        return wal() != nullptr;
     }
 
     // -- commands
@@ -481,6 +489,26 @@ private:
                     self->pass_on(at, record);
             },
             [self = this->shared_from_this()](error_code ec, position) { self->replayed(ec); });
+    }
+
+    error_code continue_history(manifest const& stored, manifest& m, durable_report& report)
+    {
+        m.history = stored.history;
+        m.standbys_read_tombstones = stored.standbys_read_tombstones;
+        if (!wal())
+            return {};
+        auto const newest = log_access::engine(*wal())->newest_segment();
+        if (stored.is_ahead_of(newest, opened_at_ - 1)) {
+            report.detail = "the manifest says that position " +
+                            std::to_string(stored.end.durable) + " was durable in " +
+                            wal_format::segment_name(stored.end.sequence) +
+                            ", but the log ends before it: restore a backup, or remove the "
+                            "manifest to give up the lost commands";
+            return errc::acknowledged_data_lost;
+        }
+        if (newest >= stored.end.sequence && opened_at_ > stored.end.durable)
+            m.end = stored.end;
+        return {};
     }
 
     void refuse_gap()

@@ -8,6 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/error.hpp>
+#include <perdure/wal/detail/end_note.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/position.hpp>
 
@@ -53,6 +54,10 @@ struct manifest {
     std::string second_directory{}; ///< Of the log. Empty if there is none.
     std::vector<listed_command> commands{};
     std::vector<history_mark> history{};
+    /// The newest segment with records, and the last record of its first group: see history_witness.
+    end_note end{};
+    /// Every standby has said that it reads tombstones, and none has taken that back.
+    bool standbys_read_tombstones = false;
 
     /// The mark under which a record was written. 0: the record is older than all marks.
     std::uint64_t mark_at(position at) const noexcept
@@ -74,16 +79,18 @@ struct manifest {
         history.push_back(mark);
     }
 
-    /// For a manifest that could not be saved after fork(). The file still has the marks that
-    /// fork() has dropped. A copy that lacked them would later take the file for another history.
-    void keep_marks_of(manifest const& stored)
+    /// Whether a log has lost the newest segment. A log that was cut back has a newer one, and a
+    /// converted log has other segments but all records.
+    bool is_ahead_of(std::uint64_t newest_segment, position last) const noexcept
     {
-        if (stored.log != log || stored.history.empty() || history.empty())
-            return;
-        auto const id = history.back().id;
-        auto const first = (std::max)(history.back().first, stored.history.back().first + 1);
-        history = stored.history;
-        fork({first, id});
+        return newest_segment < end.sequence && last < end.durable;
+    }
+
+    /// For a copy, whose log is written anew in one directory.
+    void forget_segments() noexcept
+    {
+        second_directory.clear();
+        end = {};
     }
 
     friend bool operator==(manifest const&, manifest const&) = default;
@@ -93,7 +100,7 @@ namespace manifest_format {
 
 inline constexpr std::string_view magic = "PERDUREM";
 inline constexpr std::uint16_t major_version = 1;
-inline constexpr std::uint16_t minor_version = 0;
+inline constexpr std::uint16_t minor_version = 1;
 
 /// `Manifest` is a template parameter, so that merely including this header costs nothing.
 template <class Manifest>
@@ -103,7 +110,8 @@ std::vector<std::byte> encode(Manifest const& m)
     byte_writer out(bytes);
     out.bytes(as_bytes(magic));
     out.u16(major_version);
-    out.u16(minor_version);
+    bool const is_extended = m.end != end_note() || m.standbys_read_tombstones;
+    out.u16(is_extended ? minor_version : std::uint16_t{0});
     out.u8(static_cast<std::uint8_t>(m.of));
     out.u64(m.log.high);
     out.u64(m.log.low);
@@ -114,6 +122,11 @@ std::vector<std::byte> encode(Manifest const& m)
     for (auto const& mark : m.history) {
         out.u64(mark.first);
         out.u64(mark.id);
+    }
+    if (is_extended) {
+        out.u64(m.end.sequence);
+        out.u64(m.end.durable);
+        out.u8(m.standbys_read_tombstones ? 1 : 0);
     }
     out.u32(crc32c(bytes));
     return bytes;
@@ -137,7 +150,7 @@ Manifest decode(std::span<std::byte const> bytes, error_code& ec)
         ec = errc::unsupported_version;
         return {};
     }
-    in.u16(); // A newer minor version only appends fields.
+    bool const is_extended = in.u16() != 0; // A newer minor version only appends fields.
     Manifest m;
     m.of = static_cast<manifest::kind>(in.u8());
     m.log.high = in.u64();
@@ -155,6 +168,10 @@ Manifest decode(std::span<std::byte const> bytes, error_code& ec)
             in.fail();
         before = mark.first;
         m.history.push_back(mark);
+    }
+    if (is_extended) {
+        m.end = {in.u64(), in.u64()};
+        m.standbys_read_tombstones = in.u8() == 1;
     }
     if (in.ok())
         return m;

@@ -30,7 +30,7 @@ namespace perdure::detail {
 
 /* The files of a state. Functions that take `Files` block, so they run in file jobs.
  *
- *     manifest     the identity of the data
+ *     manifest     the identity and the history of the data
  *     commands     a copy of the manifest's list of commands, which perdure 0.2 and 0.3 check
  *     skipped      see skipped_commands
  *     log/         the log. Its lock is the lock of the whole directory
@@ -136,8 +136,23 @@ public:
                              ec);
     }
 
+    /// Calls `change(manifest&)` and saves the result. A missing or damaged file stays as it is.
+    template <class Files, class Change>
+    void update_manifest(Files& files, Change const& change, error_code& ec) const
+    {
+        auto const bytes = read(files, manifest_name, ec);
+        if (!bytes)
+            return;
+        error_code damaged;
+        auto const stored = manifest_format::decode(*bytes, damaged);
+        auto changed = stored;
+        change(changed);
+        if (!damaged && changed != stored)
+            write_manifest(files, changed, false, ec);
+    }
+
     /// Adds the alternatives of another copy's commands that the manifest lacks, because the log
-    /// will get such records. Only an opening may write the manifest otherwise.
+    /// will get such records.
     template <class Files>
     void add_commands(Files& files, std::vector<listed_command> const& others, error_code& ec) const
     {
@@ -601,7 +616,7 @@ private:
         auto found = read_identity(files, ec);
         if (ec || !found.manifest)
             return;
-        found.manifest->second_directory.clear();
+        found.manifest->forget_segments();
         files.create_directories(to.root(), ec);
         if (!ec)
             to.write_manifest(files, *found.manifest, true, ec);

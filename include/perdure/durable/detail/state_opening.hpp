@@ -5,10 +5,12 @@
 #define PERDURE_DURABLE_DETAIL_STATE_OPENING_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/epochs_file.hpp>
 #include <perdure/durable/detail/failure_history.hpp>
+#include <perdure/durable/detail/history_witness.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/detail/state_recovery.hpp>
@@ -63,7 +65,7 @@ public:
     std::chrono::nanoseconds replay_time() const noexcept { return replay_time_; }
     /// Whether a group continues this state.
     bool has_moved() const noexcept { return stored_.has_moved; }
-    /// Whether the disk had no space for the manifest.
+    /// Whether the disk had no space for the manifest, and the log will not save it either.
     bool manifest_is_unsaved() const noexcept { return manifest_is_unsaved_; }
 
     /// @param follows  the state takes only records of a primary, until a promotion begins an epoch
@@ -145,18 +147,7 @@ public:
     void save_manifest(done_function done)
     {
         world_.file_job(
-            [directory = directory(), m = parts_.manifest, life = own_life_, skipped = skipped_,
-             with_commands = commands_changed_](auto& files, error_code& ec) {
-                if (life)
-                    epochs_file::begin_life(files, directory.root(), *life, ec);
-                if (!ec && skipped)
-                    write_small_file(files, directory.root(), skipped_commands::name, *skipped, ec);
-                if (!ec)
-                    directory.write_manifest(files, m, with_commands, ec);
-                // A program's own log and store need no directory.
-                if (ec == boost::system::errc::no_such_file_or_directory)
-                    ec = {};
-            },
+            manifest_job(),
             [this, runner = runner_.lock(), done = std::move(done)](error_code ec) {
                 manifest_is_unsaved_ = ec.failed();
                 if (parts_.log)
@@ -167,6 +158,22 @@ public:
 
 private:
     state_directory directory() const { return state_directory(parts_.options.directory); }
+
+    history_witness::save_function manifest_job() const
+    {
+        return [directory = directory(), m = parts_.manifest, life = own_life_, skipped = skipped_,
+             with_commands = commands_changed_](any_files& files, error_code& ec) {
+                if (life)
+                    epochs_file::begin_life(files, directory.root(), *life, ec);
+                if (!ec && skipped)
+                    write_small_file(files, directory.root(), skipped_commands::name, *skipped, ec);
+                if (!ec)
+                    directory.write_manifest(files, m, with_commands, ec);
+                // A program's own log and store need no directory.
+                if (ec == boost::system::errc::no_such_file_or_directory)
+                    ec = {};
+            };
+    }
 
     /// A handler that continues with `next()`, or ends the opening with its error.
     template <class F>
@@ -338,16 +345,23 @@ private:
             return settle_snapshots();
         save_manifest([this,
                        next = then("/manifest", [this] { settle_snapshots(); })](error_code ec) {
-            // A state stays readable on a full disk. The runner tries again later.
+            // A state stays readable on a full disk. See set_witness().
             bool const full = ec == errc::no_space || ec == boost::system::errc::no_space_on_device;
-            if (full && stored_.manifest)
-                parts_.manifest.keep_marks_of(*stored_.manifest);
             next(full ? error_code() : ec);
         });
     }
 
+    /// The log then saves the manifest before its first record. If it cannot, the runner tries later.
+    void set_witness()
+    {
+        auto unsaved = manifest_is_unsaved_ ? manifest_job() : history_witness::save_function();
+        if (parts_.log->set_witness(new_shared<history_witness>(directory(), std::move(unsaved))))
+            manifest_is_unsaved_ = false;
+    }
+
     void settle_snapshots()
     {
+        set_witness();
         parts_.snapshots->settle([this, next = then("/snapshots", [this] { start(); })](
                                      error_code ec, snapshot_report found) {
             if (!ec)

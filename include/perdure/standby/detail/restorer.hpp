@@ -206,7 +206,7 @@ private:
 
     void write_identity(std::uint64_t salt, error_code& ec)
     {
-        manifest_->state.second_directory.clear(); // The restored log lies in one directory.
+        manifest_->state.forget_segments();
         state_directory(draft_.root()).write_manifest(files_, manifest_->state, true, ec);
         if (!ec && !manifest_->epochs.empty())
             standby_disk::write_epochs(

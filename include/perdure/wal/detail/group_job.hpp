@@ -78,6 +78,13 @@ private:
         BOOST_ASSERT(!next || !link.empty());
         BOOST_ASSERT(gives_up ? next && sync : before.empty());
         r.digest = seal.digest;
+        auto* const witness = group.records() != 0 ? disk->witness.get() : nullptr;
+        if (witness)
+            witness->before_records(fs, ec);
+        if (ec) {
+            r.failed = gives_up || !is_shortage(ec);
+            return;
+        }
         write(fs, r, ec);
         if (!ec && sync) {
             disk->sync(ec);
@@ -85,6 +92,8 @@ private:
             r.failed = r.failed || ec;
             if (r.synced)
                 disk->note_end(seal.claimed, is_idle_seal);
+            if (r.synced && witness && disk->is_in_first_directory())
+                witness->after_records(fs, {seal.segment.sequence, group.last()});
         } else if (!ec) {
             disk->leave();
         }

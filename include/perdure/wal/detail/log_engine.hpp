@@ -6,6 +6,7 @@
 
 #include <perdure/detail/latency_histogram.hpp>
 #include <perdure/detail/record_source.hpp>
+#include <perdure/wal/detail/log_witness.hpp>
 #include <perdure/wal/detail/waiters.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/log_holds.hpp>
@@ -108,6 +109,8 @@ public:
 
     /// Sets the listener for records that are appended without a waiter.
     virtual void listen(std::weak_ptr<log_listener>) = 0;
+    /// Call it before the first append.
+    virtual void set_witness(std::shared_ptr<log_witness>) = 0;
     /// Appends all of the records or none. `ec` reports why they were refused.
     virtual void append(record_list, error_code& ec) = 0;
     /// The same with one copy less, if the log can take the records now. Else it returns false.
@@ -134,6 +137,8 @@ public:
     virtual position front() const = 0;
     virtual position next() const = 0;
     virtual position durable() const = 0;
+    /// The sequence of the newest segment that can be read in place; 0 if there is none.
+    virtual std::uint64_t newest_segment() const = 0;
     virtual wal_counters counters() const = 0;
     virtual latency_histogram sync_times() const = 0;
     virtual error_code failure() const = 0;

@@ -8,6 +8,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/wal/detail/direct_writer.hpp>
 #include <perdure/wal/detail/log_opening.hpp>
+#include <perdure/wal/detail/log_witness.hpp>
 #include <perdure/wal/truncation.hpp>
 #include <perdure/world/detail/write_back.hpp>
 #include <perdure/world/files.hpp>
@@ -15,6 +16,7 @@
 #include <boost/system/errc.hpp>
 
 #include <array>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
@@ -44,6 +46,9 @@ public:
     {
         ending_.emplace(directory); // A job may be at work on everything else.
     }
+
+    /// May be null. Only jobs that write records may read it, because it is set after the opening.
+    std::shared_ptr<log_witness> witness;
 
     /// What opening in mode salvage fills in; it outlives the opening.
     void fill_from(found_records& found) { salvage_.found = &found; }
@@ -369,9 +374,14 @@ public:
     void note_end(position durable, bool is_idle)
     {
         bool const is_new = std::exchange(noted_, in_use_.sequence) != in_use_.sequence;
-        // A log that has left its first disk must not wait for it.
-        if ((is_new || is_idle) && segments_.directory() == segments_.directories().first)
+        if ((is_new || is_idle) && is_in_first_directory())
             lock_.write_end({noted_, durable}, is_idle);
+    }
+
+    /// A log that has left its first disk must not wait for it, so it writes no notes.
+    bool is_in_first_directory() const
+    {
+        return segments_.directory() == segments_.directories().first;
     }
 
     void close_all()

@@ -109,6 +109,12 @@ public:
     // -- appending and reading
 
     void listen(std::weak_ptr<log_listener> l) override { pump.listen(std::move(l)); }
+    void set_witness(std::shared_ptr<log_witness> w) override
+    {
+        std::lock_guard lock(mutex);
+        if (disk)
+            disk->witness = std::move(w);
+    }
     void append(record_list records, error_code& ec) override
     {
         log_waiter nobody;
@@ -184,6 +190,11 @@ public:
     position front() const override { return locked()->keeping().front(); }
     position next() const override { return collector.next(); }
     position durable() const override { return locked()->writing().durable(); }
+    std::uint64_t newest_segment() const override
+    {
+        auto const all = chain();
+        return all.empty() ? 0 : all.back().header.sequence;
+    }
     wal_counters counters() const override { return locked()->writing().counters(); }
     latency_histogram sync_times() const override { return locked()->sync_times(); }
     error_code failure() const override { return locked()->cause(); }
