@@ -185,3 +185,44 @@ TEST_CASE("history: a standby that has lost its newest files waits for its prima
     REQUIRE(m.wait([&] { return m.at(1)->opened; }, 60s));
     CHECK(m.values(1) == commands{1, 2});
 }
+
+TEST_CASE("history: a primary writes tombstones once all its standbys read them", "[standby][sim]")
+{
+    machines<journal> m(1, 3);
+    m.storage.sessions.clients = 1;
+    m.leading.wait_for = standbys::none;
+    m.start();
+    m.cluster.isolate("c");
+    REQUIRE(m.opened(1));
+    std::uint64_t client = 0;
+    // The first command of an evicted client is refused only if it has left a tombstone.
+    auto const leaves_tombstone = [&] {
+        error_code last;
+        client += 2;
+        for (auto const id : {client, client + 1, client}) {
+            m.execute(m.primary, {id, 1}, id, [&](error_code ec) { last = ec; });
+            m.cluster.run_for(1s);
+        }
+        REQUIRE((!last || last == errc::result_forgotten));
+        return last.failed();
+    };
+    auto const restart = [&](char const* name, bool is_upgraded) {
+        m.storage.sessions.tombstones = is_upgraded; // Otherwise its hello is that of perdure 0.4.
+        m.cluster.kill(name);
+        m.cluster.restart(name);
+        m.cluster.run_for(20s);
+    };
+    CHECK(!leaves_tombstone());
+    m.cluster.heal();
+    for (bool const is_upgraded : {false, true, false, true}) {
+        restart("c", is_upgraded);
+        CHECK(leaves_tombstone() == is_upgraded);
+    }
+    m.cluster.kill("c");
+    restart("a", true);
+    CHECK(leaves_tombstone());
+    m.cluster.kill("a");
+    m.promote(1, [](error_code) {});
+    REQUIRE(m.wait([&] { return m.at(1)->leads; }));
+    CHECK(leaves_tombstone());
+}

@@ -77,6 +77,8 @@ TEST_CASE("standby message: the bytes of version 1.0", "[standby][core][format]"
                                                   "0300000000000000"
                                                   "0400000000000000" +
                                                       history);
+    CHECK(whole(hello{1, {2, 3}, 4, epochs(), true}) == // Version 1.2.
+          hex(encode(hello{1, {2, 3}, 4, epochs()})) + "01");
     CHECK(whole(welcome{1, {2, 3}, 4, 5, 6, epochs()}) == "02013000"
                                                           "0100000000000000"
                                                           "0200000000000000"

@@ -34,7 +34,7 @@ struct session_options {
     std::uint32_t keys = 10'000'000;
     /// Whether to remember, for `keys_for`, the keys of commands whose `apply` threw, and the ids of the last `keys` clients that were forgotten.
     /// A late copy of such a command, or of such a client's first one, then has no effect. perdure 0.4 and older cannot read these records, so
-    /// turn it off as long as you may go back to them. A group writes them while all its members have it on.
+    /// turn it off as long as you may go back to them. A group or a primary writes them while all its members or standbys have it on.
     bool tombstones = true;
 };
 

@@ -42,6 +42,8 @@ class log_copier {
 public:
     /// Why commands are refused now.
     virtual error_code refusal() const = 0;
+    /// Whether the other machines can read records with tombstones.
+    virtual bool allows_tombstones() const noexcept { return false; }
     /// A command is on its way to the disk.
     virtual void proposed(std::span<std::byte const> record) = 0;
     /// The next `count` commands are on disk, or have failed. disk_log::settle() commits them.
@@ -166,6 +168,12 @@ public:
 
     // -- commands
 
+    session_options sessions(session_options const& own) const override
+    {
+        auto limits = own;
+        limits.tombstones = own.tombstones && (!copier_ || copier_->allows_tombstones());
+        return limits;
+    }
     void propose(std::span<std::byte const> record, error_code& ec) override
     {
         BOOST_ASSERT(owner_);

@@ -56,6 +56,7 @@ struct hello {
     wal_format::log_id log{}; ///< Zeros if it has none.
     position last = 0;        ///< Of its log.
     epoch_history epochs{};
+    bool reads_tombstones = false; ///< See session_options::tombstones. False before version 1.2.
     static void fields(auto& io, auto& m) { io(m.session, m.log.high, m.log.low, m.last); }
 };
 
@@ -171,6 +172,9 @@ std::vector<std::byte> encode(Message const& m)
     perdure::detail::put_fields(w, m);
     if constexpr (requires { m.epochs; })
         m.epochs.encode(out);
+    if constexpr (requires { m.reads_tombstones; })
+        if (m.reads_tombstones)
+            w.u8(1);
     if constexpr (requires { m.manifest; })
         w.bytes(m.manifest);
     if constexpr (requires { m.bytes; })
@@ -194,6 +198,8 @@ Message decode(std::span<std::byte const> message, error_code& ec)
     m = perdure::detail::get_fields<Message>(r);
     if constexpr (requires { m.epochs; })
         m.epochs = epoch_history::decode(r);
+    if constexpr (requires { m.reads_tombstones; })
+        m.reads_tombstones = r.remaining() != 0 && r.u8() == 1;
     if constexpr (requires { m.manifest; })
         if (auto const rest = r.bytes(r.remaining()); !rest.empty())
             m.manifest.assign(rest.begin(), rest.end());

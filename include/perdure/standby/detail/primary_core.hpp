@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
+#include <perdure/durable/detail/manifest.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/copy_count.hpp>
 #include <perdure/standby/detail/message.hpp>
@@ -81,7 +82,7 @@ public:
         wal_format::log_id id;
         position last;
         epoch_history epochs;
-        std::vector<std::byte> manifest; ///< See standby_format::welcome.
+        manifest guards; ///< See standby_format::welcome.
     };
 
     explicit primary_core(settings s) : settings_(std::move(s)), count_(settings_.members) {}
@@ -99,7 +100,8 @@ public:
         last_ = committed_ = recovered_ = log.last;
         advance_settled();
         epochs_ = std::move(log.epochs);
-        manifest_ = std::move(log.manifest);
+        guards_ = std::move(log.guards);
+        negotiate_tombstones();
         opened_at_ = now;
         next_heartbeat_ = after(now, settings_.beat);
     }
@@ -113,6 +115,9 @@ public:
     // -- commands
 
     void wait_for(standbys s) noexcept { settings_.wait_for = s; }
+
+    /// Whether new records may have tombstones. The owner saves each change in the manifest.
+    bool allows_tombstones() const noexcept { return guards_.standbys_read_tombstones; }
 
     /// Why commands are refused. `now` matters only with settings::refuse_after.
     error_code refusal(time_point now, bool has_lease) const
@@ -411,10 +416,12 @@ private:
         if (m.epochs.newest().deposes(epochs_.newest()))
             return fail(errc::deposed);
         standbys_[from] = {.session = m.session, .heard = now};
+        reads_tombstones_[from] = m.reads_tombstones;
+        negotiate_tombstones();
         position const common = m.log == log_id_ ? epochs_.common(last_, m.epochs, m.last) : 0;
         send({from, m.session}, traffic::welcome,
              standby_format::encode(standby_format::welcome{m.session, log_id_, common, first_,
-                                                            last_, epochs_, manifest_}));
+                                                            last_, epochs_, manifest_format::encode(guards_)}));
     }
 
     void take(member_id from, standby& s, standby_format::copy_ask const& m, time_point now)
@@ -449,6 +456,15 @@ private:
         s.match = (std::min)(m.last, last_);
         count_.on_disk(from, s.match);
         hear(s, m.asked, now);
+    }
+
+    /// Silence changes nothing: it is no consent, and a lost machine must not weaken the sessions.
+    void negotiate_tombstones()
+    {
+        auto const has_spoken = [this](member_id id) { return reads_tombstones_.contains(id); };
+        guards_.standbys_read_tombstones =
+            (allows_tombstones() || std::ranges::all_of(settings_.members, has_spoken)) &&
+            std::ranges::all_of(reads_tombstones_, [](auto const& s) { return s.second; });
     }
 
     void hear(standby& s, std::int64_t asked, time_point now) const
@@ -549,7 +565,8 @@ private:
 
     wal_format::log_id log_id_;
     epoch_history epochs_;
-    std::vector<std::byte> manifest_;
+    manifest guards_;
+    std::map<member_id, bool> reads_tombstones_; ///< From the last hello of each standby.
     position first_ = 1; ///< The first record that can be sent.
     position last_ = 0;  ///< The last record on the own disk.
     position committed_ = 0;

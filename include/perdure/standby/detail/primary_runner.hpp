@@ -104,6 +104,7 @@ public:
                              has_lease());
     }
 
+    bool allows_tombstones() const noexcept override { return core_.allows_tombstones(); }
     void proposed(std::span<std::byte const> record) override { core_.on_proposed(record); }
 
     void logged(error_code ec, position first, std::size_t count) override
@@ -194,25 +195,29 @@ private:
         primary_core::log_facts facts{wal()->id(),
                                       wal()->next_position() - 1,
                                       {},
-                                      manifest_format::encode(guards_of(state_->manifest()))};
+                                      guards_of(state_->manifest())};
         primary_epoch const epoch{options_.lease.epoch(), options_.self,
                                   epochs_file::life_of(state_->manifest().history.back())};
         auto const next = facts.last + 1;
         world_.file_job(
             [directory = state_->directory(), epoch, opened = log->opened_at(),
              next](any_files& files, error_code& failed) {
-                auto history = standby_disk::read_epochs(files, directory, failed);
+                // A promoted standby has changed the file since its state read it.
+                auto const stored = state_directory(directory).read_identity(files, failed).manifest;
+                auto history = failed ? epoch_history() : standby_disk::read_epochs(files, directory, failed);
                 if (!failed)
                     failed = begin_incarnation(history, epoch, opened, next);
                 if (!failed)
                     standby_disk::write_epochs(files, directory, history, failed);
-                return history;
+                return std::pair(history, stored && stored->standbys_read_tombstones);
             },
             on_loop([this, facts = std::move(facts)](error_code failed,
-                                                     epoch_history const& history) mutable {
+                                                     std::pair<epoch_history, bool> const& stored) mutable {
+                auto const& history = stored.first;
                 if (failed)
                     return close(failed, history.newest());
                 facts.epochs = history;
+                facts.guards.standbys_read_tombstones = noted_tombstones_ = stored.second;
                 core_.on_opened(std::move(facts), world_.now());
                 std::exchange(opening_, nullptr)->complete_all({}, history.newest());
                 receive();
@@ -252,6 +257,7 @@ private:
             disconnect();
             return false;
         }
+        note_tombstones();
         for (auto const& m : todo.messages)
             send(m);
         this->run_at(todo.deadline);
@@ -273,6 +279,19 @@ private:
                 s.snapshot.reset();
         }
         return has_failed;
+    }
+
+    /// After an error, the next primary learns it from its standbys.
+    void note_tombstones()
+    {
+        bool const allowed = core_.allows_tombstones();
+        if (std::exchange(noted_tombstones_, allowed) == allowed || !wal() || !wal()->is_open())
+            return;
+        world_.file_job(
+            [in = state_directory(state_->directory()), allowed](any_files& files, error_code& ec) {
+                standby_disk::note_tombstones(files, in, allowed, ec);
+            },
+            [](error_code) {});
     }
 
     void receive()
@@ -362,6 +381,7 @@ private:
     primary_options options_;
     primary_core core_;
     opening opening_;
+    bool noted_tombstones_ = false; ///< As the manifest has it.
     disk_log<World>* log_ = nullptr; ///< Null unless this object is its copier.
     std::optional<basic_peer_link<World>> link_;
     certificate_watch certificates_;

@@ -19,6 +19,13 @@ using epochs_file::forked, epochs_file::read_epochs, epochs_file::write_epochs;
 using snapshot_files::copy_file, snapshot_files::header_of, snapshot_files::name_of,
     snapshot_files::snapshot_file, snapshot_files::snapshots_in, snapshot_files::verify_chunks;
 
+/// Saves manifest::standbys_read_tombstones.
+template <class Files>
+void note_tombstones(Files& files, state_directory const& in, bool are_read, error_code& ec)
+{
+    in.update_manifest(files, [&](manifest& m) { m.standbys_read_tombstones = are_read; }, ec);
+}
+
 template <class Files>
 void empty_directory(Files& files, std::string const& directory, error_code& ec)
 {

@@ -77,7 +77,7 @@ struct switch_to_copy {};
 /// Also adds the primary's `commands` to the manifest: on_epochs_stored().
 struct store_epochs {
     epoch_history epochs;
-    std::vector<listed_command> commands;
+    manifest guards;
 };
 /// standby_core::on_own_epoch_stored()
 struct store_own_epoch {

@@ -49,6 +49,7 @@ public:
         std::chrono::nanoseconds silence_max; ///< See standby_options.
         std::size_t group_bytes;              ///< The most bytes of one append.
         manifest program{};                   ///< The type and the commands of this program.
+        bool reads_tombstones = false; ///< See standby_format::hello.
     };
 
     explicit standby_follower(settings s) : settings_(std::move(s)), session_(settings_.silence_max)
@@ -413,9 +414,8 @@ private:
         if (appends_ != 0 || std::exchange(is_hello_queued_, true))
             return;
         auto const end = is_state_open_ || damage_ != damage::none ? *state_ : state_end();
-        effects_.emplace_back(standby_effect::send{standby_format::encode(standby_format::hello{
-                                                       session_.id(), end.log, end.last, epochs_}),
-                                                   session_.id()});
+        standby_format::hello const hello{session_.id(), end.log, end.last, epochs_, settings_.reads_tombstones};
+        effects_.emplace_back(standby_effect::send{standby_format::encode(hello), session_.id()});
     }
 
     void leave_session()
@@ -470,7 +470,7 @@ private:
         else if (!is_state_open_ || last() + 1 < m.first)
             begin_copy();
         else if (epochs_ != m.epochs)
-            start_job(standby_effect::store_epochs{m.epochs, guards_.commands});
+            start_job(standby_effect::store_epochs{m.epochs, guards_});
         else
             follow(last());
     }

@@ -56,7 +56,7 @@ public:
                  options_.patience,
                  {options_.silence_max,
                   std::min<std::size_t>(1 << 20, options_.storage.log.waiting_bytes_max),
-                  {.type = options_.storage.log.type, .commands = listed_commands(types_)}}}),
+                  {.type = options_.storage.log.type, .commands = listed_commands(types_)}, options_.storage.sessions.tombstones}}),
           repair_pause_(world_)
     {
         renew_state();
@@ -400,7 +400,9 @@ private:
         world_.file_job(
             [in = directory_, e = std::move(e)](any_files& files, error_code& ec) {
                 // The epochs come last, because the standby stores nothing if it has them.
-                in.add_commands(files, e.commands, ec);
+                in.add_commands(files, e.guards.commands, ec);
+                if (!ec)
+                    standby_disk::note_tombstones(files, in, e.guards.standbys_read_tombstones, ec);
                 if (!ec)
                     standby_disk::write_epochs(files, in.root(), e.epochs, ec);
             },
