@@ -140,6 +140,7 @@ TEST_CASE("lost end: the report tells a damaged last write from a torn one")
 
 TEST_CASE("lost end: a zeroed page does not hide the records before an idle seal")
 {
+    auto const mode = GENERATE(recovery_mode::point_in_time, recovery_mode::salvage);
     script s;
     REQUIRE(s.open());
     for (int i = 0; i != 40; ++i)
@@ -161,7 +162,7 @@ TEST_CASE("lost end: a zeroed page does not hide the records before an idle seal
         CHECK(!copy.lost().empty());
         CHECK(copy.finish(ec).outcome == recovery_outcome::damaged);
     }
-    REQUIRE(s.open(recovery_mode::point_in_time));
+    REQUIRE(s.open(mode));
     CHECK(s.read().size() + s.report.positions_lost() == 40);
     CHECK(s.append("next") == 41);
     CHECK(s.open());
@@ -218,4 +219,21 @@ TEST_CASE("lost end: an unreadable page before the end costs only its own record
     CHECK(s.report.positions_lost() <= 32);
     CHECK(s.read().size() + s.report.positions_lost() == 200);
     CHECK(s.report.tail == tail_damage::none);
+}
+
+TEST_CASE("lost end: the positions in the lock file stay taken if all segments are gone")
+{
+    auto const mode = GENERATE(recovery_mode::point_in_time, recovery_mode::salvage);
+    script s;
+    REQUIRE(s.open());
+    s.append_group({"one", "two"});
+    s.idle();
+    s.end();
+    error_code ec;
+    s.disk.remove(script::segment(1), {}, ec);
+    s.disk.remove(script::segment(2), {}, ec);
+    REQUIRE(s.open(mode));
+    CHECK(s.report.positions_lost() == 2);
+    CHECK(s.append("next") == 3);
+    CHECK(s.opened() == script::records{{3, "next"}});
 }

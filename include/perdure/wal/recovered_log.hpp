@@ -62,6 +62,9 @@ struct recovery_options {
     bool drops_uncertain = false;
     /// The log must reach at least this far. Its lock file has it.
     detail::end_note end{};
+    /// Whether salvage lists the positions that only `end` proves as lost, so that no new record gets
+    /// them. That is only a part of the loss. States and groups judge the damaged end as a whole.
+    bool lists_noted_loss = true;
 };
 
 } // namespace perdure

@@ -336,9 +336,7 @@ private:
         auto const noted = options_.end.durable_with(has_head() ? head().file.sequence : 0);
         auto const witness = noted > found.durable ? std::string(wal_format::lock_name)
                                                    : name_of(found.durable_sequence);
-        // Salvage lists only losses whose extent it knows, and reports this one as `end_reason`.
-        // A repair must know which records to ask for.
-        if (mode != recovery_mode::salvage || options_.found)
+        if (mode != recovery_mode::salvage || options_.lists_noted_loss)
             found.claim(noted, options_.end.sequence);
         report.durable = found.durable;
         if (auto const claimed = (std::max)(found.durable, noted); claimed >= expected) {
@@ -543,6 +541,12 @@ private:
         report.end_reason = report.reason;
         report.tail = tail_damage::unknown;
         out_.next_link.reason = wal_format::link_reason::recovered;
+        if (!options_.lists_noted_loss || options_.end.durable < expected)
+            return;
+        out_.last = report.durable = options_.end.durable;
+        report.lost = {{expected, out_.last}};
+        if (options_.mode == recovery_mode::salvage)
+            report.recovered.last = out_.last;
     }
 
     void drop_trimmed()

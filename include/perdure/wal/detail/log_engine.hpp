@@ -89,7 +89,8 @@ public:
      *
      *  open() then only takes the lock and reads. It may create the directory and the lock file, and
      *  changes no existing file. Its report, id(), front(), next(), replay() and holds are as after
-     *  a whole opening, in every mode. The log accepts nothing else yet, and is_open() is false.
+     *  a whole opening, in every mode, except for recovery_options::lists_noted_loss.
+     *  The log accepts nothing else yet, and is_open() is false.
      *  Closing or destroying it now changes nothing, and releases the lock.
      */
     virtual void defer_writing() = 0;

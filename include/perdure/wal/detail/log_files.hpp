@@ -64,6 +64,7 @@ public:
                     error_code& ec)
     {
         writes_directly_ = o.direct_io.value_or(false);
+        salvage_.lists_noted_loss = !serves;
         opening_.emplace(o, entropy, segments_, lock_, salvage_);
         opening_->take(fs, ec);
         if (!ec)

@@ -75,6 +75,7 @@ void write_again(File& f, wal_format::segment_header const& segment, log_mark co
 struct salvage_settings {
     found_records* found = nullptr;
     bool drops_uncertain = false;
+    bool lists_noted_loss = true;
 };
 
 /* One opening of a log, in steps that may run in different file jobs:
@@ -237,7 +238,7 @@ private:
             std::move(source),
             recovery_options{o_.mode, o_.verify_everything, notes_.log, o_.packing, o_.type,
                              salvage_.found, notes_.removed_before, salvage_.drops_uncertain,
-                             notes_.end});
+                             notes_.end, salvage_.lists_noted_loss});
         auto& log = reading_->log();
         // The loss of the second directory leaves nothing to salvage.
         is_salvaged_ =
