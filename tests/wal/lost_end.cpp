@@ -237,3 +237,21 @@ TEST_CASE("lost end: the positions in the lock file stay taken if all segments a
     CHECK(s.append("next") == 3);
     CHECK(s.opened() == script::records{{3, "next"}});
 }
+
+TEST_CASE("lost end: the seal of a trim protects the last page as an idle seal does")
+{
+    script s;
+    REQUIRE(s.open());
+    s.append("trimmed");
+    s.close();
+    REQUIRE(s.open());
+    for (int i = 0; i != 40; ++i)
+        s.append("record");
+    s.log().async_trim(1, [](error_code) {});
+    s.run();
+    s.idle();
+    s.end();
+    s.change(script::segment(3), [](auto& bytes) { std::fill_n(&bytes[8192], 4096, std::byte{}); });
+    REQUIRE(s.open(recovery_mode::salvage));
+    CHECK(s.append("next") == 42);
+}

@@ -161,7 +161,8 @@ public:
                                        : writing_.plan_beginning(front, now_ms);
         if (job.begins || flight().records == 0)
             job.trimmed = first_segments(removable_without_seal());
-        job.is_idle_seal = std::exchange(is_idle_, false) && flight().records == 0;
+        job.is_idle_seal =
+            (std::exchange(is_idle_, false) || replaces_idle_seal()) && flight().records == 0;
         return job;
     }
 
@@ -404,6 +405,13 @@ public:
     fifo<wal_event> take_events() { return events_.take_all(); }
 
 private:
+    // A trim's seal proves the last records too, so no idle seal follows it.
+    bool replaces_idle_seal() const
+    {
+        return is(status::open) && options_->idle_seal_after.count() != 0 &&
+               writing_.durable() == writing_.written() && writing_.durable() > writing_.proven();
+    }
+
     bool watches_stalls() const { return options_->on_event && options_->stall_after.count() != 0; }
 
     void begin_work(time_point now)
