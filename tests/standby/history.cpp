@@ -226,3 +226,26 @@ TEST_CASE("history: a primary writes tombstones once all its standbys read them"
     REQUIRE(m.wait([&] { return m.at(1)->leads; }));
     CHECK(leaves_tombstone());
 }
+
+TEST_CASE("history: a segment that the primary has lost stops no standby", "[standby][sim]")
+{
+    bool const needs_repair = GENERATE(false, true);
+    two_copies m;
+    m.at(0)->lead->wait_for(needs_repair ? standbys::one : standbys::none);
+    if (!needs_repair)
+        m.close_standby();
+    for (std::uint64_t i = 2; i <= 100; ++i)
+        REQUIRE(!m.execute(0, i));
+    m.cluster.kill("b");
+    if (needs_repair)
+        m.remove(1, "state/log/" + wal_format::segment_name(m.newest_segment(1) - 2));
+    m.restart(0); // It forgets the records in its memory.
+    auto const in_use = m.newest_segment(0) - 1;
+    for (std::uint64_t n = 1; n + 2 < in_use; ++n)
+        if (auto const path = "state/log/" + wal_format::segment_name(n); m.cluster.disk("a").exists(path))
+            m.remove(0, path);
+    m.cluster.restart("b");
+    REQUIRE(!m.execute(0, 101, 60s));
+    CHECK(m.values(1) == m.values(0));
+    CHECK(m.failed_reads != 0);
+}

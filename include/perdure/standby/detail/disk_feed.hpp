@@ -15,7 +15,6 @@
 #include <perdure/wal/log_follower.hpp>
 
 #include <boost/asio/error.hpp>
-#include <boost/system/errc.hpp>
 
 #include <cstddef>
 #include <memory>
@@ -100,11 +99,7 @@ private:
             is_reading_ = false;
             has_records_ = !ec;
             error_ = ec;
-            bool const is_damage = ec == condition::corruption ||
-                                   ec == errc::acknowledged_data_lost ||
-                                   ec == boost::system::errc::io_error ||
-                                   ec == boost::system::errc::no_such_file_or_directory;
-            damaged_reads_ = is_damage ? damaged_reads_ + 1 : 0;
+            damaged_reads_ = is_unreadable(ec) ? damaged_reads_ + 1 : 0;
             if (ec == errc::closed || ec == errc::log_truncated ||
                 ec == asio::error::operation_aborted)
                 *ended_by_ = ec;

@@ -128,6 +128,10 @@ private:
         std::uint64_t readers = 0; ///< Identifies the present reader.
     };
 
+    struct no_records final : repair_copy {
+        void read(std::span<key_range const>, visitor const&, error_code& ec) override { ec = {}; }
+    };
+
     static primary_core::settings settings_of(primary_options const& o)
     {
         std::vector<member_id> members;
@@ -266,7 +270,7 @@ private:
             state_->check_health();
         for (auto const& r : todo.snapshot_reads)
             read_snapshot(r);
-        for (auto& r : todo.repairs)
+        for (auto const& r : todo.repairs)
             answer_repair(r);
         bool has_failed = false;
         for (auto const& r : todo.log_reads)
@@ -365,16 +369,20 @@ private:
                          }));
     }
 
-    /// Records that cannot be read get no answer, so the standby asks again.
-    void answer_repair(primary_effects::repair_question& r)
+    /// Damaged records count as trimmed, so the standby takes a copy. After other errors it asks again.
+    void answer_repair(primary_effects::repair_question const& r)
     {
-        if (wal())
-            async_answer_repair(
-                *wal(), std::move(r.bytes),
-                input([this, to = r.to](error_code ec, std::vector<std::byte> const& answer) {
-                    if (!ec)
-                        core_.on_repair_answer(to, answer);
-                }));
+        if (!wal())
+            return;
+        async_answer_repair(*wal(), r.bytes, input([this, r](error_code ec, std::vector<std::byte> answer) {
+            if (log_->report_unreadable(core_.first(), ec)) {
+                core_.on_unreadable();
+                no_records none;
+                answer = perdure::answer_repair(none, r.bytes, ec);
+            }
+            if (!ec)
+                core_.on_repair_answer(r.to, answer);
+        }));
     }
 
     std::shared_ptr<state_engine> state_; ///< Until abandon(), because its log owns this object.

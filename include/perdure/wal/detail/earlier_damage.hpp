@@ -16,7 +16,8 @@ namespace perdure::detail {
 /// Whether an error of reading a log will stay.
 inline bool is_unreadable(error_code const& ec) noexcept
 {
-    return ec == errc::acknowledged_data_lost || ec == boost::system::errc::io_error;
+    return ec == errc::acknowledged_data_lost || ec == boost::system::errc::io_error ||
+           ec == boost::system::errc::no_such_file_or_directory;
 }
 
 /// A reader begins at a segment's start. Without this, damage there would block all later records of
