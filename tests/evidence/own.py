@@ -34,7 +34,7 @@ OWN = [
     Bug("acknowledged-without-standby", "standby", "A primary answers a repeated command from its own disk.",
         [("waits_for_others() const override { return copier_", "waits_for_others() const override { return !BUG && copier_")]),
     Bug("standby-after-full-disk", "full-standby", "A standby whose disk was full does not follow again until it is restarted.",
-        [("if (ec != errc::no_space) return fail(ec, what);", "if (BUG || ec != errc::no_space) return fail(ec, what);")], stops=True),
+        [("if (!is_shortage(ec)) return fail(ec, what);", "if (BUG || !is_shortage(ec)) return fail(ec, what);")], stops=True),
     Bug("dead-standby-keeps-log", "full-standby", "A primary keeps its log for a standby that never returns.",
         [("silent >= away_after() && !s.reading", "!BUG && SAME")]),
     Bug("signal-lost-at-new-round", "workflows", "Continue-as-new drops a signal that went to a wait that nobody looked at.",

@@ -196,3 +196,15 @@ TEST_CASE("standby core: it refuses a primary whose records it would misread", "
     CHECK(is_refused({.commands = {{"0", {"x", "new", "y"}}}}));
     CHECK(!is_refused({.type = "a", .commands = {{"0", {"x", "y", "new"}}}}));
 }
+
+TEST_CASE("standby core: it waits out a lack of file descriptors", "[standby][core]")
+{
+    spare s;
+    s.open_state();
+    s.epochs.begin({3, 1, 10, 11});
+    s.hear(standby_format::welcome{0, s.log, 10, 1, 10, s.epochs});
+    REQUIRE(s.next<effect::store_epochs>());
+    s.follower().on_epochs_stored(make_error_code(boost::system::errc::too_many_files_open));
+    s.now += 1s;
+    CHECK(s.greets());
+}

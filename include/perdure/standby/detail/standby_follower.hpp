@@ -5,6 +5,7 @@
 #define PERDURE_STANDBY_DETAIL_STANDBY_FOLLOWER_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/shortage.hpp>
 #include <perdure/standby/detail/guards.hpp>
 #include <perdure/standby/detail/incoming_copy.hpp>
 #include <perdure/standby/detail/message.hpp>
@@ -195,7 +196,7 @@ public:
 
     void on_repaired(error_code ec, bool is_whole, std::uint64_t found)
     {
-        if (ec != errc::no_space && (ec || is_whole || has_diverged()))
+        if (!is_shortage(ec) && (ec || is_whole || has_diverged()))
             report_.mended = found;
         if (end_job(ec, directory_ + "/log"))
             rejoin(is_whole);
@@ -346,6 +347,11 @@ private:
         detail_ = std::move(detail);
     }
 
+    void note_shortage(error_code ec, std::string const& what)
+    {
+        note(ec, what + (ec == errc::no_space ? " waits for space" : " waits for descriptors or memory"));
+    }
+
     void start_job(standby_effect::any job)
     {
         BOOST_ASSERT(is_idle());
@@ -359,30 +365,30 @@ private:
         effects_.push_back(std::move(job));
     }
 
-    /// Returns whether the work continues. On a full disk, tick() starts over with the files.
+    /// Returns whether the work continues. After a shortage, tick() starts over with the files.
     bool end_job(error_code ec = {}, std::string const& what = {})
     {
         BOOST_ASSERT(has_job_);
         has_job_ = false;
         if (mode_ == mode::stopped || failure_)
             return false;
-        must_recover_ = ec == errc::no_space && welcome_.session != 0;
+        must_recover_ = is_shortage(ec) && welcome_.session != 0;
         if (must_recover_)
-            note(ec, what + " waits for space");
+            note_shortage(ec, what);
         else if (ec)
             fail(ec, what);
         return !ec;
     }
 
-    /// On a full disk, tick() sends another hello.
+    /// After a shortage, tick() sends another hello.
     void not_written(error_code ec, std::string const& what)
     {
-        if (ec != errc::no_space)
+        if (!is_shortage(ec))
             return fail(ec, what);
         leave_session();
         session_.enter(stage::greeting);
         session_.hear(now_);
-        note(ec, what + " waits for space");
+        note_shortage(ec, what);
     }
 
     // -- the session
