@@ -249,3 +249,22 @@ TEST_CASE("history: a segment that the primary has lost stops no standby", "[sta
     CHECK(m.values(1) == m.values(0));
     CHECK(m.failed_reads != 0);
 }
+
+TEST_CASE("history: the log's spare segment gives way to a snapshot", "[standby][sim]")
+{
+    two_copies m(true);
+    m.cluster.run_for(1s);
+    auto& disk = m.cluster.disk("a");
+    disk.put("others", std::vector<std::byte>(two_copies::capacity - disk.taken()));
+    for (bool const fits : {false, true}) {
+        error_code result = errc::timed_out;
+        m.at(0)->own->async_snapshot([&](error_code ec, snapshot_info const&) { result = ec; });
+        m.cluster.run_for(200ms);
+        REQUIRE(result.failed() != fits);
+    }
+    m.remove(0, "others");
+    for (std::uint64_t i = 2; i <= 50; ++i)
+        REQUIRE(!m.execute(0, i));
+    m.restart(0);
+    CHECK(m.values(0).size() == 50);
+}

@@ -158,6 +158,8 @@ public:
     virtual void snapshot_taken(position, bool whole, kept_snapshots const& kept) = 0;
     /// The last snapshot has failed, or was cancelled.
     virtual void snapshot_failed() {}
+    /// A snapshot has found no space. Only a snapshot lets the log shrink, so the log gives way.
+    virtual void make_room() {}
 
     // -- the end
 

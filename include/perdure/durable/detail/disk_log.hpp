@@ -276,6 +276,7 @@ public:
         else if (*first > records_->first_position())
             records_->trim(*first - 1);
     }
+    void make_room() override { records_->release_spare(); }
 
     // -- the end
 

@@ -73,6 +73,8 @@ public:
     virtual void close(done_function) = 0;
     /// See wal_options::waits_for_space.
     virtual void stop_waiting_for_space() {}
+    /// See log_engine::release_spare.
+    virtual void release_spare() {}
     /// Whether it waits for space.
     virtual bool is_full() const { return false; }
     /// See log_engine::trouble.
@@ -196,6 +198,7 @@ public:
     }
     void close(done_function f) override { engine().close(std::move(f), engine().executor()); }
     void stop_waiting_for_space() override { engine().stop_waiting_for_space(); }
+    void release_spare() override { engine().release_spare(); }
     bool is_full() const override { return engine().is_full(); }
     std::optional<wal_event> trouble() const override { return engine().trouble(); }
     bool has_failed() const override { return engine().failure().failed(); }

@@ -120,6 +120,8 @@ public:
     virtual bool is_full() const = 0;
     /// The event that still holds, if any: `failed`, `no_space` or `disk_stalled`.
     virtual std::optional<wal_event> trouble() const = 0;
+    /// Frees the space of the segment that was made in advance. No thread may be in a blocking append.
+    virtual void release_spare() = 0;
     /// Stops waiting for disk space, now and in future.
     virtual void stop_waiting_for_space() = 0;
 

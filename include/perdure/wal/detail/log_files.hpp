@@ -124,6 +124,20 @@ public:
         next_header_ = header;
     }
 
+    /// Removes the segment that was prepared. The switch to it then makes it again.
+    void release_spare(Files& fs, error_code& ec)
+    {
+        std::lock_guard lock(next_mutex_);
+        if (!next_.is_open() || named_by_footer_ == next_sequence_)
+            return;
+        fs.remove(segments_.path(next_sequence_), ec);
+        if (ec)
+            return;
+        next_ = {};
+        --next_sequence_;
+        fs.sync_directory(segments_.directory(), ec);
+    }
+
     /// Whether prepare() will fail for this segment even when there is space.
     bool cannot_prepare(wal_format::segment_header const& header)
     {
@@ -136,6 +150,7 @@ public:
     bool rotate(std::uint64_t used, std::span<std::byte const> footer, error_code& ec)
     {
         std::lock_guard lock(next_mutex_);
+        named_by_footer_ = next_sequence_;
         write_footer(used, footer, ec);
         if (ec == errc::no_space)
             return false;
@@ -507,6 +522,7 @@ private:
     file next_;
     wal_format::segment_header next_header_;
     std::uint64_t next_sequence_ = 0;
+    std::uint64_t named_by_footer_ = 0; // Even a footer whose write has failed may be whole.
     bool cut_withdrawn_ = false;
     std::mutex removal_mutex_; // A thread may also remove segments while a file job does.
     std::vector<std::uint64_t> unremoved_;

@@ -128,6 +128,17 @@ public:
             pump.act(*duty);
         return duty.has_value();
     }
+    void release_spare() override
+    {
+        std::lock_guard lock(mutex);
+        if (core.refusal())
+            return;
+        world_.file_job(
+            [shared = disk](any_files& fs, error_code& ec) mutable {
+                std::exchange(shared, {})->release_spare(fs, ec);
+            },
+            [](error_code) {});
+    }
     void stop_waiting_for_space() override
     {
         std::lock_guard lock(mutex);
