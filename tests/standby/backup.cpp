@@ -364,6 +364,8 @@ public:
 /// Flips bits by a key, and vouches for the key.
 class toy_keys final : public log_encryption {
 public:
+    static constexpr std::uint8_t faulty = 13; ///< This key cannot decrypt its own records.
+
     explicit toy_keys(std::uint8_t key) : key_(std::byte{key}) {}
     wal_format::encryption_kind kind() const noexcept override
     {
@@ -391,7 +393,7 @@ private:
         {
             for (auto& b : text)
                 b ^= key;
-            return tag[0] == key;
+            return tag[0] == key && (text.empty() || key != std::byte{faulty});
         }
         std::byte key;
     };
@@ -998,6 +1000,18 @@ TEST_CASE("backup: an interrupted restore into a volume opens whole, or not at a
     INFO(search.report());
     CHECK(search.report().ok());
     CHECK(restore_on(simulation::disk_files(volume)) == boost::system::errc::file_exists);
+}
+
+TEST_CASE("backup: a restore fails if its log does not read back", "[standby][sim]")
+{
+    stepped s;
+    REQUIRE_FALSE(s.open());
+    s.execute(3, 1);
+    REQUIRE_FALSE(s.back_up());
+    restore_point to;
+    to.packing.encryption = std::make_shared<toy_keys>(toy_keys::faulty);
+    CHECK(s.restore_as("restored", to) == errc::checksum_mismatch);
+    CHECK_FALSE(s.restore_as("restored"));
 }
 
 TEST_CASE("backup: a failed restore leaves nothing behind", "[standby][sim]")

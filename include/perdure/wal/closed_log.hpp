@@ -121,6 +121,23 @@ void write_log(Files& files, wal_options const& options, wal_format::log_id id, 
 
 namespace detail {
 
+/// Reads all records of a log that write_log() has made. Fails unless they are `written`.
+template <class Files>
+void read_back(Files& files, wal_options const& options, position_range written, error_code& ec)
+{
+    directory_source<Files> source(files, options.directory);
+    source.list(ec);
+    if (ec)
+        return;
+    auto const log = log_recovery(source, {.packing = options.packing, .type = options.type}).run();
+    ec = log.error;
+    auto next = written.first;
+    for (log_reader reader(log.readable, next, options.packing); !ec && reader.advance(source, ec);)
+        reader.visit([&](position at, std::span<std::byte const>) { next += at == next ? 1U : 0U; });
+    if (!ec && (log.report.outcome != recovery_outcome::clean || next != written.last + 1))
+        ec = errc::checksum_mismatch;
+}
+
 /// Opens the log through `disk`, and returns its current state.
 template <class Files>
 opened_log open_to_cut(Files& files, log_files<Files>& disk, wal_options const& options,

@@ -596,6 +596,8 @@ private:
                     add(std::span(&backup_end_tag, 1));
             },
             ec);
+        if (!ec)
+            check_log(options, ec);
         if (gap == 0)
             return true;
         ec = {};
@@ -603,6 +605,13 @@ private:
         auto const end = done_.records.last + 1;
         done_.records.first = after == parts_.end() ? end : (std::min)(after->first, end);
         return false;
+    }
+
+    void check_log(wal_options const& options, error_code& ec)
+    {
+        read_back(files_, options, {done_.records.first, done_.records.last + (is_group_ ? 1 : 0)}, ec);
+        if (ec == condition::corruption)
+            ec = explained(errc::checksum_mismatch, "the restored log in " + options.directory + ", which does not read back; check that disk");
     }
 
     /// Returns the first record that is missing, or 0.
