@@ -176,6 +176,19 @@ std::vector<std::string> names(objects const& of, std::string const& text)
     return all;
 }
 
+/// restorable_range::follows_loss of each range.
+std::vector<bool> losses_in(objects const& stored)
+{
+    auto const copy = std::make_shared<memory_objects>(*stored);
+    copy->locked = false;
+    memory_backend backend(copy);
+    error_code ec;
+    std::vector<bool> all;
+    for (auto const& r : list_backup(backend, ec))
+        all.push_back(r.follows_loss);
+    return all;
+}
+
 /// A copy of the storage in which these objects are damaged.
 objects with_damage(objects const& sound, std::vector<std::string> const& damaged)
 {
@@ -920,12 +933,25 @@ TEST_CASE("backup: across a gap, a restore has all that was confirmed", "[standb
             continue;
         REQUIRE(s.report.records.first > 3);
         CHECK(s.restore_as("within", {.last = 3}) == errc::no_snapshot);
+        CHECK(losses_in(s.stored) == std::vector{false, false});
         for (auto const& name : names(s.stored, ".snap"))
             s.stored->objects.at(name).bytes->at(30) ^= std::byte{1};
         CHECK(s.restore_as("rotten") == condition::corruption);
         s.remove_manifests();
         CHECK(s.restore_as("rotten") == condition::corruption);
     }
+}
+
+TEST_CASE("backup: a lost object is listed as a loss, even before a snapshot", "[standby][sim]")
+{
+    stepped s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up());
+    s.work(3);
+    s.snapshot();
+    s.work(1);
+    REQUIRE(s.stored->objects.erase(backup_format::name_of({2, 2})) == 1);
+    CHECK(losses_in(s.stored) == std::vector{false, true});
 }
 
 TEST_CASE("backup: a restore carries the epochs, and does without a damaged manifest",

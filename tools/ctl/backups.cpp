@@ -312,6 +312,7 @@ private:
     std::string verify()
     {
         std::string text;
+        std::vector<perdure::restorable_range> own;
         for (auto to = to_; to.last != 0;) {
             auto const done = restore(scratch_directory().path(), to);
             if (!done.damaged.empty() || !done.unreadable.empty())
@@ -324,14 +325,17 @@ private:
                                            (std::max<perdure::position>)(done.records.last, 1)) -
                                 1;
             to = {.last = 0, .packing = to.packing, .history = done.history};
-            auto own = ranges();
+            own = ranges();
             std::erase_if(own, [&](auto const& r) { return r.history != done.history; });
-            if (own.size() > 1)
-                throw failure(exit_code::no,
-                              arguments_.backup + " has gaps, and restores only:\n" + text_of(own));
-            if (!own.empty() && own.front().first <= unread)
-                to.last = unread;
+            for (auto const& r : own) {
+                if (r.follows_loss)
+                    throw failure(exit_code::no, arguments_.backup + " has lost objects, and restores only:\n" + text_of(own));
+                if (r.first <= unread)
+                    to.last = (std::min)(unread, r.last);
+            }
         }
+        if (own.size() > 1)
+            text += ". The state could not send some older records, so it restores only:\n" + text_of(own);
         return text;
     }
 

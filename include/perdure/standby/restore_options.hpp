@@ -54,6 +54,9 @@ struct restorable_range {
     position last = 0;               ///< The highest.
     std::uint64_t first_unix_ms = 0; ///< The lowest restore_point::unix_ms. 0: it has no times.
     std::uint64_t last_unix_ms = 0;  ///< When `last` was committed.
+    /// The storage has lost records between the history's previous range and this one. False if the
+    /// backup never had them, because the state's log was trimmed or damaged.
+    bool follows_loss = false;
 };
 
 } // namespace perdure

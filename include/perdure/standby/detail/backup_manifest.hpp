@@ -49,6 +49,7 @@ struct backup_manifest {
         position complete = 0;     ///< A state needs all records before this one.
         std::uint64_t unix_ms = 0; ///< They were committed by then.
         bool has_log_keys = false; ///< The log's keys encrypt it.
+        bool closes_gap = false; ///< The state's log could not give some records before it.
         friend bool operator==(snapshot_facts const&, snapshot_facts const&) = default;
     };
     /// By the snapshot's name. Released versions store none.
@@ -116,7 +117,7 @@ struct backup_manifest {
             out.sized_text(name);
             out.u64(f.complete);
             out.u64(f.unix_ms);
-            out.u8(f.has_log_keys ? 1 : 0);
+            out.u8(static_cast<std::uint8_t>((f.has_log_keys ? 1 : 0) | (f.closes_gap ? 2 : 0)));
         }
         out.u32(crc32c(bytes));
         return bytes;
@@ -152,7 +153,10 @@ struct backup_manifest {
             m.began_ms = in.u64();
             for (auto count = in.u32(); count != 0 && in.ok(); --count) {
                 std::string const name(in.sized_text(in.remaining()));
-                m.facts[name] = {in.u64(), in.u64(), in.u8() != 0};
+                auto& f = m.facts[name] = {in.u64(), in.u64()};
+                auto const flags = in.u8();
+                f.has_log_keys = (flags & 1) != 0;
+                f.closes_gap = (flags & 2) != 0;
             }
         }
         if (!ec && !in.ok())

@@ -231,6 +231,10 @@ inline std::vector<restorable_range> read_ranges(backup_storage& from,
                     r.last_unix_ms = unread ? first_time(from, part) : ms;
                 }
             r.last_unix_ms = (std::max)(r.last_unix_ms, r.first_unix_ms);
+            r.follows_loss = !all.empty() && all.back().history == r.history &&
+                             std::ranges::none_of(manifest.facts, [&](auto const& f) {
+                                 return f.second.closes_gap && f.second.complete == r.first + 1;
+                             });
             all.push_back(r);
         }
     }
