@@ -37,6 +37,14 @@ data_sources = root / "tests/released/data"
 quick = r"^data/|^example/1_tutorial/|/golden$"
 compiler_bytes = 4 << 30  # of memory, for the data programs of one release
 Results = dict[str, str]  # of a program: what is wrong, or nothing
+# These cases count a backup's objects, so they run with the option that keeps as little history as their release did.
+short_history = (
+    "backup: what lies before it is not given in its place",
+    "backup: damage fails a restore only if it needs the object",
+    "backup: a newer format fails a restore, unlike a damaged version",
+    "backup: damage does not make a restore read objects again",
+    "backup: a read error fails a restore or leaves its state the same",
+)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -146,7 +154,7 @@ def is_as_it_was(commit: str, tree: pathlib.Path, files: Iterable[pathlib.Path])
 
 
 def leave_out_cases(tests: pathlib.Path) -> None:
-    """Takes away cases that name what is private, or that hold a result which was corrected since."""
+    """Takes away cases that name what is private, or that hold a result which was corrected since. See also short_history."""
     corrected = re.findall(r"^([\w/]+): (.+) -- .+$", (root / "tests/released/corrected.txt").read_text(), re.M)
     for source in tests.glob("*/*.cpp"):
         program = source.relative_to(tests).with_suffix("").as_posix()
@@ -155,7 +163,11 @@ def leave_out_cases(tests: pathlib.Path) -> None:
         def kept(case: re.Match[str]) -> str:
             joined = re.sub(r'"\s*\n\s*"', "", case[0])
             left_out = "detail::" in joined or any(name in joined for name in names)
-            return "\n" * case[0].count("\n") if left_out else case[0]
+            if left_out:
+                return "\n" * case[0].count("\n")
+            if any(f'"{name}"' in joined for name in short_history):
+                return re.sub(r"\bmachine (\w+)\(.*\);", r"\g<0> \1.backup_.keep_for = 0s;", case[0])
+            return case[0]
 
         text = source.read_text()
         public = re.sub(r"^\w*TEST_CASE\(.*?^}\n", kept, text, flags=re.M | re.S)
