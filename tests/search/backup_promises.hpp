@@ -5,6 +5,7 @@
 #define PERDURE_TESTS_SEARCH_BACKUP_PROMISES_HPP
 
 #include "search/cluster.hpp"
+#include "search/ledger.hpp"
 #include "search/run.hpp"
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
@@ -34,10 +35,16 @@ public:
     /// The records up to `at` were committed by this time, as their sender saw it.
     void add_time(std::uint64_t unix_ms, perdure::position at) { times_[unix_ms] = at; }
 
+    /// A state of this history had so many commands at that position.
+    void add_length(perdure::position at, std::uint64_t length) { lengths_[at] = length; }
+
+    /// Opens the files of a restore, compares the state with the model, and returns it.
+    using open_function = std::function<books(file_set const&)>;
+
     /// Restores to a promised position or time, while the cluster and its backup continue.
     void check(cluster& c, std::shared_ptr<perdure::memory_objects> const& objects,
                perdure::backup_options const& options, perdure::restore_point to,
-               random_stream& random) const
+               random_stream& random, open_function const& open) const
     {
         if (ranges_.empty())
             return;
@@ -46,7 +53,10 @@ public:
                 ->second;
         auto least = promise.first;
         if (random.chance(0.5)) {
-            least = to.last = promise.first + random.below(promise.last - promise.first + 1);
+            to.last = promise.first + random.below(promise.last - promise.first + 1);
+            if (auto const known = lengths_.lower_bound(to.last); known != lengths_.end() && random.chance(0.5))
+                to.last = std::min(known->first, promise.last);
+            least = to.last;
         } else {
             to.last = promise.last;
             to.unix_ms =
@@ -63,7 +73,7 @@ public:
         simulation::disk scratch;
         error_code ec;
         auto const done =
-            perdure::restore_backup(from, "r", to, 1, ec, simulation::disk_files(scratch));
+            perdure::restore_backup(from, "disk1", to, 1, ec, simulation::disk_files(scratch));
         bool const may_be_gone =
             may_shorten || options.keep_bytes != perdure::backup_options().keep_bytes ||
             std::chrono::milliseconds(options.unix_time_ms() - promise.first_unix_ms) >=
@@ -74,10 +84,24 @@ public:
                     done.records.last <= to.last && done.unix_ms <= to.unix_ms,
                 "a restore breaks the promise of a status; ", ec, ", at ", done.records.last,
                 " for ", least, " to ", to.last, " and the time ", to.unix_ms);
+        file_set files;
+        for (auto const& path : scratch.paths())
+            files.emplace(path, scratch.contents(path));
+        check_length(done.records.last, open(files).history.size());
         reached("promised restores");
     }
 
 private:
+    /// Each position between two states has at most one command.
+    void check_length(perdure::position at, std::uint64_t length) const
+    {
+        for (auto const& [other, its] : lengths_)
+            require(other <= at ? its <= length && length - its <= at - other
+                                : length <= its && its - length <= other - at,
+                    "a restored state is not that of its position; ", length, " commands at ", at,
+                    ", but ", its, " at ", other);
+    }
+
     /// Takes no lock, and lets time pass before reads.
     struct running_store : perdure::memory_backend {
         std::function<void()> pause;
@@ -92,6 +116,7 @@ private:
 
     std::map<perdure::position, perdure::backup_status> ranges_; ///< By their first positions.
     std::map<std::uint64_t, perdure::position> times_;
+    std::map<perdure::position, std::uint64_t> lengths_;
 };
 
 } // namespace search

@@ -165,6 +165,18 @@ public:
         return state;
     }
 
+    /// Opens the files of a restore that ran elsewhere.
+    books open_restored(file_set const& restored)
+    {
+        machine_.kill();
+        cluster_.simulator().wipe(machine_.name);
+        machine_.replace_files("", restored);
+        error_code ec;
+        auto state = open<ledger, command>(ec);
+        require(!ec, "a restored state does not open: ", ec, "; ", ec.what());
+        return state;
+    }
+
     /// A restore from a store with faults fails, or has all that was confirmed.
     void restore_despite_faults(backup_store const& faulty) const
     {

@@ -282,11 +282,7 @@ private:
             if (std::exchange(has_rotted_, true))
                 return;
             machine_.cut_power();
-            auto all = machine_.paths(".snap");
-            // An unfinished snapshot has the same ending, but the next opening removes it.
-            std::erase_if(all, [](std::string const& path) {
-                return path.find("/.tmp-") != std::string::npos;
-            });
+            auto const all = machine_.paths(".snap");
             auto const spare = std::min<std::size_t>(all.size(), options_.snapshots.generations);
             for (auto n = spare < 2 ? 0 : 1 + random.below(spare - 1); n != 0; --n)
                 machine_.rot(all[all.size() - n], random);

@@ -452,11 +452,42 @@ private:
     void restore_promised(random_stream& random)
     {
         for (auto* const m : group())
-            if (m->is_open && m->object && ledger_of(*m).backup)
+            if (m->is_open && m->object && ledger_of(*m).backup) {
                 promises_.add(ledger_of(*m).backup->status());
+                if (!m->may_stop)
+                    promises_.add_length(ledger_of(*m).applied(), ledger_of(*m).state().history.size());
+            }
         if (!is_set_back_)
             promises_.check(cluster_, stored_, backup_options_,
-                            {.packing = options_.storage.log.packing}, random);
+                            {.packing = options_.storage.log.packing}, random,
+                            [this](file_set const& files) { return open_restored(files); });
+    }
+    /// Founds a group of one from a restore, on a new machine.
+    books open_restored(file_set const& files)
+    {
+        auto& host = cluster_[text("spare", ++restores_)];
+        perdure::replicated_options o{.directory = "disk1", .self = 1, .members = {{1, host.address(7000)}}};
+        o.storage = options_.storage;
+        auto const state = std::make_shared<std::optional<books>>();
+        host.install([this, o, state, files](machine& on) -> std::shared_ptr<void> {
+            if (*state) // The end of the faults starts all machines.
+                return nullptr;
+            on.replace_files("", files);
+            auto made = std::make_shared<ledger_member_of<new_ledger<false>>>(on.world(), o);
+            if (has_second_state_)
+                made->add_state("beside");
+            made->open([state, &opened = *made](error_code ec, perdure::replicated_report const&) {
+                require(!ec, "a restored member does not open: ", ec, "; ", ec.what());
+                *state = opened.state();
+            });
+            return made;
+        });
+        require(cluster_.wait([&] { return state->has_value(); }, 60s),
+                "an operation never completes: opening a restored member");
+        host.kill();
+        auto found = state->value_or(books());
+        workload_.observe(found, "a promised state");
+        return found;
     }
 
     /// All disks are lost just after the backup has caught up, so the model must stay right. As in docs/ctl.md.
@@ -903,6 +934,7 @@ private:
     std::shared_ptr<perdure::memory_objects> stored_; ///< The continuous backup, if there is one.
     perdure::backup_options backup_options_;
     backup_promises promises_;
+    int restores_ = 0;
 };
 
 void group(run const& r)

@@ -147,11 +147,11 @@ public:
         for (auto const& [path, bytes] : others)
             disk().put(path, bytes);
     }
-    /// The paths that end so, sorted.
+    /// The paths that end so, sorted. Unfinished snapshots are left out, because an opening removes them.
     std::vector<std::string> paths(std::string_view ending) const
     {
         auto all = disk().paths();
-        std::erase_if(all, [&](auto const& path) { return !path.ends_with(ending); });
+        std::erase_if(all, [&](auto const& path) { return !path.ends_with(ending) || path.find("/.tmp-") != path.npos; });
         return all;
     }
     /// Flips one bit that was written, in the file at `path`. The result undoes that, if the byte is still there.

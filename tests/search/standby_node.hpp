@@ -142,6 +142,7 @@ public:
                     to->last = std::max(to->last, at);
                     to->confirmed = history;
                     to->promises.add_time(time, at);
+                    to->promises.add_length(at, history.size());
                     settings_.on_confirmed(*to);
                 }
                 done(ec);

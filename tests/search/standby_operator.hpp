@@ -425,8 +425,14 @@ private:
                       [this](random_stream& random) { restore(random, random.chance(0.5)); });
         cluster_.work("restore_promised", 1, [this](random_stream& random) {
             auto const store = primary_->store;
+            auto const open = [&](file_set const& files) {
+                auto state = spare_.open_restored(files);
+                require(agree(state.history, store->confirmed), "a restored state has another history");
+                model_.compare(state, "a promised state", !store->may_be_ahead);
+                return state;
+            };
             store->promises.check(cluster_, store->objects, settings_.backup,
-                                  {.packing = storage().log.packing}, random);
+                                  {.packing = storage().log.packing}, random, open);
         });
         cluster_.fault("restore_primary", 1, [this](random_stream& random) {
             auto const state =
