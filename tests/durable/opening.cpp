@@ -445,7 +445,8 @@ TEST_CASE("manifest: each opening adds a mark, and a stale manifest is rebuilt",
     CHECK(second.mark_at(31) != first.mark_at(31));
 }
 
-TEST_CASE("manifest: it proves the loss of the newest segments with the lock file", "[durable][sim]")
+TEST_CASE("manifest: it proves the loss of the newest segments with the lock file",
+          "[durable][sim]")
 {
     disk d;
     auto const live = [&](int commands) {

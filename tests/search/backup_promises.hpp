@@ -54,7 +54,8 @@ public:
         auto least = promise.first;
         if (random.chance(0.5)) {
             to.last = promise.first + random.below(promise.last - promise.first + 1);
-            if (auto const known = lengths_.lower_bound(to.last); known != lengths_.end() && random.chance(0.5))
+            if (auto const known = lengths_.lower_bound(to.last);
+                known != lengths_.end() && random.chance(0.5))
                 to.last = std::min(known->first, promise.last);
             least = to.last;
         } else {

@@ -455,7 +455,7 @@ private:
             if (m->is_open && m->object && ledger_of(*m).backup) {
                 promises_.add(ledger_of(*m).backup->status());
                 if (!m->may_stop)
-                    promises_.add_length(ledger_of(*m).applied(), ledger_of(*m).state().history.size());
+                    promises_.add_length(m->status().applied, ledger_of(*m).state().history.size());
             }
         if (!is_set_back_)
             promises_.check(cluster_, stored_, backup_options_,
@@ -466,7 +466,8 @@ private:
     books open_restored(file_set const& files)
     {
         auto& host = cluster_[text("spare", ++restores_)];
-        perdure::replicated_options o{.directory = "disk1", .self = 1, .members = {{1, host.address(7000)}}};
+        perdure::replicated_options o{
+            .directory = "disk1", .self = 1, .members = {{1, host.address(7000)}}};
         o.storage = options_.storage;
         auto const state = std::make_shared<std::optional<books>>();
         host.install([this, o, state, files](machine& on) -> std::shared_ptr<void> {

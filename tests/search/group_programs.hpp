@@ -82,7 +82,6 @@ void execute_on(auto& object, identity const& id, command const& c, result_funct
 
 struct ledger_member : member_object, ledger_access {
     virtual books const& state() const = 0;
-    virtual perdure::position applied() const = 0;
     /// Once the member is open.
     virtual void back_up(world const& w, std::function<perdure::memory_backend()> connect,
                          perdure::backup_options const& o) = 0;
@@ -101,7 +100,6 @@ struct ledger_member_of final
     using ledger_member_of::member_object_of::member_object_of;
 
     books const& state() const override { return this->held->state(); }
-    perdure::position applied() const override { return this->held->applied(); }
     void add_state(std::string const& name) override
     {
         this->beside =

@@ -151,7 +151,9 @@ public:
     std::vector<std::string> paths(std::string_view ending) const
     {
         auto all = disk().paths();
-        std::erase_if(all, [&](auto const& path) { return !path.ends_with(ending) || path.find("/.tmp-") != path.npos; });
+        std::erase_if(all, [&](auto const& path) {
+            return !path.ends_with(ending) || path.find("/.tmp-") != path.npos;
+        });
         return all;
     }
     /// Flips one bit that was written, in the file at `path`. The result undoes that, if the byte is still there.

@@ -427,7 +427,8 @@ private:
             auto const store = primary_->store;
             auto const open = [&](file_set const& files) {
                 auto state = spare_.open_restored(files);
-                require(agree(state.history, store->confirmed), "a restored state has another history");
+                require(agree(state.history, store->confirmed),
+                        "a restored state has another history");
                 model_.compare(state, "a promised state", !store->may_be_ahead);
                 return state;
             };

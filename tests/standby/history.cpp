@@ -53,7 +53,9 @@ struct two_copies : machines<journal> {
     {
         auto options = storage;
         options.directory = "state";
-        at(1)->own.emplace(cluster.world_of("b"), options).async_open([](error_code ec, durable_report const&) { REQUIRE(!ec); });
+        at(1)
+            ->own.emplace(cluster.world_of("b"), options)
+            .async_open([](error_code ec, durable_report const&) { REQUIRE(!ec); });
         cluster.run_for(1s);
     }
     void close_standby()
@@ -167,7 +169,8 @@ TEST_CASE("history: a damaged record of the primary stops no standby", "[standby
     CHECK(m.failed_reads == (is_needed ? 1 : 0));
 }
 
-TEST_CASE("history: a standby that has lost its newest files waits for its primary", "[standby][sim]")
+TEST_CASE("history: a standby that has lost its newest files waits for its primary",
+          "[standby][sim]")
 {
     two_copies m;
     m.close_standby();
@@ -242,7 +245,8 @@ TEST_CASE("history: a segment that the primary has lost stops no standby", "[sta
     m.restart(0); // It forgets the records in its memory.
     auto const in_use = m.newest_segment(0) - 1;
     for (std::uint64_t n = 1; n + 2 < in_use; ++n)
-        if (auto const path = "state/log/" + wal_format::segment_name(n); m.cluster.disk("a").exists(path))
+        if (auto const path = "state/log/" + wal_format::segment_name(n);
+            m.cluster.disk("a").exists(path))
             m.remove(0, path);
     m.cluster.restart("b");
     REQUIRE(!m.execute(0, 101, 60s));

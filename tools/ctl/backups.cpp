@@ -329,13 +329,16 @@ private:
             std::erase_if(own, [&](auto const& r) { return r.history != done.history; });
             for (auto const& r : own) {
                 if (r.follows_loss)
-                    throw failure(exit_code::no, arguments_.backup + " has lost objects, and restores only:\n" + text_of(own));
+                    throw failure(exit_code::no, arguments_.backup +
+                                                     " has lost objects, and restores only:\n" +
+                                                     text_of(own));
                 if (r.first <= unread)
                     to.last = (std::min)(unread, r.last);
             }
         }
         if (own.size() > 1)
-            text += ". The state could not send some older records, so it restores only:\n" + text_of(own);
+            text += ". The state could not send some older records, so it restores only:\n" +
+                    text_of(own);
         return text;
     }
 

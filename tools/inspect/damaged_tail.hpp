@@ -25,8 +25,8 @@ namespace inspect {
  *
  *  Precondition: `at` has a log.
  */
-inline std::optional<std::vector<std::byte>>
-lost_tail(places const& at, perdure::recovery_mode mode, position last)
+inline std::optional<std::vector<std::byte>> lost_tail(places const& at,
+                                                       perdure::recovery_mode mode, position last)
 {
     if (at.identity && at.identity->of != manifest::kind::member)
         return std::nullopt;

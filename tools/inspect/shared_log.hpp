@@ -52,8 +52,8 @@ inline found_stream read_stream(places const& from, perdure::recovery_mode mode,
     if (c.error)
         return {};
     files fs;
-    auto const note = shared_tail_note::find(fs, *from.log, c.source.report,
-                                             c.source.last + 1, c.error);
+    auto const note =
+        shared_tail_note::find(fs, *from.log, c.source.report, c.source.last + 1, c.error);
     stream_index index(0);
     index.begin_recovery(c.source.front, note.at);
     found_stream found;

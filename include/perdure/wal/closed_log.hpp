@@ -133,7 +133,8 @@ void read_back(Files& files, wal_options const& options, position_range written,
     ec = log.error;
     auto next = written.first;
     for (log_reader reader(log.readable, next, options.packing); !ec && reader.advance(source, ec);)
-        reader.visit([&](position at, std::span<std::byte const>) { next += at == next ? 1U : 0U; });
+        reader.visit(
+            [&](position at, std::span<std::byte const>) { next += at == next ? 1U : 0U; });
     if (!ec && (log.report.outcome != recovery_outcome::clean || next != written.last + 1))
         ec = errc::checksum_mismatch;
 }

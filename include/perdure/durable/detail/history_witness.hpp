@@ -47,7 +47,8 @@ public:
         if (std::exchange(noted_, end.sequence) == end.sequence)
             return;
         error_code ignored; // An older note only proves less.
-        directory_.update_manifest(files, [&](manifest& m) { m.end = end; }, ignored);
+        directory_.update_manifest(
+            files, [&](manifest& m) { m.end = end; }, ignored);
     }
 
 private:

@@ -146,13 +146,12 @@ public:
     /// Calls `done(error_code)` on the loop.
     void save_manifest(done_function done)
     {
-        world_.file_job(
-            manifest_job(),
-            [this, runner = runner_.lock(), done = std::move(done)](error_code ec) {
-                manifest_is_unsaved_ = ec.failed();
-                if (parts_.log)
-                    done(ec);
-            });
+        world_.file_job(manifest_job(),
+                        [this, runner = runner_.lock(), done = std::move(done)](error_code ec) {
+                            manifest_is_unsaved_ = ec.failed();
+                            if (parts_.log)
+                                done(ec);
+                        });
         manifest_is_unsaved_ = false;
     }
 
@@ -162,17 +161,17 @@ private:
     history_witness::save_function manifest_job() const
     {
         return [directory = directory(), m = parts_.manifest, life = own_life_, skipped = skipped_,
-             with_commands = commands_changed_](any_files& files, error_code& ec) {
-                if (life)
-                    epochs_file::begin_life(files, directory.root(), *life, ec);
-                if (!ec && skipped)
-                    write_small_file(files, directory.root(), skipped_commands::name, *skipped, ec);
-                if (!ec)
-                    directory.write_manifest(files, m, with_commands, ec);
-                // A program's own log and store need no directory.
-                if (ec == boost::system::errc::no_such_file_or_directory)
-                    ec = {};
-            };
+                with_commands = commands_changed_](any_files& files, error_code& ec) {
+            if (life)
+                epochs_file::begin_life(files, directory.root(), *life, ec);
+            if (!ec && skipped)
+                write_small_file(files, directory.root(), skipped_commands::name, *skipped, ec);
+            if (!ec)
+                directory.write_manifest(files, m, with_commands, ec);
+            // A program's own log and store need no directory.
+            if (ec == boost::system::errc::no_such_file_or_directory)
+                ec = {};
+        };
     }
 
     /// A handler that continues with `next()`, or ends the opening with its error.
@@ -343,8 +342,7 @@ private:
         if (stored_.manifest == parts_.manifest &&
             (!commands_changed_ || parts_.manifest.commands.empty()))
             return settle_snapshots();
-        save_manifest([this,
-                       next = then("/manifest", [this] { settle_snapshots(); })](error_code ec) {
+        save_manifest([next = then("/manifest", [this] { settle_snapshots(); })](error_code ec) {
             // A state stays readable on a full disk. See set_witness().
             bool const full = ec == errc::no_space || ec == boost::system::errc::no_space_on_device;
             next(full ? error_code() : ec);

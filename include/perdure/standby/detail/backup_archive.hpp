@@ -496,7 +496,8 @@ private:
         bool const lacks_records = contents_.reach(s.at) + 1 < s.complete;
         if (!lacks_records) {
             manifest_.snapshots[s.name] = s.at;
-            manifest_.facts[s.name] = {s.complete, s.unix_ms, s.key && has_log_keys(), manifest_.gap != 0};
+            manifest_.facts[s.name] = {s.complete, s.unix_ms, s.key && has_log_keys(),
+                                       manifest_.gap != 0};
             store_manifest(ec);
             if (!ec)
                 bytes_ += upload_->send(*storage_, contents_, part_bytes_, ec);

@@ -49,7 +49,7 @@ struct backup_manifest {
         position complete = 0;     ///< A state needs all records before this one.
         std::uint64_t unix_ms = 0; ///< They were committed by then.
         bool has_log_keys = false; ///< The log's keys encrypt it.
-        bool closes_gap = false; ///< The state's log could not give some records before it.
+        bool closes_gap = false;   ///< The state's log could not give some records before it.
         friend bool operator==(snapshot_facts const&, snapshot_facts const&) = default;
     };
     /// By the snapshot's name. Released versions store none.

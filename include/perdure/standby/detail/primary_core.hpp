@@ -421,7 +421,8 @@ private:
         position const common = m.log == log_id_ ? epochs_.common(last_, m.epochs, m.last) : 0;
         send({from, m.session}, traffic::welcome,
              standby_format::encode(standby_format::welcome{m.session, log_id_, common, first_,
-                                                            last_, epochs_, manifest_format::encode(guards_)}));
+                                                            last_, epochs_,
+                                                            manifest_format::encode(guards_)}));
     }
 
     void take(member_id from, standby& s, standby_format::copy_ask const& m, time_point now)
@@ -567,8 +568,8 @@ private:
     epoch_history epochs_;
     manifest guards_;
     std::map<member_id, bool> reads_tombstones_; ///< From the last hello of each standby.
-    position first_ = 1; ///< The first record that can be sent.
-    position last_ = 0;  ///< The last record on the own disk.
+    position first_ = 1;                         ///< The first record that can be sent.
+    position last_ = 0;                          ///< The last record on the own disk.
     position committed_ = 0;
     position recovered_ = 0; ///< The last record from before this primary.
     position settled_ = 0;   ///< See primary_status.

@@ -196,10 +196,8 @@ private:
                 return self && self->link_;
             });
 
-        primary_core::log_facts facts{wal()->id(),
-                                      wal()->next_position() - 1,
-                                      {},
-                                      guards_of(state_->manifest())};
+        primary_core::log_facts facts{
+            wal()->id(), wal()->next_position() - 1, {}, guards_of(state_->manifest())};
         primary_epoch const epoch{options_.lease.epoch(), options_.self,
                                   epochs_file::life_of(state_->manifest().history.back())};
         auto const next = facts.last + 1;
@@ -207,16 +205,18 @@ private:
             [directory = state_->directory(), epoch, opened = log->opened_at(),
              next](any_files& files, error_code& failed) {
                 // A promoted standby has changed the file since its state read it.
-                auto const stored = state_directory(directory).read_identity(files, failed).manifest;
-                auto history = failed ? epoch_history() : standby_disk::read_epochs(files, directory, failed);
+                auto const stored =
+                    state_directory(directory).read_identity(files, failed).manifest;
+                auto history =
+                    failed ? epoch_history() : standby_disk::read_epochs(files, directory, failed);
                 if (!failed)
                     failed = begin_incarnation(history, epoch, opened, next);
                 if (!failed)
                     standby_disk::write_epochs(files, directory, history, failed);
                 return std::pair(history, stored && stored->standbys_read_tombstones);
             },
-            on_loop([this, facts = std::move(facts)](error_code failed,
-                                                     std::pair<epoch_history, bool> const& stored) mutable {
+            on_loop([this, facts = std::move(facts)](
+                        error_code failed, std::pair<epoch_history, bool> const& stored) mutable {
                 auto const& history = stored.first;
                 if (failed)
                     return close(failed, history.newest());
@@ -374,22 +374,23 @@ private:
     {
         if (!wal())
             return;
-        async_answer_repair(*wal(), r.bytes, input([this, r](error_code ec, std::vector<std::byte> answer) {
-            if (log_->report_unreadable(core_.first(), ec)) {
-                core_.on_unreadable();
-                no_records none;
-                answer = perdure::answer_repair(none, r.bytes, ec);
-            }
-            if (!ec)
-                core_.on_repair_answer(r.to, answer);
-        }));
+        async_answer_repair(*wal(), r.bytes,
+                            input([this, r](error_code ec, std::vector<std::byte> answer) {
+                                if (log_->report_unreadable(core_.first(), ec)) {
+                                    core_.on_unreadable();
+                                    no_records none;
+                                    answer = perdure::answer_repair(none, r.bytes, ec);
+                                }
+                                if (!ec)
+                                    core_.on_repair_answer(r.to, answer);
+                            }));
     }
 
     std::shared_ptr<state_engine> state_; ///< Until abandon(), because its log owns this object.
     primary_options options_;
     primary_core core_;
     opening opening_;
-    bool noted_tombstones_ = false; ///< As the manifest has it.
+    bool noted_tombstones_ = false;  ///< As the manifest has it.
     disk_log<World>* log_ = nullptr; ///< Null unless this object is its copier.
     std::optional<basic_peer_link<World>> link_;
     certificate_watch certificates_;

@@ -609,9 +609,12 @@ private:
 
     void check_log(wal_options const& options, error_code& ec)
     {
-        read_back(files_, options, {done_.records.first, done_.records.last + (is_group_ ? 1 : 0)}, ec);
+        read_back(files_, options, {done_.records.first, done_.records.last + (is_group_ ? 1 : 0)},
+                  ec);
         if (ec == condition::corruption)
-            ec = explained(errc::checksum_mismatch, "the restored log in " + options.directory + ", which does not read back; check that disk");
+            ec = explained(errc::checksum_mismatch,
+                           "the restored log in " + options.directory +
+                               ", which does not read back; check that disk");
     }
 
     /// Returns the first record that is missing, or 0.

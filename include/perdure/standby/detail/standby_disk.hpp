@@ -23,7 +23,8 @@ using snapshot_files::copy_file, snapshot_files::header_of, snapshot_files::name
 template <class Files>
 void note_tombstones(Files& files, state_directory const& in, bool are_read, error_code& ec)
 {
-    in.update_manifest(files, [&](manifest& m) { m.standbys_read_tombstones = are_read; }, ec);
+    in.update_manifest(
+        files, [&](manifest& m) { m.standbys_read_tombstones = are_read; }, ec);
 }
 
 template <class Files>

@@ -50,7 +50,7 @@ public:
         std::chrono::nanoseconds silence_max; ///< See standby_options.
         std::size_t group_bytes;              ///< The most bytes of one append.
         manifest program{};                   ///< The type and the commands of this program.
-        bool reads_tombstones = false; ///< See standby_format::hello.
+        bool reads_tombstones = false;        ///< See standby_format::hello.
     };
 
     explicit standby_follower(settings s) : settings_(std::move(s)), session_(settings_.silence_max)
@@ -349,7 +349,8 @@ private:
 
     void note_shortage(error_code ec, std::string const& what)
     {
-        note(ec, what + (ec == errc::no_space ? " waits for space" : " waits for descriptors or memory"));
+        note(ec, what + (ec == errc::no_space ? " waits for space"
+                                              : " waits for descriptors or memory"));
     }
 
     void start_job(standby_effect::any job)
@@ -420,7 +421,8 @@ private:
         if (appends_ != 0 || std::exchange(is_hello_queued_, true))
             return;
         auto const end = is_state_open_ || damage_ != damage::none ? *state_ : state_end();
-        standby_format::hello const hello{session_.id(), end.log, end.last, epochs_, settings_.reads_tombstones};
+        standby_format::hello const hello{session_.id(), end.log, end.last, epochs_,
+                                          settings_.reads_tombstones};
         effects_.emplace_back(standby_effect::send{standby_format::encode(hello), session_.id()});
     }
 

@@ -56,7 +56,8 @@ public:
                  options_.patience,
                  {options_.silence_max,
                   std::min<std::size_t>(1 << 20, options_.storage.log.waiting_bytes_max),
-                  {.type = options_.storage.log.type, .commands = listed_commands(types_)}, options_.storage.sessions.tombstones}}),
+                  {.type = options_.storage.log.type, .commands = listed_commands(types_)},
+                  options_.storage.sessions.tombstones}}),
           repair_pause_(world_)
     {
         renew_state();

@@ -96,8 +96,8 @@ struct shared_tail_note {
 
     /// @param next  the position after the log's last record
     template <class Files>
-    static shared_tail_note find(Files& files, std::string const& directory, recovery_report const& found,
-                                 position next, error_code& ec)
+    static shared_tail_note find(Files& files, std::string const& directory,
+                                 recovery_report const& found, position next, error_code& ec)
     {
         if (examine_tail(found) != tail_damage::none)
             return {next, false};

@@ -95,10 +95,9 @@ public:
             unless_stopped([this](error_code ec) { parts_.owner->not_trimmed(ec); });
         auto const& last = core_.consensus().log();
         file_job(
-            [directory = parts_.options.directory, found = report.log,
-             disk = last.disk(), boot = last.boot(),
-             is_known = has_lost_log_ || parts_.log->has_damaged_tail()](auto& files,
-                                                                         error_code& ec) {
+            [directory = parts_.options.directory, found = report.log, disk = last.disk(),
+             boot = last.boot(), is_known = has_lost_log_ || parts_.log->has_damaged_tail()](
+                auto& files, error_code& ec) {
                 founding_mark(directory).remove_if_set(files);
                 return note_damaged_tail(files, directory, found, disk, boot, is_known, ec);
             },

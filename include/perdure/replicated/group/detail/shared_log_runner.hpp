@@ -347,8 +347,8 @@ private:
     void examine_tail()
     {
         world_.file_job(
-            [in = log()->directory(), found = report_,
-             next = log()->next()](auto& files, error_code& ec) {
+            [in = log()->directory(), found = report_, next = log()->next()](auto& files,
+                                                                             error_code& ec) {
                 return shared_tail_note::find(files, in, found, next, ec);
             },
             on_loop([this](error_code ec, shared_tail_note const& note) {
