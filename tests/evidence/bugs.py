@@ -90,7 +90,7 @@ def build(searches: set[str], jobs: int) -> None:
     # Without assertions: the checks of a search must find a bug, not a precondition that an edit happens to break.
     rules = [
         "rule compile",
-        f"  command = ccache {os.environ.get('CXX', 'g++')} -std=c++20 $level -w -DNDEBUG -DPERDURE_SEPARATE_COMPILATION -DXXH_NO_INLINE_HINTS=1"
+        f"  command = ccache {os.environ.get('CXX', 'g++')} -std=c++20 -w -DNDEBUG -DPERDURE_SEPARATE_COMPILATION $level -DXXH_NO_INLINE_HINTS=1"
         " -DBOOST_ASIO_NO_DEPRECATED -DBOOST_ASIO_DISABLE_BOOST_DATE_TIME -Iinclude -I../../tests -I../.."
         " -include ../../tests/evidence/planted.hpp -MD -MF $out.d -c $in -o $out",
         "  depfile = $out.d", "  deps = gcc", "  description = compiling $out",
@@ -103,7 +103,8 @@ def build(searches: set[str], jobs: int) -> None:
         write_if_changed(BUILD / f"{engine}.cpp", f"#define PERDURE_COMPILE_{engine}\n#include <perdure/src.hpp>\n")
         rules += [f"build {engine}.o: compile {engine}.cpp", "  level = -Og"]
     for s in {s.program: s for s in SEARCHES.values()}.values():
-        rules += [f"build {s.program}.o: compile ../../tests/{s.source}", f"  level = {'-Og' if s.engines else '-O2'}",
+        rules += [f"build {s.program}.o: compile ../../tests/{s.source}",
+                  f"  level = {'-Og' if s.engines else '-O2 -UPERDURE_SEPARATE_COMPILATION'}",
                   f"build {s.program}: link {s.program}.o main.o " + " ".join(f"{e}.o" for e in ENGINES[: s.engines])]
     write_if_changed(BUILD / "build.ninja", "\n".join(rules) + "\n")
     if subprocess.run(["ninja", "-C", BUILD, f"-j{jobs}", *sorted({SEARCHES[s].program for s in searches})]).returncode != 0:

@@ -25,6 +25,7 @@
  * Messages and disk writes wait in one queue, and the oldest happens next unless it is delayed. Before each of them, the exploration
  * tries every command and fault that the bounds still allow, at the member whose turn it is. When the queue is empty, it tries them at
  * all members, and lets time pass. A member that crashes is back at once, or when the queue is empty, or after an election.
+ * The replicas have the delays of a `replicated` state, and keep few entries in memory. Reads of the others take no time.
  * Member 1 leads at first. The last command goes to it, the one before to member 2.
  *
  * PERDURE_BOUNDS sets other bounds: "commands crashes lost-disks removals partitions delays", such as "2 1 1 1 0 0".
@@ -70,7 +71,7 @@ struct machine {
     member_id id = 0;
     std::uint64_t life = 0;
     std::shared_ptr<disk const> stored = std::make_shared<disk>();
-    std::optional<replica> core{};
+    std::optional<detail::replica_core> core{};
     std::vector<write> writing{};
     unsigned waiting = 0;              ///< Own commands without an outcome.
     std::vector<std::uint8_t> given{}; ///< Own commands, by ticket.
@@ -170,6 +171,8 @@ public:
         return at->second;
     }
 
+    std::uint64_t disk_reads = 0;
+
 private:
     reaction compute(machine const& before, input const& in, time_point now)
     {
@@ -207,7 +210,8 @@ private:
         }
         if (m->core)
             step(*m, now, r);
-        describe(*m);
+        m->print = printer_.of(m->id, m->life, m->core, m->stored->print, m->writing, m->waiting,
+                               m->given);
         r.after = m;
         return r;
     }
@@ -226,12 +230,15 @@ private:
         m.writing.erase(m.writing.begin());
     }
 
-    static void start(machine& m, time_point now)
+    void start(machine& m, time_point now) const
     {
-        replica_options o{.self = m.id, .election_timeout = election_timeout};
+        replica_options o{.self = m.id, .election_timeout = election_timeout, .bytes_kept = 0};
         for (member_id id = 1; id <= count; ++id)
             o.members.push_back({.id = id});
-        m.core.emplace(o, (m.id + count * ++m.life) * 0x9e3779b97f4a7c15);
+        m.core.emplace(o, (m.id + count * ++m.life) * 0x9e3779b97f4a7c15,
+                       detail::delay_limits{.spare_entries = 5ms});
+        if (!careless_)
+            m.core->set_readable({.after = 0, .droppable_until = ~log_index(0)});
         error_code ec;
         for (auto const& r : m.stored->records)
             m.core->replay(r, ec);
@@ -240,7 +247,10 @@ private:
 
     void step(machine& m, time_point now, reaction& r)
     {
-        auto const& todo = m.core->step(now);
+        detail::disk_requests asked;
+        auto const& todo = m.core->step(now, asked);
+        for (auto i = m.chosen.size() + 1; i <= m.core->log().chosen(); ++i)
+            m.chosen.push_back(printer_.of(m.core->log()[i]));
         for (auto const& out : todo.messages)
             r.caused.push_back({input::kind::message, out.to, printer_.of(out.message),
                                 std::make_shared<message const>(out.message)});
@@ -255,21 +265,22 @@ private:
             if (!e.took_effect)
                 r.without_effect.push_back(m.given[e.ticket - 1]);
         }
-        if (todo.records.empty())
-            return;
-        m.writing.push_back({todo.change, todo.records});
-        r.caused.push_back({input::kind::written, m.id});
-        if (careless_) {
-            m.core->stored(on_disk(todo.change));
-            step(m, now, r);
+        bool const writes = !asked.records.empty();
+        if (writes) {
+            m.writing.push_back({todo.change, asked.records.encoded()});
+            r.caused.push_back({input::kind::written, m.id});
+            if (careless_)
+                m.core->stored(on_disk(todo.change));
         }
-    }
-
-    void describe(machine& m)
-    {
-        m.print = printer_.of(m.id, m.life, m.core, m.stored->print, m.writing, m.waiting, m.given);
-        for (auto i = m.chosen.size() + 1; m.core && i <= m.core->log().chosen(); ++i)
-            m.chosen.push_back(printer_.of(m.core->log()[i]));
+        for (auto const& read : asked.reads) {
+            auto const& log = m.stored->log;
+            if (read.first > log.chosen())
+                throw violation("an entry has left memory, and is not on the disk");
+            m.core->entries_read(read, log.entries(read.first, log.chosen()));
+            ++disk_reads;
+        }
+        if ((writes && careless_) || !asked.reads.empty())
+            step(m, now, r);
     }
 
     bool careless_;
@@ -278,7 +289,7 @@ private:
 };
 
 struct report {
-    std::uint64_t states = 0, steps = 0;
+    std::uint64_t states = 0, steps = 0, disk_reads = 0;
     std::uint64_t recovered =
         0; ///< States in which all bounds are used up, and the members agree again.
     std::uint64_t new_leader = 0;    ///< Those of them with another ballot than the first.
@@ -303,6 +314,7 @@ public:
                     "\n  " + std::string(what) + (who ? ' ' + std::to_string(who) : "");
         }
         report_.states = seen_.size();
+        report_.disk_reads = machines_.disk_reads;
         return report_;
     }
 
@@ -608,6 +620,7 @@ TEST_CASE("replica explored: wherever commands and faults fall, members agree an
                   << " with too few disks\n";
         CHECK_THAT(found.failure, Catch::Equals(""));
         CHECK(found.recovered > 0);
+        CHECK((found.disk_reads > 0 || read_bounds(text).lost_disks == 0));
     }
 }
 

@@ -126,7 +126,7 @@ FAMOUS = [
         "NuRaft 407", "https://github.com/eBay/NuRaft/pull/407",
         "A follower of ClickHouse Keeper installed a snapshot below its commit index, and ended in an invalid state."),
     Bug("dgraph-2707", "group", "After the transfer of a snapshot has failed, no other one begins.",
-        [("void fetch_failed() {", "SAME if (!BUG)")],
+        [("follower_.fetched(); }", "if (!BUG) SAME")],
         "Dgraph 2707", "https://github.com/dgraph-io/dgraph/pull/2707",
         "A follower that crashed during the transfer of a snapshot never got updates again.", stops=True),
     Bug("etcd-6368", "log", "The directory is not synced after a segment of the log gets its name.",

@@ -5,7 +5,7 @@
 #define PERDURE_TESTS_EVIDENCE_REPLICA_PRINT_HPP
 
 #include <perdure/bytes.hpp>
-#include <perdure/replicated/replica.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -27,7 +27,9 @@ using namespace perdure;
 class printer;
 
 // Defined by the instantiations of `fields`.
-void put(printer&, replica const&);
+void put(printer&, detail::replica_core const&);
+void put(printer&, detail::ballot_runs const&);
+void put(printer&, detail::catch_up_streams const&);
 void put(printer&, replicated_log const&);
 void put(printer&, outbox const&);
 void put(printer&, pulse const&);
@@ -96,8 +98,6 @@ private:
     void add(quorum_system const&) {}
     void add(replica_effects const&) {}
     void add(detail::byte_arena const&) {}
-    void add(detail::ballot_runs const&) {} // Empty in a bare replica.
-    void add(detail::spare_delay const&) {} // It has no limit there.
     void add(std::map<log_index, log_entry> const&) {}
 
     // A structured binding names all members of a struct, or does not compile.
@@ -107,15 +107,16 @@ private:
         auto& io = *this;
         if constexpr (std::is_same_v<T, message>) {
             message::fields(io, v);
-            io(v.entries);
+            io(v.entries, v.batch.decoded());
         } else if constexpr (std::is_same_v<T, member_report>) {
             auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s] = v;
             io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s);
         } else if constexpr (std::is_same_v<T, follower_progress>) {
-            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, is_spare] =
-                v; // No effect here.
-            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o);
-        } else if constexpr (requires { v.change, v.promised; }) { // What the outbox has saved.
+            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = v;
+            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
+        } else if constexpr (
+            requires { v.change, v.promised; } || requires { v.window; }) {
+            // The outbox's hard state, or a stream of catch_up_streams.
             auto const& [a, b, c, d, e, f] = v;
             io(a, b, c, d, e, f);
         } else if constexpr (std::is_same_v<T, configuration>) {
@@ -176,10 +177,9 @@ template struct fields<rl, &rl::disk_, &rl::boot_, &rl::promised_, &rl::accepted
                        &rl::snapshot_, &rl::snapshot_ballot_, &rl::first_unwritten_, &rl::changed_,
                        &rl::begins_anew_, &rl::rewrites_at_once_, &rl::rewritten_,
                        &rl::rewrite_until_, &rl::part_is_due_, &rl::trim_is_due_, &rl::has_gap_>;
-template struct fields<outbox, &outbox::self_, &outbox::sends_batches_, &outbox::group_,
-                       &outbox::change_, &outbox::silent_until_, &outbox::last_rewrite_,
-                       &outbox::written_, &outbox::in_flight_, &outbox::stored_, &outbox::held_,
-                       &outbox::next_>;
+template struct fields<outbox, &outbox::self_, &outbox::group_, &outbox::change_,
+                       &outbox::silent_until_, &outbox::last_rewrite_, &outbox::written_,
+                       &outbox::in_flight_, &outbox::stored_, &outbox::held_, &outbox::next_>;
 template struct fields<pulse, &pulse::reports_, &pulse::initial_round_, &pulse::round_>;
 template struct fields<election, &election::timeout_, &election::random_, &election::leader_,
                        &election::quorum_contact_, &election::unreachable_since_, &election::turn_,
@@ -207,21 +207,25 @@ template struct fields<dc, &dc::timeout_, &dc::listens_until_, &dc::founds_from_
 template struct fields<read_queue, &read_queue::rounds_, &read_queue::last_ticket_,
                        &read_queue::requested_, &read_queue::confirmed_, &read_queue::as_of_>;
 using lr = detail::log_retention;
-template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::drops_until_,
+template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::readable_,
                        &lr::ballots_, &lr::waits_for_member_, &lr::is_unfinished_>;
 using cu = detail::catch_up;
 template struct fields<cu, &cu::applied_at_tick_, &cu::unknown_peer_>;
 using cf = detail::command_forwarder;
 template struct fields<cf, &cf::has_caught_up_, &cf::last_route_, &cf::relay_,
                        &cf::applied_at_tick_, &cf::stalled_ticks_>;
-using r = replica;
+using br = detail::ballot_runs;
+template struct fields<br, &br::runs_, &br::last_>;
+template struct fields<detail::catch_up_streams, &detail::catch_up_streams::streams_>;
+using r = detail::replica_core;
 template struct fields<
     r, &r::options_, &r::random_, &r::started_at_, &r::log_, &r::retention_, &r::outbox_, &r::disk_,
-    &r::effects_, &r::applied_, &r::quorum_, &r::is_member_, &r::was_just_removed_,
-    &r::recent_commit_indexes_, &r::heartbeats_, &r::last_heartbeat_, &r::next_tick_, &r::ticks_,
-    &r::election_, &r::no_campaign_before_, &r::role_, &r::commit_delay_, &r::spare_delay_,
-    &r::transfer_deadline_, &r::transferred_by_, &r::follower_, &r::catch_up_, &r::discovery_,
-    &r::first_settings_, &r::command_memory_, &r::commands_, &r::forwarder_, &r::reads_>;
+    &r::effects_, &r::applied_, &r::quorum_, &r::starts_at_snapshot_, &r::is_member_,
+    &r::was_just_removed_, &r::recent_commit_indexes_, &r::heartbeats_, &r::last_heartbeat_,
+    &r::next_tick_, &r::ticks_, &r::election_, &r::no_campaign_before_, &r::role_, &r::delay_,
+    &r::transfer_deadline_, &r::transferred_by_, &r::follower_, &r::catch_up_, &r::streams_,
+    &r::discovery_, &r::first_settings_, &r::command_memory_, &r::commands_, &r::forwarder_,
+    &r::reads_>;
 
 } // namespace test::print
 

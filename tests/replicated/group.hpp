@@ -4,6 +4,7 @@
 #ifndef PERDURE_TESTS_REPLICATED_GROUP_HPP
 #define PERDURE_TESTS_REPLICATED_GROUP_HPP
 
+#include <perdure/replicated/group/detail/entry_scan.hpp>
 #include <perdure/replicated/message_codec.hpp>
 #include <perdure/replicated/replica.hpp>
 #include <perdure/simulation/random.hpp>
@@ -33,6 +34,8 @@ namespace test {
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::disk_requests;
+using perdure::detail::replica_core;
 using simulation::random_stream;
 using std::chrono::nanoseconds;
 
@@ -60,6 +63,9 @@ struct group_options {
     std::uint64_t seed = 1;
     unsigned members = 3;
     replica_options core{};
+    perdure::detail::delay_limits delays{.spare_entries = 5ms}; ///< Those of a `replicated` state.
+    bool reads_disk = true;                                     ///< Not so with a shared log.
+    double read_failure = 0;
     nanoseconds delay_min = 200us;
     nanoseconds delay_tail = 300us; ///< Mean of the random part.
     double loss = 0;
@@ -95,7 +101,7 @@ public:
 
     struct node {
         member_id id = 0;
-        std::unique_ptr<replica> core;
+        std::unique_ptr<replica_core> core;
         std::uint64_t life = 0; // events of earlier ones are void
         bool woken = false;     // a step is due
         nanoseconds paused_until{0};
@@ -107,6 +113,9 @@ public:
         std::vector<std::vector<std::byte>> records;
         std::optional<snapshot> saved;
         std::vector<write> writing;
+        std::multiset<log_index> saving; // the snapshots that are not safe yet
+        std::set<member_id> reading;     // the members for which a read is in flight
+        log_index unreadable = 0;
         bool damaged = false;
         std::uint64_t name = 0;
         log_index checked = 0;
@@ -166,7 +175,7 @@ public:
 
     std::map<member_id, node>& nodes() { return nodes_; }
     node& at(member_id id) { return nodes_.at(id); }
-    replica& core(member_id id) { return *at(id).core; }
+    replica_core& core(member_id id) { return *at(id).core; }
     bool up(member_id id) { return at(id).core != nullptr; }
     time_point clock(node const& n) const
     {
@@ -200,7 +209,10 @@ public:
             options.sizes = {}; // They fit the first members, and count only for a new group.
         if (n.name == 0 || o_.mistake != planted::empty_disk_votes)
             n.name = random_();
-        n.core = std::make_unique<replica>(options, n.name);
+        n.core = std::make_unique<replica_core>(options, n.name, o_.delays);
+        n.saving.clear();
+        n.reading.clear();
+        n.unreadable = 0;
         n.counter = {};
         n.checked = 0;
         if (n.saved) {
@@ -500,7 +512,8 @@ public:
     }
 
     std::uint64_t steps = 0, elections = 0, wiped = 0, damaged = 0, fetched = 0, trims = 0,
-                  crashes = 0, skipped = 0, read_count = 0, command_count = 0;
+                  crashes = 0, skipped = 0, read_count = 0, command_count = 0, disk_reads = 0,
+                  delayed_commits = 0, delayed_entries = 0;
 
 private:
     struct event {
@@ -571,7 +584,13 @@ private:
     {
         ++steps;
         auto const led = n.core->lead().now_in();
-        auto const& todo = n.core->step(clock(n));
+        if (o_.reads_disk)
+            n.core->set_readable({std::max(n.core->log().snapshot(), n.unreadable),
+                                  n.saving.empty() ? ~log_index(0) : *n.saving.begin()});
+        disk_requests disk;
+        auto const& todo = n.core->step(clock(n), disk);
+        delayed_commits += n.core->lead().owes_commit();
+        delayed_entries += n.core->lead().holds_entries();
         if (led != n.core->lead().now_in()) {
             log(n.id, n.core->lead().leading() ? "leads with " + to_string(n.core->lead().attempt())
                       : n.core->lead().preparing()
@@ -602,8 +621,14 @@ private:
                 crash(id);
                 at(now_ + random_.exponential(3ms), [this, id] { start(id); });
             });
-        if (!todo.records.empty())
-            store(n, {todo.change, todo.records, todo.trim});
+        if (!disk.records.empty())
+            store(n, {todo.change, disk.records.encoded(), todo.trim});
+        for (auto const& r : disk.reads)
+            if (n.reading.insert(r.member).second)
+                at(now_ + random_.exponential(o_.disk_tail), [this, id = n.id, life = n.life, r] {
+                    if (at(id).life == life)
+                        finish_read(at(id), r);
+                });
         check_chosen(n);
         for (auto const& c : todo.commands)
             apply(n, c);
@@ -624,7 +649,7 @@ private:
         }
         check_age(n);
         if (todo.fetch != 0)
-            fetch(n, todo.fetch_from);
+            fetch(n, todo.fetch_from, todo.fetch);
         if (n.counter.applied >= (n.saved ? n.saved->point.index : 0) + o_.snapshot_every)
             take_snapshot(n);
         arm(n, todo.deadline);
@@ -696,6 +721,11 @@ private:
         if (static bool const wanted = trace_level() > 1; wanted)
             log(to, "gets " + describe(m));
         plant(n, m);
+        std::vector<std::byte> bytes;
+        if (m.kind == message_kind::accept) { // A member leaves these entries encoded.
+            encode_message(m, bytes);
+            m = perdure::detail::decode_received(bytes, ec);
+        }
         n.core->receive(std::move(m), clock(n));
         wake(n);
     }
@@ -781,6 +811,28 @@ private:
         n.writing.erase(n.writing.begin());
     }
 
+    void finish_read(node& n, perdure::detail::entry_read const& r)
+    {
+        n.reading.erase(r.member);
+        wake(n);
+        auto const& l = n.core->log();
+        if (r.first <= l.snapshot())
+            return; // The records may be trimmed by now.
+        perdure::detail::entry_scan scan{
+            .disk = l.disk(), .next = r.first, .committed = n.core->dropped_ballots()};
+        auto const enough = 1 + random_.below(20);
+        for (auto record = n.records.begin();
+             record != n.records.end() && scan.found.size() < enough; ++record)
+            scan.take(*record);
+        require(!scan.found.empty() || n.damaged || o_.mistake != planted::nothing, n.id,
+                "an entry has left memory, and is not on the disk");
+        ++disk_reads;
+        if (scan.found.empty() || random_.chance(o_.read_failure))
+            n.unreadable = l.base();
+        else
+            n.core->entries_read(r, std::move(scan.found));
+    }
+
     void take_snapshot(node& n)
     {
         snapshot const s{n.core->point(), n.counter};
@@ -788,20 +840,26 @@ private:
         error_code ec;
         require(decode_log_point(encode(s.point), ec) == s.point && !ec, n.id,
                 "a point cannot be read back");
+        n.saving.insert(s.point.index);
         at(now_ + o_.disk_min + random_.exponential(10 * o_.disk_tail),
            [this, id = n.id, life = n.life, s] {
                auto& done = at(id);
-               if (done.life != life || (done.saved && done.saved->point.index >= s.point.index))
+               if (done.life != life)
+                   return;
+               done.saving.erase(done.saving.find(s.point.index));
+               if (done.saved && done.saved->point.index >= s.point.index)
                    return;
                done.saved = s;
                done.core->snapshot_taken(s.point);
                wake(done);
            });
-        n.counter.applied = n.counter.applied; // Another one is due after as many more.
     }
 
-    void fetch(node& n, member_id from)
+    void fetch(node& n, member_id from, log_index reaching)
     {
+        if (up(from) && core(from).log().snapshot() < reaching &&
+            core(from).point().index >= reaching)
+            take_snapshot(at(from)); // It could not read its entries.
         at(now_ + 5ms, [this, id = n.id, life = n.life, from] {
             auto& done = at(id);
             if (done.life != life)

@@ -439,7 +439,7 @@ TEST_CASE("group core: only a leader that has dropped the entries raises a promi
         leader.core.on_saved({});
         work();
         REQUIRE(log.base() > 1);
-        CHECK(taken(1) == 1);
+        CHECK(taken(1) >= log.base());
         return;
     }
     for (member_id id = 1; id <= 3; ++id)

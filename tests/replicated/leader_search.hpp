@@ -80,6 +80,7 @@ private:
         o.core.bytes_kept = r.chance(0.7) ? 0 : 100'000;
         o.core.message_bytes = r.chance(0.5) ? 1 + r.below(100) : 100'000;
         o.long_segments = r.chance(0.5);
+        draw_driver(o, r);
         return o;
     }
 
@@ -280,7 +281,7 @@ private:
             return true;
         };
         auto const add = [&](member_id id, member_role role) {
-            wish([=](replica& r, time_point now) { return r.add(id, "new", now, role); });
+            wish([=](replica_core& r, time_point now) { return r.add(id, "new", now, role); });
         };
         if (auto const fresh = static_cast<member_id>(g.options().members + 1);
             !g.nodes().contains(fresh)) {
@@ -293,7 +294,7 @@ private:
             return;
         deaf_ = {id};
         if (g.members().voters().size() > 2)
-            wish([=](replica& r, time_point now) { return r.remove(id, now); });
+            wish([=](replica_core& r, time_point now) { return r.remove(id, now); });
         add(id, member_role::voter);
         g.execute(id);
     }

@@ -687,14 +687,10 @@ TEST_CASE("planned records have the bytes of those that are encoded at once", "[
         else if (log.rewrites())
             log.rewrite_more();
         auto same = log;
-        records expected, made;
+        records expected;
         detail::planned_records planned;
         CHECK(planned.take(log, 200, 100) == same.take_records(200, expected, 100));
-        for (std::size_t i = 0; i != planned.size(); ++i) {
-            detail::record_writer to(made.emplace_back(planned.bytes_of(i)).data());
-            planned.encode(i, to);
-        }
-        CHECK(made == expected);
+        CHECK(planned.encoded() == expected);
     }
 }
 

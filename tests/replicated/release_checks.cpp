@@ -15,12 +15,12 @@ using namespace perdure;
 namespace {
 
 /// A replica that has read a disk with this name, promise and commit index.
-replica recovered(std::uint64_t disk, ballot promised, log_index chosen)
+detail::replica_core recovered(std::uint64_t disk, ballot promised, log_index chosen)
 {
     replica_options o;
     o.self = 1;
     o.members = {{.id = 1}, {.id = 2}, {.id = 3}};
-    replica r(o, 99);
+    detail::replica_core r(o, 99, {});
     log_record const record{
         .disk = disk, .promised = promised, .chosen = chosen, .length = chosen, .anew = true};
     error_code ec;
@@ -51,7 +51,8 @@ TEST_CASE("release checks: the log is trimmed only up to a safe snapshot", "[rep
     r.restore({.index = 4});
     r.start({});
     detail::replica_writer writer(r);
-    auto const& todo = writer.step({});
+    detail::disk_requests disk;
+    auto const& todo = r.step({}, disk);
     REQUIRE(todo.trim);
     CHECK(writer.check(todo, 3) == errc::broken_invariant);
     CHECK(!writer.check(todo, 4));
@@ -65,14 +66,14 @@ TEST_CASE("release checks: the log is trimmed only up to a safe snapshot", "[rep
     }
     SECTION("more records than were written")
     {
-        writer.write(todo, out);
+        writer.write(todo, disk.records);
         CHECK(writer.on_written(10, 2) == errc::broken_invariant);
         writer.trim(4, out);
         CHECK(out.trim == 0);
     }
     SECTION("the right records")
     {
-        writer.write(todo, out);
+        writer.write(todo, disk.records);
         CHECK(!writer.on_written(10, 1));
         writer.trim(4, out);
         CHECK(out.trim == 9);

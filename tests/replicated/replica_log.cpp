@@ -143,7 +143,8 @@ TEST_CASE("replica: commands that cannot be taken are refused, and those that we
     std::vector<std::byte> const one(20);
     auto const sent = g.core(g.leader()).execute(one, ec);
     auto const waits = g.core(g.leader()).execute(one, ec);
-    g.core(g.leader()).step(g.clock(g.at(g.leader())));
+    disk_requests unwritten;
+    g.core(g.leader()).step(g.clock(g.at(g.leader())), unwritten);
     CHECK_FALSE(g.core(g.leader()).withdraw(sent));
     CHECK(g.core(g.leader()).withdraw(waits));
 }
@@ -213,7 +214,8 @@ TEST_CASE("replica: after a restart commands are given out in parts (B35)", "[re
         core.execute(as_bytes("12345678"), ec);
     std::size_t applied = 0;
     for (std::uint64_t change = 2; applied != 70'000; ++change) {
-        auto const& todo = core.step(g.clock(g.at(1)));
+        disk_requests unwritten;
+        auto const& todo = core.step(g.clock(g.at(1)), unwritten);
         CHECK(todo.commands.size() <= 65536);
         applied += todo.commands.size();
         core.stored(on_disk(1000));
@@ -303,6 +305,7 @@ TEST_CASE(
     auto o = of(3);
     o.snapshot_every = 20;
     o.core.bytes_kept = 0;
+    o.reads_disk = false;
     o.core.bytes_waiting_max = has_room ? 100'000 : 100;
     running g(o);
     auto const leader = g.leader(), late = g.follower();
@@ -456,4 +459,44 @@ TEST_CASE("replica: commands of a member whose disk is an older copy of itself c
             CHECK(g.value() == before + i);
         }
     }
+}
+
+TEST_CASE("replica: the public class gives out encoded records and decoded entries, without delay",
+          "[replicated][core]")
+{
+    std::vector<replica> all;
+    std::vector<replicated_log> disks(3);
+    time_point now{1s};
+    for (member_id id = 1; id <= 3; ++id) {
+        replica_options const o{.self = id, .members = {{.id = 1}, {.id = 2}, {.id = 3}}};
+        all.emplace_back(o, 10 * id).start(now);
+    }
+    std::size_t applied = 0, sent = 0;
+    error_code ec;
+    auto const step_all = [&] {
+        for (std::size_t i = 0; i != all.size(); ++i) {
+            auto const& todo = all[i].step(now);
+            applied += todo.commands.size();
+            for (auto const& [to, m] : todo.messages) {
+                sent += m.kind == message_kind::accept ? m.entries.size() : 0;
+                all[to - 1].receive(m, now);
+            }
+            for (auto const& record : all[i].take_records())
+                disks[i].replay(record, ec);
+            if (todo.change != 0)
+                all[i].stored(on_disk(todo.change));
+        }
+    };
+    for (; now < time_point(3s); now += 10ms)
+        step_all();
+    REQUIRE(all[0].lead().leading());
+    for (std::size_t count = 1; count <= 3; ++count) {
+        all[0].execute(as_bytes("x"), ec);
+        for (int i = 0; i != 4; ++i)
+            step_all();
+        CHECK(applied == 3 * count);
+        CHECK(sent == 2 * count);
+    }
+    for (auto const& disk : disks)
+        CHECK(disk.entries(2, 9).size() == 3);
 }

@@ -56,6 +56,9 @@ TEST_CASE("replica: under all faults together members agree, every command count
         CHECK(sum.wiped + sum.damaged > n / 2);
         CHECK(sum.fetched > n / 2);
         CHECK(sum.trims > 10 * n);
+        CHECK(sum.disk_reads > n);
+        CHECK(sum.delayed_commits > 10 * n);
+        CHECK(sum.delayed_entries > 10 * n);
         CHECK(sum.changes > n / 2);
     }
 }
@@ -92,14 +95,14 @@ TEST_CASE("replica: a new member that is interrupted while it knows only former 
     };
     auto const add = [&](member_id id) {
         g.add_node(id);
-        return change([id](replica& r, time_point now) { return r.add(id, "new", now); },
+        return change([id](replica_core& r, time_point now) { return r.add(id, "new", now); },
                       [&g, id] {
                           auto const all = g.members();
                           return all.find(id) && all.find(id)->role == member_role::voter;
                       });
     };
     REQUIRE(add(2));
-    REQUIRE(change([](replica& r, time_point now) { return r.remove(1, now); },
+    REQUIRE(change([](replica_core& r, time_point now) { return r.remove(1, now); },
                    [&] { return g.leader() == 2; }));
     g.crash(1);
 

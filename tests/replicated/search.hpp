@@ -17,7 +17,8 @@ namespace test {
 /// What a search has been through, to see that it goes where it should.
 struct coverage {
     std::uint64_t commands = 0, reads = 0, elections = 0, wiped = 0, damaged = 0, fetched = 0,
-                  trims = 0, changes = 0, crashes = 0;
+                  trims = 0, changes = 0, crashes = 0, disk_reads = 0, delayed_commits = 0,
+                  delayed_entries = 0;
 
     void add(group const& g)
     {
@@ -29,8 +30,22 @@ struct coverage {
         fetched += g.fetched;
         trims += g.trims;
         crashes += g.crashes;
+        disk_reads += g.disk_reads;
+        delayed_commits += g.delayed_commits;
+        delayed_entries += g.delayed_entries;
     }
 };
+
+/// Most runs have the settings of a `replicated` state with its own log. The others have those of
+/// one with a shared log, or of a public `replica`.
+inline void draw_driver(group_options& o, random_stream& r)
+{
+    o.reads_disk = r.chance(0.7);
+    if (!o.reads_disk && r.chance(0.5))
+        o.delays = perdure::detail::no_delays;
+    if (r.chance(0.3))
+        o.read_failure = 0.1;
+}
 
 inline group_options draw_options(std::uint64_t seed, planted mistake)
 {
@@ -66,6 +81,7 @@ inline group_options draw_options(std::uint64_t seed, planted mistake)
     o.calls = r.chance(0.5);
     if (r.chance(0.2))
         o.fetch_tail = 30ms;
+    draw_driver(o, r);
     return o;
 }
 
@@ -261,7 +277,7 @@ private:
         }
     }
 
-    void change_members(replica& leader, time_point now)
+    void change_members(replica_core& leader, time_point now)
     {
         auto const n = leader.members().members.size();
         auto outcome = change_outcome::refused;

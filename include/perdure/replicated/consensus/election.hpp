@@ -15,7 +15,7 @@
 namespace perdure {
 
 namespace detail {
-struct replica_access;
+class replica_core;
 } // namespace detail
 
 /** The election timer: decides when a member may campaign.
@@ -120,7 +120,7 @@ public:
     bool free_for(member_id who, time_point now) const { return now >= free_at(who, {}); }
 
 private:
-    friend detail::replica_access;
+    friend detail::replica_core;
 
     void draw_jitter()
     {

@@ -9,6 +9,7 @@
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/detail/append_queue.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
+#include <perdure/replicated/consensus/detail/send_delay.hpp>
 #include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/following.hpp>
@@ -53,16 +54,6 @@ struct follower_progress {
     log_index awaited = 0; ///< The last command that it forwarded. Its caller waits for the commit.
     bool is_spare = false; ///< The last commit did not need it.
 };
-
-namespace detail {
-
-/// The messages that a leader's step may leave to a later one.
-struct deferrals {
-    bool commit = false;        ///< See commit_delay.
-    bool spare_entries = false; ///< See spare_delay.
-};
-
-} // namespace detail
 
 /** The roles of candidate and leader (Paxos: the proposer), for one ballot.
  *
@@ -260,11 +251,19 @@ public:
 
     /// Appends the queued commands, and replicates the log: sends each follower the entries that
     /// it lacks, and the commit index. `size` is the approximate size of a message. `most` limits
-    /// the messages in flight to one follower. Only perdure's own driver passes `may_defer`.
+    /// the messages in flight to one follower.
     void bring_log(replicated_log& log, following const& teacher, outbox& out, std::size_t size,
                    std::size_t most, detail::deferrals may_defer = {})
     {
         append_queued(log);
+        replicate(log, out, size, most, may_defer,
+                  [&](member_id to, log_index first) { teacher.teach(to, first, log, out); });
+        detail::decode_batches(out.next().messages);
+    }
+    /// For perdure's own use: only replicates. `catch_up(member, first)` sends committed entries.
+    void replicate(replicated_log const& log, outbox& out, std::size_t size, std::size_t most,
+                   detail::deferrals may_defer, auto const& catch_up)
+    {
         if (transfer_target_ != 0)
             may_defer = {};
         if (!may_defer.spare_entries)
@@ -272,7 +271,7 @@ public:
         holds_entries_ = owes_commit_ = false;
         for (auto& f : followers_) {
             if (std::exchange(f.waits, false))
-                send_sync(f, log, teacher, out, size);
+                send_sync(f, log, catch_up, out, size);
             if (f.next <= log.base() && f.synced) // The entries that it needs are compacted.
                 restart_sync(f);
             if (may_defer.spare_entries && may_hold_entries(f, log)) {
@@ -477,7 +476,7 @@ private:
 
     // Sends the log that this ballot began with. If the follower lacks many committed entries of
     // that log, it must catch up first.
-    void send_sync(follower_progress& f, replicated_log const& log, following const& catch_up,
+    void send_sync(follower_progress& f, replicated_log const& log, auto const& catch_up,
                    outbox& out, std::size_t size) const
     {
         BOOST_ASSERT(!f.synced && f.through == 0); // Only acceptances of this log count.
@@ -489,7 +488,7 @@ private:
         bool const lags = reached < log.chosen();
         // All or nothing: half of the inherited log must not count as this ballot's.
         if (lags && (reached < inherited_ || f.chosen < log.base()))
-            return catch_up.teach(f.id, m.first, log, out);
+            return catch_up(f.id, m.first);
         // Under load a follower may always lag by more than a message. It gets the rest as accepts.
         auto const last = lags ? reached : log.length();
         auto rest = log.entries(reached + 1, last);

@@ -24,12 +24,10 @@
 
 namespace perdure {
 
-class replica;
-
 namespace detail {
 class log_retention;
 class planned_records;
-struct replica_access;
+class replica_core;
 } // namespace detail
 
 /** One member's copy of the replicated log, in memory and on its disk (etcd: `raftLog`).
@@ -161,7 +159,7 @@ public:
     }
 
     /// Adds entries from the accepted ballot's leader. @returns false, without effect, if earlier
-    /// entries are missing. Only perdure's own driver passes `received`, in place of `entries`.
+    /// entries are missing. Only perdure passes `received`, in place of `entries`.
     bool extend(log_index first, std::span<log_entry const> entries,
                 detail::entry_batch const& received = {})
     {
@@ -383,8 +381,7 @@ public:
 private:
     friend detail::log_retention;
     friend detail::planned_records;
-    friend detail::replica_access;
-    friend replica;
+    friend detail::replica_core;
 
     // As begin(), but a log that has lost everything keeps entry 1 as lost. All members see from
     // its length that it has a history, even after a restart, and so found no group with it.

@@ -22,7 +22,7 @@
 namespace perdure {
 
 namespace detail {
-struct replica_access;
+class replica_core;
 } // namespace detail
 
 /** Persist, then send: collects a member's outgoing messages and records. A message that reports a
@@ -61,12 +61,7 @@ public:
     }
 
     /// Sends a message at once. It must report no change that is not on disk.
-    void send(member_id to, message m)
-    {
-        if (m.batch.count != 0 && !sends_batches_)
-            m.entries = std::exchange(m.batch, {}).decoded();
-        next_.messages.push_back({to, std::move(m)});
-    }
+    void send(member_id to, message m) { next_.messages.push_back({to, std::move(m)}); }
     /// Sends a message once the log's present contents are on disk. While the log does not change,
     /// only one repetition waits with it. A leader takes a repeated acceptance for a rejection.
     void send_stored(member_id to, message m, replicated_log const& log)
@@ -149,7 +144,7 @@ public:
     }
 
 private:
-    friend detail::replica_access;
+    friend detail::replica_core;
 
     // The log's state as of one change (etcd: `HardState`).
     struct hard_state {
@@ -160,6 +155,18 @@ private:
         log_index chosen = 0;
         std::uint32_t boot = 0;
     };
+
+    void free_lists(replica_effects& spent)
+    {
+        auto const release = []<class List>(List& list) {
+            if (list.empty())
+                list = List();
+        };
+        release(spent.messages);
+        release(next_.messages);
+        release(held_);
+        release(in_flight_);
+    }
 
     // Takes a list's memory, unless a burst has made it large.
     template <class T>
@@ -187,7 +194,6 @@ private:
     }
 
     member_id self_;
-    bool sends_batches_ = false; // the driver knows message::batch
     std::uint64_t group_ = 0;
     std::uint64_t change_ = 0; // the last one that a step has returned
     std::uint64_t silent_until_ = 1;

@@ -22,7 +22,7 @@
 namespace perdure {
 
 namespace detail {
-struct replica_access;
+class replica_core;
 } // namespace detail
 
 /// Another member's latest heartbeat response.
@@ -178,7 +178,7 @@ public:
     }
 
 private:
-    friend detail::replica_access;
+    friend detail::replica_core;
 
     member_report* report(member_id id)
     {

@@ -12,9 +12,23 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <utility>
 #include <vector>
 
 namespace perdure {
+
+/// The outcome of a request to change the members.
+enum class change_outcome : std::uint8_t {
+    /// The change takes effect once it is committed. replica_effects::members_changed reports that.
+    begun,
+    /// Only a leader that has committed its inherited entries can change members. No effect.
+    not_leading,
+    under_way, ///< Another change is still in flight. No effect.
+    /// The group already has this configuration, or the old and new quorums need not intersect. No
+    /// effect.
+    refused,
+    out_of_touch ///< Too few voters of the new configuration are reachable. No effect.
+};
 
 /// A message and its recipient.
 struct outgoing_message {
@@ -80,6 +94,18 @@ struct replica_effects {
     /// With the first of `records` the log begins anew: see `trim`.
     bool begins_anew = false;
 };
+
+namespace detail {
+
+/// The public interfaces give out all entries in message::entries.
+inline void decode_batches(std::vector<outgoing_message>& all)
+{
+    for (auto& [to, m] : all)
+        if (m.batch.count != 0)
+            m.entries = std::exchange(m.batch, {}).decoded();
+}
+
+} // namespace detail
 
 } // namespace perdure
 

@@ -176,7 +176,7 @@ inline replicated_options checked(replicated_options o)
     o.storage.directory = o.directory;
     o.storage = checked(std::move(o.storage));
     // A retry that is submitted in time must still find its key. A client may take one `patience`
-    // to deliver it, and a member two: see replica_access::expire.
+    // to deliver it, and a member two: see replica_core::expire.
     if (auto& kept = o.storage.sessions.keys_for; kept < std::chrono::hours(24 * 365))
         kept += std::chrono::ceil<std::chrono::milliseconds>(3 * o.patience);
 

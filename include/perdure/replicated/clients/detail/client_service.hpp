@@ -13,7 +13,7 @@
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/group_settings.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/snapshot/codec.hpp>
@@ -49,7 +49,8 @@ template <class World>
 class client_service : public std::enable_shared_from_this<client_service<World>> {
 public:
     client_service(World world, std::weak_ptr<state_engine> state,
-                   std::shared_ptr<replica const> consensus, std::shared_ptr<peer_engine> peers)
+                   std::shared_ptr<replica_core const> consensus,
+                   std::shared_ptr<peer_engine> peers)
         : world_(std::move(world)),
           state_(std::move(state)),
           replica_(std::move(consensus)),
@@ -245,7 +246,7 @@ private:
 
     World world_;
     std::weak_ptr<state_engine> state_;
-    std::shared_ptr<replica const> replica_;
+    std::shared_ptr<replica_core const> replica_;
     std::shared_ptr<peer_engine> peers_;
     std::size_t calls_ = 0;
     bool redirects_ = false;

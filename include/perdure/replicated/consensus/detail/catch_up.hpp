@@ -4,16 +4,20 @@
 #ifndef PERDURE_REPLICATED_CONSENSUS_DETAIL_CATCH_UP_HPP
 #define PERDURE_REPLICATED_CONSENSUS_DETAIL_CATCH_UP_HPP
 
-#include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/detail/member_view.hpp>
+#include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/following.hpp>
 #include <perdure/replicated/consensus/message.hpp>
 #include <perdure/replicated/consensus/outbox.hpp>
 #include <perdure/time.hpp>
 
+#include <algorithm>
 #include <cstdint>
+#include <deque>
+#include <map>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -47,6 +51,108 @@ public:
 private:
     log_index applied_at_tick_ = 0;
     member_id unknown_peer_ = 0; // sends heartbeats and is ahead, but is not in the configuration
+};
+
+/// A member waits for committed entries from `first` on, which only the disk has (etcd: `Storage`).
+struct entry_read {
+    member_id member = 0;
+    log_index first = 0;
+};
+
+/* Sends committed entries to members that lag by more than the log's memory.
+ *
+ * A member asks for more after each message, which acknowledges it. Each acknowledgement allows one
+ * more message in flight, up to `messages_under_way`, so a distant member overtakes the load too.
+ * Its stream continues with the entries in memory. With only one message for each round trip, the
+ * log would drop them under load before the member has them.
+ */
+class catch_up_streams {
+public:
+    bool empty() const { return streams_.empty(); }
+    bool has(member_id id) const { return streams_.contains(id); }
+
+    /// Precondition: `first` is readable. @returns false if the request needs no stream.
+    bool on_request(member_view const& me, member_id from, log_index first, time_point now)
+    {
+        auto const tick = me.options.election_timeout / ticks_per_election_timeout;
+        if (first > me.log.base() &&
+            (!has(from) || first < streams_[from].first || first > me.applied.index))
+            return false;
+        auto& s = streams_[from];
+        if (first > s.first) {
+            s.window = std::min<std::size_t>(s.window + 1, me.options.messages_under_way);
+        } else if (first < s.first || now - s.asked_at < tick) {
+            return true; // It is outdated. If it is not, the member repeats it until the stream ends.
+        } else {         // A message was lost.
+            s.in_flight.clear();
+            s.window = 1;
+        }
+        auto const received = static_cast<std::ptrdiff_t>((std::min)(first, s.end()) - s.first);
+        s.entries.erase(s.entries.begin(), s.entries.begin() + received);
+        std::erase_if(s.in_flight, [first](log_index last) { return last < first; });
+        s.first = first;
+        s.last = me.applied.index;
+        s.asked_at = now;
+        return true;
+    }
+
+    void on_read(entry_read r, std::vector<log_entry>&& entries)
+    {
+        if (auto const s = streams_.find(r.member); s != streams_.end())
+            for (auto& e : entries)
+                if (r.first++ == s->second.end()) // Else the member has moved on.
+                    s->second.entries.push_back(std::move(e));
+    }
+
+    void step(member_view const& me, log_index first_readable, outbox& out,
+              std::vector<entry_read>& reads, time_point now)
+    {
+        for (auto at = streams_.begin(); at != streams_.end();) {
+            auto& [id, s] = *at++;
+            send(me, id, s, out);
+            auto const i = s.next();
+            if (i == s.end() && i >= first_readable && i <= (std::min)(s.last, me.log.base()))
+                reads.push_back({id, i});
+            else if (now - s.asked_at > 2 * me.options.election_timeout)
+                streams_.erase(std::prev(at));
+        }
+    }
+
+private:
+    struct stream {
+        log_index first = 0;                ///< The first entry that is not acknowledged.
+        std::deque<log_entry> entries{};    ///< From there on.
+        log_index last = 0;                 ///< The applied index at the last request.
+        std::vector<log_index> in_flight{}; ///< The last entry of each message.
+        std::size_t window = 0;             ///< The most messages in flight.
+        time_point asked_at{};
+
+        log_index end() const { return first + entries.size(); }
+        log_index next() const { return in_flight.empty() ? first : in_flight.back() + 1; }
+    };
+
+    static void send(member_view const& me, member_id to, stream& s, outbox& out)
+    {
+        auto const size = me.options.message_bytes;
+        for (auto i = s.next(); i <= s.last && s.in_flight.size() < s.window;) {
+            if (i == s.end() && i > me.log.base())
+                for (auto& e : me.log.entries(i, s.last, size))
+                    s.entries.push_back(std::move(e));
+            auto const end = (std::min)(s.end(), s.last + 1);
+            if (i == end)
+                return; // It waits for the disk.
+            auto m = out.make(message_kind::learned, me.log);
+            m.first = i;
+            for (std::size_t bytes = 0; i < end && bytes < size; ++i) {
+                m.entries.push_back(s.entries[static_cast<std::size_t>(i - s.first)]);
+                bytes += entry_overhead + m.entries.back().bytes.size();
+            }
+            out.send(to, std::move(m));
+            s.in_flight.push_back(i - 1);
+        }
+    }
+
+    std::map<member_id, stream> streams_;
 };
 
 } // namespace perdure::detail

@@ -8,13 +8,18 @@
 #include <perdure/replicated/consensus/detail/member_view.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/log.hpp>
-#include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
-#include <optional>
 
 namespace perdure::detail {
+
+/// The committed entries that a driver can read from its disk.
+struct readable_entries {
+    log_index after = ~log_index(0);
+    /// Later ones must stay in memory. The log must not continue from a snapshot before this one.
+    log_index droppable_until = 0;
+};
 
 /* Decides which of the applied entries stay in memory (Raft: log compaction).
  *
@@ -22,8 +27,8 @@ namespace perdure::detail {
  * needs the entries after the one that it fetches. Without them it would fetch snapshots as long as
  * the load lasts, so they stay too, up to `bytes_waiting_max`.
  *
- * Entries go only once a snapshot covers them, unless the driver can read them from the disk; see
- * older_entries. Then those that an active member lacks stay, again up to `bytes_waiting_max`.
+ * Entries go only once a snapshot covers them, unless the driver can read them from the disk.
+ * Then those that an active member lacks stay, again up to `bytes_waiting_max`.
  * Those that all members have go sooner, so that the log's memory stays in the processor's cache.
  *
  * Under a memory_budget, all entries go that no active member lacks.
@@ -49,8 +54,7 @@ public:
     /// @param last_heartbeat  Members that were active at this time count.
     void compact(member_view const& me, replicated_log& log, time_point last_heartbeat)
     {
-        if (drops_stored())
-            ballots_.extend(log, me.applied.index);
+        note_ballots(me);
         auto last = log.snapshot();
         for (auto const& r : me.heartbeats.reports())
             if (r.chosen < previous_snapshot_ && r.round != 0 && me.is_active(r, last_heartbeat))
@@ -66,13 +70,13 @@ public:
         is_unfinished_ = log.base() == limit;
     }
 
-    /// Lets the entries up to `last` go before a snapshot covers them.
-    void drop_stored_until(log_index last) { drops_until_ = last; }
-    /// Whether that was ever allowed.
-    bool drops_stored() const { return drops_until_.has_value(); }
-    /// Those of the entries that were dropped since then.
+    void set_readable(readable_entries r) { readable_ = r; }
+    log_index first_readable(replicated_log const& log) const
+    {
+        return (std::min)(log.base(), (std::max)(readable_.after, ballots_.first(log))) + 1;
+    }
+    /// Those of the entries that were dropped.
     ballot_runs const& ballots() const { return ballots_; }
-    void forget_ballots_before(log_index i) { ballots_.forget_before(i); }
 
     /// During the replay: drops the oldest entry. Precondition: it is committed.
     void drop_replayed(replicated_log& log)
@@ -80,22 +84,17 @@ public:
         ballots_.extend(log, log.base() + 1);
         log.drop_through(log.base() + 1);
     }
-    /// Whether a member with this snapshot can start without the entries that its replay dropped.
-    static bool starts_without_entries(replicated_log const& log, log_point const& snapshot)
-    {
-        return log.continues_from(snapshot.index, snapshot.proposed);
-    }
 
     /// Call it in each step. @param stored  the commit index on this member's disk
     void drop_stored(member_view const& me, replicated_log& log, log_index stored,
                      time_point last_heartbeat)
     {
         auto const limit = log.base() + entries_per_call;
-        auto const last = (std::min)({drops_until_.value_or(0), stored, me.applied.index, limit});
+        auto const last = (std::min)({readable_.droppable_until, stored, me.applied.index, limit});
         auto const always_kept = (std::min)(me.options.bytes_kept, bytes_kept_for_nobody);
         if (last <= log.base() || log.memory() <= always_kept)
             return;
-        ballots_.extend(log, me.applied.index);
+        note_ballots(me);
         auto needless = last;
         for (auto const& r : me.heartbeats.reports())
             needless = (std::min)(needless, r.chosen);
@@ -111,6 +110,12 @@ private:
     // A member that restarts may have stored an earlier commit index than it has reported.
     static constexpr std::size_t bytes_kept_for_nobody = std::size_t{1} << 20;
 
+    void note_ballots(member_view const& me)
+    {
+        ballots_.extend(me.log, me.applied.index);
+        ballots_.forget_before((std::min)(readable_.after, me.log.snapshot()));
+    }
+
     // The lowest commit index of the other members that are active.
     static log_index reached_by_all(member_view const& me, time_point last_heartbeat)
     {
@@ -123,7 +128,7 @@ private:
 
     log_index previous_snapshot_ = 0;
     log_index reclaims_until_ = 0;
-    std::optional<log_index> drops_until_;
+    readable_entries readable_;
     ballot_runs ballots_;
     bool waits_for_member_ = false;
     bool is_unfinished_ = false;

@@ -44,6 +44,16 @@ public:
             to.bytes(part.view());
     }
 
+    std::vector<std::vector<std::byte>> encoded() const
+    {
+        std::vector<std::vector<std::byte>> all;
+        for (std::size_t i = 0; i != size(); ++i) {
+            record_writer to(all.emplace_back(bytes_of(i)).data());
+            encode(i, to);
+        }
+        return all;
+    }
+
     bool empty() const noexcept { return plans_.empty(); }
     void clear() noexcept { plans_.clear(); }
 

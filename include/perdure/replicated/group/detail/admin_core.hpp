@@ -6,9 +6,8 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/membership.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/admin_message.hpp>
 #include <perdure/replicated/group/detail/working_voters.hpp>
 #include <perdure/replicated/group/options.hpp>
@@ -55,7 +54,7 @@ public:
         std::vector<member_id> working{};
     };
 
-    admin_core(replica const& r, working_voters const& voters, replicated_options const& o)
+    admin_core(replica_core const& r, working_voters const& voters, replicated_options const& o)
         : replica_(r),
           voters_(voters),
           is_enabled_(o.remote_admin),
@@ -168,7 +167,7 @@ private:
 
     std::chrono::nanoseconds election_timeout() const
     {
-        return replica_access::options(replica_).election_timeout;
+        return replica_.options().election_timeout;
     }
     /// Whether the members have had the time to answer a heartbeat.
     bool were_asked(waiting_request const& w, time_point now) const
@@ -258,7 +257,7 @@ private:
         return true;
     }
 
-    replica const& replica_;
+    replica_core const& replica_;
     working_voters const& voters_;
     bool is_enabled_, allows_backups_;
     std::chrono::nanoseconds probe_time_; ///< For its commit.

@@ -39,7 +39,7 @@ namespace perdure::detail {
 class admin_service : public std::enable_shared_from_this<admin_service> {
 public:
     /// Only the group calls this object. Its handlers may outlive the group, and do not use it.
-    admin_service(replicated_group& group, replica const& r, working_voters const& voters,
+    admin_service(replicated_group& group, replica_core const& r, working_voters const& voters,
                   std::weak_ptr<state_engine> state, std::shared_ptr<peer_engine> peers)
         : group_(group),
           state_(std::move(state)),

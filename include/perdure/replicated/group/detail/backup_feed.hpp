@@ -8,8 +8,8 @@
 #include <perdure/detail/fields.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/committed_log.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/older_entries.hpp>
 #include <perdure/replicated/group/detail/pending_requests.hpp>
 #include <perdure/replicated/group/detail/result_exchange.hpp>
@@ -29,7 +29,7 @@ class backup_feed final : public committed_log {
 public:
     /// @param kept_max  the bytes of entries that a reader may keep after the log has dropped them
     /// @param step      makes the member take a step
-    backup_feed(std::shared_ptr<replica const> r, result_exchange const& results,
+    backup_feed(std::shared_ptr<replica_core const> r, result_exchange const& results,
                 pending_requests const& requests, older_entries& older, std::size_t kept_max,
                 shared_function<void()> step)
         : replica_(std::move(r)),
@@ -127,7 +127,7 @@ private:
         std::shared_ptr<entry_stream> stream_;
     };
 
-    std::shared_ptr<replica const> replica_;
+    std::shared_ptr<replica_core const> replica_;
     result_exchange const& results_;
     pending_requests const& requests_;
     older_entries& older_;

@@ -6,10 +6,9 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/detail/tail_recovery.hpp>
 #include <perdure/replicated/consensus/message_codec.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/options.hpp>
@@ -39,7 +38,7 @@ namespace perdure::detail {
 class group_beginning {
 public:
     /// @param new_disk  the id that the replica takes if it starts as a new disk.
-    group_beginning(replica& r, replicated_options const& options, std::uint64_t new_disk)
+    group_beginning(replica_core& r, replicated_options const& options, std::uint64_t new_disk)
         : replica_(r), options_(options), new_disk_(new_disk)
     {
     }
@@ -64,7 +63,7 @@ public:
         auto const& address =
             options_.network.listen; // No group knows a port that is yet to be drawn.
         if (options_.members.size() <= 2 && !address.empty() && !address.ends_with(":0"))
-            replica_access::delay_bootstrap(replica_, now + longest_until_called());
+            replica_.delay_bootstrap(now + longest_until_called());
         begin(now);
     }
 
@@ -135,11 +134,8 @@ public:
     }
 
 private:
-    bool has_gap() const { return replica_access::has_lost_end(replica_); }
-    std::chrono::nanoseconds timeout() const
-    {
-        return replica_access::options(replica_).election_timeout;
-    }
+    bool has_gap() const { return replica_.has_lost_end(); }
+    std::chrono::nanoseconds timeout() const { return replica_.options().election_timeout; }
 
     /// Identifies this process's heartbeats. It is above all rounds that its replica will use.
     std::uint64_t round() const { return new_disk_ | std::uint64_t{3} << 62; }
@@ -187,8 +183,7 @@ private:
     void regain_vote(time_point now)
     {
         if (auto const* const best = tail_->proof();
-            (best || is_group_of_one()) &&
-            replica_access::force_election(replica_, tail_->attempt(), best))
+            (best || is_group_of_one()) && replica_.force_election(tail_->attempt(), best))
             begin(now);
     }
 
@@ -235,7 +230,7 @@ private:
         BOOST_ASSERT(!has_history || replica_.log().length() != 0);
     }
 
-    replica& replica_;
+    replica_core& replica_;
     replicated_options const& options_;
     std::uint64_t new_disk_;
     bool begun_ = false;

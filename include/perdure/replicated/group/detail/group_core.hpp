@@ -8,9 +8,8 @@
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/message_codec.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/change_request.hpp>
 #include <perdure/replicated/group/detail/founding_point.hpp>
 #include <perdure/replicated/group/detail/group_beginning.hpp>
@@ -67,12 +66,10 @@ public:
     group_core(replicated_options const& options, std::uint64_t random)
         : options_(options),
           random_(random),
-          shared_replica_(std::make_shared<replica>(options.consensus, random))
+          shared_replica_(std::make_shared<replica_core>(
+              options.consensus, random, delay_limits{.spare_entries = options.spare_delay}))
     {
         [[maybe_unused]] auto const ec = life_.begin_opening();
-        replica_access::delay_commits(replica_, std::chrono::milliseconds(1));
-        replica_access::delay_spares(
-            replica_, (std::min)(options.spare_delay, options.consensus.election_timeout / 16));
     }
     group_core(group_core const&) = delete;
     group_core& operator=(group_core const&) = delete;
@@ -88,7 +85,7 @@ public:
         settings_.released().read_file(forms_file);
     }
     /// The opening restores the snapshot and replays the log into it.
-    replica& recovering_replica() noexcept { return replica_; }
+    replica_core& recovering_replica() noexcept { return replica_; }
     /// See replica_writer::note_record.
     void on_record(position at, std::size_t size) { writer_.note_record(at, size); }
     /// The log has dropped a damaged tail.
@@ -108,8 +105,8 @@ public:
     {
         snapshots_.on_loaded();
         if (applied)
-            replica_access::resume_at(replica_, *applied);
-        negotiate(settings_, replica_, options_.consensus, now);
+            replica_.resume_at(*applied);
+        negotiate(settings_, replica_, now);
         requests_.on_snapshot_loaded();
         writer_.note_state();
         beginning_.open(now, newest);
@@ -237,7 +234,7 @@ public:
         replica_.reachable(peer, true, now);
         // An empty member listens only briefly for its group, however long the timeout is now.
         if (election_timeout() != options_.consensus.election_timeout)
-            replica_access::tick_now(replica_);
+            replica_.tick_at(now);
     }
     /// @returns whether that is news. Each failed attempt to connect reports it again.
     bool on_unreachable(member_id peer, time_point now)
@@ -354,8 +351,7 @@ public:
         [[maybe_unused]] auto const ec = life_.begin_closing();
         closing_since_ = now;
         changes_.end_probes(now);
-        replica_access::delay_commits(replica_, {}); // There may be no later step.
-        replica_access::delay_spares(replica_, {});
+        replica_.stop_delaying();
     }
     /// The log is closed, or the owner is gone.
     void on_closed() noexcept { life_.closed(); }
@@ -406,9 +402,12 @@ public:
     }
     /// Whether it has no deadlines of its own, so that each event of the network needs a step.
     bool is_quiescent() const noexcept { return is_quiescent_; }
-    replica const& consensus() const noexcept { return replica_; }
+    replica_core const& consensus() const noexcept { return replica_; }
     /// For services that may outlive this object.
-    std::shared_ptr<replica const> shared_consensus() const noexcept { return shared_replica_; }
+    std::shared_ptr<replica_core const> shared_consensus() const noexcept
+    {
+        return shared_replica_;
+    }
     std::uint64_t identity() const noexcept { return replica_.members().group; }
     group_beginning const& beginning() const noexcept { return beginning_; }
     snapshot_points const& snapshots() const noexcept { return snapshots_; }
@@ -419,7 +418,7 @@ public:
     replicated_status status(time_point now) const
     {
         bool const has_failed = life_.failure() && !life_.is(phase::closed);
-        auto s = status_of(replica_, replica_access::options(replica_), now,
+        auto s = status_of(replica_, replica_.options(), now,
                            has_failed     ? "stopped: " + life_.failure().message()
                            : takes_part() ? beginning_.why_it_waits()
                                           : "not open");
@@ -452,7 +451,7 @@ private:
     /// It exceeds that of the options under overload; see process_heartbeats.
     std::chrono::nanoseconds election_timeout() const
     {
-        return replica_access::options(replica_).election_timeout;
+        return replica_.options().election_timeout;
     }
 
     settings_negotiation negotiation_for(command_forms reads) const
@@ -468,30 +467,32 @@ private:
 
     void step_replica(time_point now, bool disk_is_full)
     {
-        negotiate(settings_, replica_, options_.consensus, now);
+        negotiate(settings_, replica_, now);
         if (is_quiescent_)
             quiescence_.skip_tick(now);
         // Space matters more than a gap in a backup, which its next snapshot covers.
         writer_.trim(disk_is_full ? snapshots_.needed() : older_.needed(snapshots_.needed()),
                      next_);
         older_.limit_dropping(snapshots_.next_beginning());
-        auto const& todo = writer_.step(now);
+        auto const& todo = replica_.step(now, disk_);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
             return fail({ec, "the records of this member"});
         if (auto const ec = requests_.check(todo))
             return fail({ec, "the entries that this member has decided"});
         voters_.update(now, disk_is_full, writer_.stored_length());
-        older_.step(now, next_);
+        older_.step(disk_.reads, now, next_);
         next_.consensus = todo.messages;
-        if (writer_.has_records())
-            writer_.write(todo, next_);
+        if (!disk_.records.empty()) {
+            writer_.write(todo, disk_.records);
+            std::swap(next_.records, disk_.records);
+        }
         reclaim_.step(now);
         next_.members_changed = todo.members_changed;
         next_.fetch = todo.fetch;
         next_.fetch_from = todo.fetch_from;
         next_.deadline = changes_.on_reads_confirmed(todo.reads) ? now : todo.deadline;
         requests_.decide(todo, next_);
-        if (negotiate(settings_, replica_, options_.consensus, now))
+        if (negotiate(settings_, replica_, now))
             next_.deadline = now;
         if (settings_.is_ready())
             next_.forms_file = settings_.released().take_file();
@@ -501,9 +502,9 @@ private:
         results_.step(now, next_);
         is_quiescent_ = quiescence_.step(now, next_) && next_.deadline > now && !has_own_work();
         if (is_quiescent_ || options_.memory) // A budget does not count spare memory.
-            replica_access::free_spare_memory(replica_);
+            replica_.free_spare_memory();
         if (is_quiescent_)
-            replica_access::free_lists(replica_);
+            replica_.free_lists();
         stop_if_log_diverges();
     }
 
@@ -588,10 +589,11 @@ private:
 
     replicated_options const& options_;
     std::uint64_t random_;
-    std::shared_ptr<replica> shared_replica_;
-    replica& replica_ = *shared_replica_;
+    std::shared_ptr<replica_core> shared_replica_;
+    replica_core& replica_ = *shared_replica_;
 
     group_beginning beginning_{replica_, options_, random_ | 1};
+    disk_requests disk_;
     replica_writer writer_{replica_};
     older_entries older_{replica_, writer_.positions(), writer_.beginnings()};
     snapshot_points snapshots_{replica_};

@@ -7,10 +7,8 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/error.hpp>
-#include <perdure/replicated/consensus/detail/log_retention.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/restored_log.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/wal/position.hpp>
@@ -44,7 +42,7 @@ namespace perdure::detail {
  */
 class group_replay {
 public:
-    explicit group_replay(replica& r) : replica_(r) {}
+    explicit group_replay(replica_core& r) : replica_(r) {}
 
     /// @param resume  of the snapshot that was loaded; empty if there is none.
     /// @param first  the position of the log's first record.
@@ -135,7 +133,7 @@ public:
             return is_applying_ = false; // The snapshot has all that were dropped.
         if (!is_applying_)
             memory_max_ = unlimited;
-        replica_access::forget_replayed(replica_);
+        replica_.forget_replayed();
         point_ = replica_.point();
         next_ = first;
         return true;
@@ -168,8 +166,7 @@ private:
 
     bool starts_without_entries() const
     {
-        return !incomplete_ && !has_other_disk_ &&
-               log_retention::starts_without_entries(replica_.log(), replica_.point());
+        return !incomplete_ && !has_other_disk_ && replica_.starts_without_entries();
     }
 
     // Between the records of one write the log has holes, so no replaced entry is applied.
@@ -178,7 +175,7 @@ private:
         auto const& all = replica_.log();
         while (all.memory() > memory_max_ && all.whole() && all.base() < all.chosen() &&
                (all.base() < point_.index || (all.base() == point_.index && advance(owner)))) {
-            replica_access::drop_replayed(replica_);
+            replica_.drop_replayed();
             has_dropped_ = true;
         }
     }
@@ -257,7 +254,7 @@ private:
             }
     }
 
-    replica& replica_;
+    replica_core& replica_;
     durable_report* report_ = nullptr;
     position next_ = 1;
     error_code failed_;

@@ -4,9 +4,8 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_STATUS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_STATUS_HPP
 
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/quorum.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/consensus/replica_options.hpp>
 #include <perdure/replicated/group/status.hpp>
 #include <perdure/time.hpp>
@@ -18,17 +17,17 @@
 namespace perdure::detail {
 
 /// Whether this member knows a group that does not list it.
-inline bool is_outside_group(replica const& r)
+inline bool is_outside_group(replica_core const& r)
 {
-    return r.members().index != 0 && !r.members().find(replica_access::options(r).self);
+    return r.members().index != 0 && !r.members().find(r.options().self);
 }
 
 /// The reason why a member with an empty disk has no group yet. Empty if it waits for the other founders.
-inline std::string why_not_joined(replica const& r, replica_options const& o, time_point now)
+inline std::string why_not_joined(replica_core const& r, replica_options const& o, time_point now)
 {
     if (o.joins != 0)
         return "this member is empty, and waits for a member of group " + std::to_string(o.joins);
-    auto group = replica_access::contacted_by_group(r, now);
+    auto group = r.contacted_by_group(now);
     for (auto const& other : r.others().reports())
         if (other.group != 0)
             return "this member is empty, and joins the group of member " +
@@ -53,7 +52,7 @@ inline std::string why_not_joined(replica const& r, replica_options const& o, ti
 
 /// @param lost  the number of voters whose disk is not the one that the group knows
 /// @param stalled  the number of other voters that answer, but cannot store
-inline std::string why_no_leader(replica const& r, member_id self, std::size_t all,
+inline std::string why_no_leader(replica_core const& r, member_id self, std::size_t all,
                                  std::size_t reachable, std::size_t lost, std::size_t stalled)
 {
     auto const& members = r.members();
@@ -81,7 +80,7 @@ inline std::string why_no_leader(replica const& r, member_id self, std::size_t a
 }
 
 /// A member's view of its group. `why_inactive` is empty if the member takes part.
-inline replicated_status status_of(replica const& r, replica_options const& o, time_point now,
+inline replicated_status status_of(replica_core const& r, replica_options const& o, time_point now,
                                    std::string const& why_inactive)
 {
     bool const open = why_inactive.empty();

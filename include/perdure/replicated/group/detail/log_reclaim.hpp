@@ -4,8 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_LOG_RECLAIM_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_LOG_RECLAIM_HPP
 
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
@@ -20,11 +19,11 @@ namespace perdure::detail {
  */
 class log_reclaim {
 public:
-    explicit log_reclaim(replica& r) : replica_(r) {}
+    explicit log_reclaim(replica_core& r) : replica_(r) {}
 
     void request(time_point now)
     {
-        replica_access::reclaim_log(replica_);
+        replica_.reclaim_log();
         if (!is_pending())
             retry_at_ = now + retry_interval;
         last_ = replica_.log().length();
@@ -61,7 +60,7 @@ public:
 private:
     static constexpr std::chrono::seconds retry_interval{10};
 
-    replica& replica_;
+    replica_core& replica_;
     log_index last_ = 0;    ///< The last entry that the budget has asked for; 0: none.
     log_index awaited_ = 0; ///< A snapshot is due once this entry is applied; 0: it has begun.
     time_point retry_at_{};

@@ -9,6 +9,7 @@
 #include <perdure/durable/detail/state_runner.hpp>
 #include <perdure/durable/detail/wait_for_space.hpp>
 #include <perdure/durable/detail/watch_disk.hpp>
+#include <perdure/replicated/consensus/replica.hpp> // Released programs may count on it.
 #include <perdure/replicated/group/detail/group_log.hpp>
 #include <perdure/replicated/group/detail/named_state.hpp>
 #include <perdure/replicated/group/detail/replicated_engine.hpp>

@@ -9,10 +9,9 @@
 #include <perdure/detail/shortage.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/entry_positions.hpp>
 #include <perdure/replicated/group/detail/entry_scan.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
@@ -21,9 +20,8 @@
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>
-#include <chrono>
-#include <cstddef>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -46,18 +44,11 @@ struct entry_stream {
     log_index end() const noexcept { return first + entries.size(); }
 };
 
-/* Serves the entries that a replica has dropped from memory before a snapshot covered them. They
- * come from the member's log on disk, and go to members that lag and to backups.
+/* Reads the entries that a replica has dropped from memory, for members that lag and for backups.
  *
- * A replica answers a request for such entries by naming a snapshot that does not exist yet. This
- * class sends the entries instead. If the disk cannot supply them, that answer leaves after all, and
- * the other member's fetch makes this one save its state. After a shortage of descriptors or memory,
- * it reads again a tick later instead.
- *
- * A member asks for more after each message, which acknowledges it. Each acknowledgement allows one
- * more message in flight, up to `messages_under_way`, so a distant member overtakes the load too.
- * Its stream continues with the entries in memory. The replica would send only one message for each
- * round trip, so under load it would drop them before the member has them.
+ * If the disk cannot supply them, the replica names a snapshot that may not exist yet, and the other
+ * member's fetch makes this one save its state. After a shortage of descriptors or memory, the read
+ * is repeated a tick later instead.
  *
  * The disk keeps the entries that a backup lacks, unless it reads none from one snapshot to the next,
  * or has not caught up after several.
@@ -66,27 +57,23 @@ struct entry_stream {
  */
 class older_entries {
 public:
-    older_entries(replica& r, entry_positions const& positions, log_beginnings const& beginnings)
+    older_entries(replica_core& r, entry_positions const& positions,
+                  log_beginnings const& beginnings)
         : replica_(r), positions_(positions), beginnings_(beginnings)
     {
     }
 
     /// The runner can read the log. Without this call, entries stay until a snapshot covers them.
-    void enable() noexcept { is_enabled_ = true; }
+    void enable()
+    {
+        is_enabled_ = true;
+        limit_dropping(0);
+    }
 
-    /// The first entry that is in memory, or can be read from the disk.
-    log_index first() const
-    {
-        auto const& log = replica_.log();
-        auto const known = replica_access::dropped_ballots(replica_).first(log);
-        return (std::min)(log.base(), (std::max)({oldest(), known, unreadable_})) + 1;
-    }
+    log_index first() const { return replica_.first_readable(); }
     bool is_only_on_disk(log_index i) const { return i >= first() && i <= replica_.log().base(); }
-    /// Whether step() still has something to end or to repeat, or a trim waits for a backup.
-    bool is_busy() const noexcept
-    {
-        return !members_.empty() || retry_at_.has_value() || holds_log_;
-    }
+    /// Whether step() must repeat a read, or a trim waits for a backup.
+    bool is_busy() const noexcept { return retry_at_.has_value() || holds_log_; }
 
     /// Lowers `last` to the entry after which backups need the disk's entries.
     log_index needed(log_index last)
@@ -130,35 +117,31 @@ public:
         auto const& log = replica_.log();
         for (auto const& weak : backups_)
             if (auto const s = weak.lock();
-                s && s->end() > log.base() && log.memory() <= options().bytes_waiting_max)
+                s && s->end() > log.base() && log.memory() <= replica_.options().bytes_waiting_max)
                 last = (std::min)(last, s->end() - 1);
-        replica_access::drop_stored_until(replica_, last, oldest());
+        auto const oldest = (std::min)(beginnings_.oldest(), log.snapshot());
+        replica_.set_readable({(std::max)(oldest, unreadable_), last});
     }
 
-    /// Call it after each step of the replica, whose messages it changes.
-    void step(time_point now, group_effects& out)
+    /// Call it after each step of the replica, with its disk_requests::reads.
+    void step(std::vector<entry_read> const& wanted, time_point now, group_effects& out)
     {
-        replica_access::withhold_answers(replica_, [&](member_id to, log_index first) {
-            if (!is_only_on_disk(first) && !continues_in_memory(to, first))
-                return false;
-            on_request(to, first, now);
-            return true;
-        });
         if (std::exchange(has_met_shortage_, false))
-            retry_at_ = now + tick();
+            retry_at_ = now + replica_.options().election_timeout / ticks_per_election_timeout;
         else if (retry_at_ && now >= *retry_at_)
             retry_at_.reset();
-        for (auto& m : members_) {
-            send(m);
-            m.stream.wants_more = m.next == m.stream.end() && m.next <= m.last;
-            read(m.stream, out);
+        for (auto const& r : wanted) {
+            auto& s = members_[r.member];
+            s.first = r.first;
+            read(s, out);
         }
-        std::erase_if(members_, [&](lagging_member const& m) {
-            return !m.stream.is_reading && now - m.asked_at > 2 * options().election_timeout;
+        std::erase_if(members_, [this](auto const& m) {
+            return !m.second.is_reading && !replica_.streams_to(m.first);
         });
         std::erase_if(backups_, [](auto const& weak) { return weak.expired(); });
         for (auto const& weak : backups_)
-            read(*weak.lock(), out);
+            if (auto const s = weak.lock(); s->wants_more)
+                read(*s, out);
     }
 
     struct read_outcome {
@@ -168,12 +151,16 @@ public:
     /// One of group_effects::reads has ended. @param front  the log's first record
     read_outcome on_read(entry_scan& scan, error_code ec, position front)
     {
-        auto* const s = stream_of(scan);
+        auto const [s, member] = stream_of(scan);
         if (!s)
             return {};
         BOOST_ASSERT(s->is_reading);
         s->is_reading = false;
         auto i = scan.next - scan.found.size();
+        if (member != 0) {
+            s->first = (std::max)(s->first, scan.next);
+            replica_.entries_read({member, i}, std::exchange(scan.found, {}));
+        }
         for (auto& e : std::exchange(scan.found, {}))
             if (i++ == s->end()) // Else the reader has moved on.
                 s->entries.push_back(std::move(e));
@@ -186,6 +173,7 @@ public:
             has_failed = !is_short_;
         } else if (ec && scan.from >= front && is_only_on_disk(s->end())) { // Else it met a trim.
             unreadable_ = replica_.log().base();
+            limit_dropping(0); // The reader must learn that before the next step.
             has_failed = true;
         }
         is_short_ = is_shortage(ec);
@@ -193,99 +181,31 @@ public:
     }
 
 private:
-    struct lagging_member {
-        member_id id = 0;
-        entry_stream stream{};              ///< From the first entry that is not acknowledged.
-        log_index next = 0;                 ///< The next entry to send.
-        log_index last = 0;                 ///< The applied index at its last request.
-        std::vector<log_index> in_flight{}; ///< The last entry of each message.
-        std::size_t window = 1;             ///< The most messages in flight.
-        time_point asked_at{};
-    };
-
-    replica_options const& options() const { return replica_access::options(replica_); }
-    log_index oldest() const { return (std::min)(beginnings_.oldest(), replica_.log().snapshot()); }
-    std::chrono::nanoseconds tick() const
-    {
-        return options().election_timeout / ticks_per_election_timeout;
-    }
-
-    bool continues_in_memory(member_id id, log_index first) const
-    {
-        auto const m = std::ranges::find(members_, id, &lagging_member::id);
-        return m != members_.end() && first >= m->stream.first && first > replica_.log().base() &&
-               first <= replica_.point().index;
-    }
-
-    void on_request(member_id from, log_index first, time_point now)
-    {
-        auto m = std::ranges::find(members_, from, &lagging_member::id);
-        if (m == members_.end()) {
-            m = members_.insert(m, {.id = from});
-        } else if (first > m->stream.first) {
-            m->window = std::min<std::size_t>(m->window + 1, options().messages_under_way);
-        } else if (first < m->stream.first || now - m->asked_at < tick()) {
-            return; // It is outdated. If it is not, the member repeats it until the stream ends.
-        } else {    // A message was lost.
-            m->next = first;
-            m->in_flight.clear();
-            m->window = 1;
-        }
-        auto& s = m->stream;
-        auto const received = static_cast<std::ptrdiff_t>((std::min)(first, s.end()) - s.first);
-        s.entries.erase(s.entries.begin(), s.entries.begin() + received);
-        s.first = first;
-        std::erase_if(m->in_flight, [first](log_index last) { return last < first; });
-        m->next = (std::max)(m->next, first);
-        m->last = replica_.point().index;
-        m->asked_at = now;
-    }
-
-    void send(lagging_member& m)
-    {
-        auto const& log = replica_.log();
-        while (m.next <= m.last && m.in_flight.size() < m.window) {
-            if (m.next == m.stream.end() && m.next > log.base())
-                for (auto& e : log.entries(m.next, m.last, options().message_bytes))
-                    m.stream.entries.push_back(std::move(e));
-            auto const end = (std::min)(m.stream.end(), m.last + 1);
-            if (m.next == end)
-                return; // It waits for the disk.
-            std::vector<log_entry> some;
-            auto const first = m.next;
-            for (std::size_t bytes = 0; m.next < end && bytes < options().message_bytes; ++m.next) {
-                some.push_back(m.stream.entries[static_cast<std::size_t>(m.next - m.stream.first)]);
-                bytes += entry_overhead + some.back().bytes.size();
-            }
-            replica_access::answer(replica_, m.id, first, std::move(some));
-            m.in_flight.push_back(m.next - 1);
-        }
-    }
-
     void read(entry_stream& s, group_effects& out)
     {
-        if (s.is_reading || !s.wants_more || retry_at_ || !is_only_on_disk(s.end()))
+        if (s.is_reading || retry_at_ || !is_only_on_disk(s.end()))
             return;
         if (!s.scan || !s.scan->can_find(s.end()))
             s.scan = std::make_shared<entry_scan>(entry_scan{
                 .disk = replica_.log().disk(), .from = positions_.find(s.end()), .next = s.end()});
-        s.scan->committed = replica_access::dropped_ballots(replica_);
+        s.scan->committed = replica_.dropped_ballots();
         s.is_reading = true;
         out.reads.push_back(s.scan);
     }
 
-    entry_stream* stream_of(entry_scan const& scan)
+    /// The stream, which may be null, and its member; 0 for a backup.
+    std::pair<entry_stream*, member_id> stream_of(entry_scan const& scan)
     {
-        for (auto& m : members_)
-            if (m.stream.scan.get() == &scan)
-                return &m.stream;
+        for (auto& [id, s] : members_)
+            if (s.scan.get() == &scan)
+                return {&s, id};
         for (auto const& weak : backups_)
             if (auto const s = weak.lock(); s && s->scan.get() == &scan)
-                return s.get();
-        return nullptr;
+                return {s.get(), 0};
+        return {};
     }
 
-    replica& replica_;
+    replica_core& replica_;
     entry_positions const& positions_;
     log_beginnings const& beginnings_;
     bool is_enabled_ = false;
@@ -294,7 +214,7 @@ private:
     log_index unreadable_ = 0;      ///< A read has failed, so the entries up to here count as gone.
     bool has_met_shortage_ = false; ///< Since the last step.
     std::optional<time_point> retry_at_; ///< After a shortage, no read begins before this time.
-    std::vector<lagging_member> members_;
+    std::map<member_id, entry_stream> members_; ///< The replica holds their entries.
     std::vector<std::weak_ptr<entry_stream>> backups_;
 };
 

@@ -8,8 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/error.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/change_request.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
@@ -39,7 +38,7 @@ namespace perdure::detail {
  */
 class pending_changes {
 public:
-    pending_changes(replica& r, member_id self) : replica_(r), self_(self) {}
+    pending_changes(replica_core& r, member_id self) : replica_(r), self_(self) {}
 
     bool empty() const { return all_.empty(); }
 
@@ -93,7 +92,7 @@ public:
             return true; // Its sender notices that.
         auto const* const m = replica_.members().find(c.who);
         if (c.based_on != 0 && changes_members(c) && is_in_effect(c, now)) {
-            replica_access::renew_configuration(replica_, now);
+            replica_.renew_configuration(now);
             return true;
         }
         switch (c.what) {
@@ -148,10 +147,7 @@ private:
         bool has_begun = false;
     };
 
-    std::chrono::nanoseconds retry_interval() const
-    {
-        return replica_access::options(replica_).election_timeout;
-    }
+    std::chrono::nanoseconds retry_interval() const { return replica_.options().election_timeout; }
 
     /// Only heartbeat responses show that a request has succeeded. Under overload the regular ones
     /// may be further apart than its whole patience, so each request starts its own rounds.
@@ -316,7 +312,7 @@ private:
         });
     }
 
-    replica& replica_;
+    replica_core& replica_;
     member_id self_;
     std::vector<pending> all_;
     std::uint64_t last_number_ = 0;

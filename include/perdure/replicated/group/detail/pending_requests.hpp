@@ -8,8 +8,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/error.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_status.hpp>
 #include <perdure/time.hpp>
@@ -31,7 +30,7 @@ namespace perdure::detail {
  */
 class pending_requests {
 public:
-    explicit pending_requests(replica& r) : replica_(r) {}
+    explicit pending_requests(replica_core& r) : replica_(r) {}
 
     /// @param expires  The command has an idempotency key, or is a client's first. A copy that came
     ///                 after the group has forgotten it would take effect again.
@@ -67,7 +66,7 @@ public:
     /// The memory of this member's commands that are not applied yet, deferred or not.
     std::size_t command_memory() const
     {
-        auto const& queued = replica_access::commands(replica_);
+        auto const& queued = replica_.commands();
         return queued.bytes() + deferred_bytes_ +
                (queued.size() + deferred_.size()) * memory_per_waiting_command;
     }
@@ -148,8 +147,9 @@ public:
     {
         for (; !commands_.empty() && commands_.front().deadline <= now; commands_.pop_front()) {
             auto const& c = commands_.front();
-            bool const unsent = c.expires ? replica_access::expire(replica_, c.ticket)
-                                          : replica_.withdraw(c.ticket);
+            bool const unsent = replica_.withdraw(c.ticket);
+            if (!unsent && c.expires)
+                replica_.expire(c.ticket);
             reject(unsent ? errc::unavailable : errc::timed_out, out);
         }
         for (; !deferred_.empty() && deferred_.front().deadline <= now; take_deferred())
@@ -214,7 +214,7 @@ private:
         return true;
     }
 
-    replica& replica_;
+    replica_core& replica_;
     std::deque<request> commands_, reads_;
     std::deque<deferred_command> deferred_;
     std::size_t deferred_bytes_ = 0;

@@ -5,8 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_QUIESCENCE_HPP
 
 #include <perdure/replicated/consensus/configuration.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/link/detail/process_heartbeats.hpp>
 #include <perdure/time.hpp>
@@ -36,7 +35,7 @@ namespace perdure::detail {
 class quiescence {
 public:
     /// @param configured  the election timeout of the options
-    quiescence(replica& r, std::chrono::nanoseconds configured)
+    quiescence(replica_core& r, std::chrono::nanoseconds configured)
         : replica_(r), configured_(configured)
     {
     }
@@ -68,14 +67,14 @@ public:
     {
         if (!is_possible())
             return;
-        replica_access::set_election_timeout(
-            replica_, may_back_off ? (std::max)(configured_, heartbeats_->backoff()) : configured_);
+        replica_.set_election_timeout(may_back_off ? (std::max)(configured_, heartbeats_->backoff())
+                                                   : configured_);
         if (!published_ || published_ != point())
             return;
         for (auto const& r : replica_.others().reports())
             if (is_idle_too(r))
-                replica_access::repeat_response(replica_, r.id, heartbeats_->responded_at(r.id));
-        replica_access::renew_leader(replica_, now);
+                replica_.repeat_response(r.id, heartbeats_->responded_at(r.id));
+        replica_.note_quorum_contact(now);
     }
 
     /// Call it before a step of a quiescent member. If a mere heartbeat caused heartbeats, distant
@@ -83,7 +82,7 @@ public:
     void skip_tick(time_point now)
     {
         if (published_ == point() && is_idle(now) && may_sleep())
-            replica_access::delay_tick(replica_, now);
+            replica_.tick_at(now + options().election_timeout / ticks_per_election_timeout);
     }
 
     /// Call it after each step of the replica. @returns whether the member needs no further steps.
@@ -108,13 +107,10 @@ public:
     }
 
 private:
-    replica_options const& options() const { return replica_access::options(replica_); }
+    replica_options const& options() const { return replica_.options(); }
     idle_point point() const { return {replica_.log().promised(), replica_.log().length()}; }
 
-    bool may_sleep() const
-    {
-        return published_ && !replica_access::needs_ticks(replica_) && are_others_idle();
-    }
+    bool may_sleep() const { return published_ && !replica_.needs_ticks() && are_others_idle(); }
 
     bool is_idle(time_point now) const
     {
@@ -182,7 +178,7 @@ private:
         return last;
     }
 
-    replica& replica_;
+    replica_core& replica_;
     std::chrono::nanoseconds configured_;
     std::shared_ptr<process_heartbeats const> heartbeats_;
     std::map<member_id, idle_point> connected_; ///< The connected peers, and their points.

@@ -8,9 +8,8 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/planned_records.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/on_disk.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
 #include <perdure/replicated/group/detail/entry_positions.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/log_beginnings.hpp>
@@ -33,7 +32,7 @@ namespace perdure::detail {
  */
 class replica_writer {
 public:
-    explicit replica_writer(replica& r) : replica_(r) {}
+    explicit replica_writer(replica_core& r) : replica_(r) {}
 
     entry_positions const& positions() const noexcept { return positions_; }
     /// The length of the log that is on disk.
@@ -64,13 +63,6 @@ public:
         snapshot_ = log.snapshot();
     }
 
-    /// Steps the replica. Its records wait here, until write() lets them go to the disk.
-    replica_effects const& step(time_point now)
-    {
-        return replica_access::step(replica_, now, records_);
-    }
-    bool has_records() const noexcept { return !records_.empty(); }
-
     /// @param snapshot  the last entry of the newest safe snapshot.
     /// @returns broken_invariant if these effects must not be written.
     error_code check(replica_effects const& todo, log_index snapshot) const
@@ -85,16 +77,14 @@ public:
         return {};
     }
 
-    /// Moves the records of the replica's last step to `out`.
-    void write(replica_effects const& todo, group_effects& out)
+    /// The records of the replica's last step go to the disk.
+    void write(replica_effects const& todo, planned_records const& records)
     {
         BOOST_ASSERT(in_flight_.empty() || in_flight_.back().number < todo.change);
-        BOOST_ASSERT(out.records.empty() && has_records());
-        std::swap(out.records, records_);
         pending_write w{todo.change,      length_,   replica_.log().snapshot(),
-                        todo.begins_anew, todo.trim, out.records.size()};
+                        todo.begins_anew, todo.trim, records.size()};
         for (std::size_t i = 0; i != w.records; ++i)
-            w.bytes += out.records.bytes_of(i);
+            w.bytes += records.bytes_of(i);
         note_state();
         in_flight_.push_back(w);
         bytes_in_flight_ += w.bytes;
@@ -148,8 +138,7 @@ private:
         std::size_t records = 0, bytes = 0;
     };
 
-    replica& replica_;
-    planned_records records_;
+    replica_core& replica_;
     // The values in the newest records.
     std::uint64_t disk_ = 0;
     ballot promised_{};

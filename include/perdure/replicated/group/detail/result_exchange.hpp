@@ -4,7 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_RESULT_EXCHANGE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_RESULT_EXCHANGE_HPP
 
-#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/options.hpp>
@@ -22,7 +22,7 @@ namespace perdure::detail {
 class result_exchange : public result_comparison {
 public:
     /// Its history takes a small share of the memory that the options give to the log.
-    result_exchange(replicated_options const& o, replica const& r)
+    result_exchange(replicated_options const& o, replica_core const& r)
         : result_comparison(o.consensus.bytes_kept / 16 + o.storage.snapshot_every_bytes / 16),
           self_(o.self),
           replica_(r)
@@ -89,7 +89,7 @@ private:
     }
 
     member_id self_;
-    replica const& replica_;
+    replica_core const& replica_;
     time_point reported_at_ = time_point() - report_interval;
 };
 

@@ -9,8 +9,7 @@
 #include <perdure/durable/sessions.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/group_settings.hpp>
 #include <perdure/replicated/group/detail/released_members.hpp>
 #include <perdure/time.hpp>
@@ -320,32 +319,29 @@ private:
 
 /// Connects a negotiation with its replica. Call it before and after each of the replica's steps.
 /// @returns whether the replica has a new entry, and so needs another step.
-inline bool negotiate(settings_negotiation& n, replica& r, replica_options const& o, time_point now)
+inline bool negotiate(settings_negotiation& n, replica_core& r, time_point now)
 {
     auto const& c = r.members();
     if (!n.knows(c.group, c.index)) {
         auto listed = c;
         if (c.index == 0 && r.log().length() == 0)
             n.released().on_new_disk();
-        if (c.index == 0) {
-            listed.members = o.members;
-            std::ranges::sort(listed.members, {}, &configured_member::id);
-        }
+        if (c.index == 0)
+            listed.members = r.options().members;
         n.on_configuration(listed);
     }
     if (r.has_caught_up() && c.index != 0)
         n.on_caught_up(now);
     n.step(now);
     if (c.index == 0)
-        replica_access::bootstrap_with(r, n.proposal().value_or(std::vector<std::byte>()));
+        r.bootstrap_with(n.proposal().value_or(std::vector<std::byte>()));
     if (!n.proposal() || !r.has_caught_up() || !r.lead().leading())
         return false;
     bool const is_confirmed =
         std::ranges::all_of(r.others().reports(), [&n](member_report const& other) {
             return !n.is_connected(other.id) || other.asked >= n.announced_at();
         });
-    return is_confirmed &&
-           replica_access::change_settings(r, *n.proposal(), now) == change_outcome::begun;
+    return is_confirmed && r.change_settings(*n.proposal(), now) == change_outcome::begun;
 }
 
 } // namespace perdure::detail

@@ -7,8 +7,8 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/recoverable.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
 
 #include <cstddef>
 #include <span>
@@ -27,7 +27,7 @@ namespace perdure::detail {
  */
 class snapshot_points {
 public:
-    explicit snapshot_points(replica& r) : replica_(r) {}
+    explicit snapshot_points(replica_core& r) : replica_(r) {}
 
     /// The state was loaded, or has no snapshot, as of the replica's point.
     void on_loaded()
@@ -104,7 +104,7 @@ private:
     /// If a snapshot rots, other voters have its entries. A lone voter keeps them on its own disk.
     bool is_alone() const { return replica_.members().voters().size() <= 1; }
 
-    replica& replica_;
+    replica_core& replica_;
     log_point newest_{};
     log_index needed_ = 0;
     log_point saving_{};

@@ -5,8 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_WORKING_VOTERS_HPP
 
 #include <perdure/replicated/consensus/configuration.hpp>
-#include <perdure/replicated/consensus/detail/replica_access.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/replica_options.hpp>
 #include <perdure/time.hpp>
 
@@ -35,7 +34,7 @@ struct probe_demand {
  */
 class working_voters {
 public:
-    explicit working_voters(replica const& r) : replica_(r), options_(replica_access::options(r)) {}
+    explicit working_voters(replica_core const& r) : replica_(r), options_(r.options()) {}
 
     /// Call it at least with every heartbeat.
     /// @param is_full  this member's disk is full
@@ -171,7 +170,7 @@ private:
         return highest;
     }
 
-    replica const& replica_;
+    replica_core const& replica_;
     replica_options const& options_;
     bool is_full_ = false;
     log_index stored_ = 0;
